@@ -1,7 +1,9 @@
 import type { multiMasterBugs } from '@caskade/cluster/testing'
 import { withAlteredBuckets } from './altering-policy.js'
 import { rottingBesideLostNode, uncovering, writingIsolated } from './damage-plans.js'
+import { unnoticedOldCopy } from './faults/rollback.js'
 import type { Plan, PlannedOperation } from './plan.js'
+import { growingAfterWrongClocks, rollingBack } from './rollback-plans.js'
 import { drawPlan } from './swarm-policy.js'
 
 interface BugCase {
@@ -179,6 +181,15 @@ function onePartition(plan: Plan): Plan {
   return { ...plan, buckets: [bucket], operations, healAtMs: 20_000, latencyMs: [20, 60], syncMs: [0.1, 0.5] }
 }
 
+const alone = { nodes: [0], isCold: true, othersDownMs: 1500 }
+const twoCopies = { nodes: [0, 1], isCold: true, othersDownMs: 0 }
+
+/** Generations are too rare to reveal the copy of a running node. */
+function rollingBackUnnoticed(plan: Plan): Plan {
+  const aimed = rollingBack(plan, { nodes: [0], isCold: false }, unnoticedOldCopy)
+  return { ...aimed, repair: { ...aimed.repair, generationIntervalMs: 60_000 } }
+}
+
 export const bugCases: BugCase[] = [
   { bug: 'bucket-altered-at-once', seed: 4, nodes: 4, faults: ['delay'], always: true, aim: withAlteredBuckets },
   {
@@ -249,6 +260,10 @@ export const bugCases: BugCase[] = [
   { bug: 'repair-never-removes', seed: 1, nodes: 3, faults: [], aim: uncovering },
   { bug: 'unconfirmed-value-served', seed: 1, nodes: 4, faults: [], aim: (plan) => uncovering(plan, 'dead') },
   { bug: 'absence-confirmed-without-repair', seed: 1, nodes: 3, faults: [], aim: writingIsolated },
+  { bug: 'fences-of-peers-ignored', seed: 1, nodes: 3, faults: [], aim: growingAfterWrongClocks },
+  { bug: 'epoch-continued', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, alone, unnoticedOldCopy) },
+  { bug: 'old-copy-unnoticed', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, twoCopies) },
+  { bug: 'read-keeps-purged-value', seed: 1, nodes: 3, faults: [], aim: rollingBackUnnoticed },
   { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 

@@ -7,13 +7,13 @@ import { randomStream } from './random-stream.js'
 import { outageAt } from './recopy-plans.js'
 
 const keys = 24
-const frequentRepair = { repairIntervalMs: 1000, tombstoneGraceMs: 200 }
+export const frequentRepair = { repairIntervalMs: 1000, tombstoneGraceMs: 200 }
 const buckets: Bucket[] = (['lww', 'siblings'] as const).map((rule) => ({ name: rule, rule, n: 3, r: 2, w: 2 }))
 
-type Step = Pick<PlannedOperation, 'kind' | 'level' | 'thinkMs'>
+export type Step = Pick<PlannedOperation, 'kind' | 'level' | 'thinkMs'>
 
 /** Each key has a client of its own, which takes these steps. */
-function withSteps(plan: Plan, stepsOf: (key: number) => readonly Step[]): Plan {
+export function withSteps(plan: Plan, stepsOf: (key: number) => readonly Step[]): Plan {
   const operations = Array.from({ length: keys }, (_, key) => stepsOf(key).map((step) => ({ ...step, key })))
     .flat()
     .map(

@@ -4,6 +4,7 @@ import { logDamaged } from './faults/disk.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
 import { quorumFaults } from './faults/quorums.js'
+import { rollbackFaults } from './faults/rollback.js'
 import { crashTwoInChange, restartDuring } from './faults/targeted.js'
 import { bucketAltered } from './faults/topology.js'
 import { linkCut, zoneLost } from './faults/zones.js'
@@ -49,6 +50,7 @@ export class Nemesis {
         crashTwoInChange,
         ...grayFaults,
         ...quorumFaults,
+        ...rollbackFaults,
       ].find(({ name }) => name === kind) ?? faultKinds.get(kind)
     if (fault === undefined) throw new RangeError(`unknown fault ${kind}`)
     const world = this.#world

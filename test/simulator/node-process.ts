@@ -23,7 +23,10 @@ export interface NodeProcess {
   tick(now: Now): void
   request(request: ClientRequest, now: Now): void
   readonly node?:
-    | Pick<NonNullable<CoordinatedNode['node']>, 'disconnected' | 'repair' | 'scans' | 'hints' | 'local' | 'dead'>
+    | Pick<
+        NonNullable<CoordinatedNode['node']>,
+        'disconnected' | 'repair' | 'scans' | 'hints' | 'local' | 'dead' | 'epoch'
+      >
     | undefined
   /** As `node.disconnected`, and also tells the relay and the strong partitions. */
   disconnected?(id: NodeId, mayHaveArrived: boolean, now: Now): void

@@ -81,7 +81,9 @@ export interface Plan {
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number
   /** Absent: the times are drawn from the seed. */
-  readonly repair?: Partial<Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs' | 'hintBytesMax'>>
+  readonly repair?: Partial<
+    Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs' | 'hintBytesMax' | 'generationIntervalMs'>
+  >
   /** See `NodeConfig`. Every third node has four times as many, so that replies end at different keys. Absent: pages have their usual sizes. */
   readonly pageRecordsMax?: number
   /** A client lists the buckets through quorum scans. */

@@ -12,6 +12,7 @@ import { naiveCluster } from './naive-cluster.js'
 import type { Plan } from './plan.js'
 import { changesQuorums, quorumPlan } from './quorum-plans.js'
 import { withRecopy } from './recopy-plans.js'
+import { oldCopyPlan, withOldCopy, withWrongClocks } from './rollback-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
 import { bucketMechanismsPlan, strongMechanismsPlan, withSituations } from './situation-plans.js'
@@ -71,6 +72,7 @@ export function planOf(seed: number, options: SeedRunOptions): Plan {
   if (isFree && cluster === 'caskade' && seed % 20 === 5) return bucketMechanismsPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 6) return strongMechanismsPlan(seed)
   if (isFree && cluster === 'caskade' && changesQuorums(seed)) return quorumPlan(seed)
+  if (isFree && cluster === 'caskade' && seed % 20 === 17) return oldCopyPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
   const plan = { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
   return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan
@@ -93,7 +95,10 @@ function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): P
   // Other damage may hit a second disk, or a disk that is replaced.
   const mayLoseLog = fidelity === 'model' && !plan.faults.some(({ kind }) => kind === 'bit-rot' || kind === 'disk-lost')
   const damaged = seed % 4 === 2 && mayLoseLog && plan.buckets.length > 0 ? withLogDamage(zoned) : zoned
-  return seed % 9 === 0 ? withRecopy(damaged) : damaged
+  const isOfBuckets = plan.strong === undefined
+  const skewed = isOfBuckets && seed % 6 === 5 ? withWrongClocks(damaged) : damaged
+  const rolledBack = isOfBuckets && seed % 4 === 3 && mayLoseLog ? withOldCopy(skewed) : skewed
+  return seed % 9 === 0 ? withRecopy(rolledBack) : rolledBack
 }
 
 export function runPlan(

@@ -7,6 +7,7 @@ import {
   type Topology,
   type TopologyChange,
 } from '@caskade/cluster/testing'
+import { ActorWatch } from './actor-watch.js'
 import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
 import { type Link, linkOf, Network } from './network.js'
@@ -98,6 +99,7 @@ export class World {
   readonly #watchers = new Set<(milestone: Milestone) => void>()
   readonly #digests = new WeakMap<Topology, string>()
   readonly #queue = new TaskQueue()
+  readonly #actors = new ActorWatch()
   readonly #byId = new Map<NodeId, SimulatedNode>()
   /** Links that have carried a frame since their sender last heard `disconnected`. */
   readonly #connected = new Set<Link>()
@@ -243,7 +245,11 @@ export class World {
         this.endedProcesses++
         for (const other of this.nodes) if (other !== node) this.#disconnect(other, node)
       },
-      turned: (node) => this.situations.onTurn(node),
+      turned: (node) => {
+        this.situations.onTurn(node)
+        const violation = this.#actors.onTurn(node.process)
+        if (violation !== undefined) this.failures.push(`node ${node.index}: ${violation}`)
+      },
       send: (from, to, frame) => this.#send(from, to, frame),
       failed: (node, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
@@ -262,6 +268,8 @@ export class World {
         // Counted apart: the checkers of multi-master buckets do not excuse a reported loss.
         const isOfBuckets = event === 'writes-may-be-lost' && String(details.reason).includes('multi-master')
         const name = isOfBuckets ? 'bucket-writes-may-be-lost' : event
+        if (name === 'old-copy-detected' && !node.hasLostDisk)
+          this.failures.push(`node ${node.index} takes its disk for an old copy, although it was never rolled back`)
         if (name === 'writes-may-be-lost') this.#recordLoss(Number(details.partition))
         if (name === 'writes-may-be-lost' && 'after' in details) this.strongLog.uncertain.add(Number(details.partition))
         this.situations.onEvent(node, name, details)

@@ -63,6 +63,12 @@ const selfReportFields = {
   isClockCorrected: Type.Optional(
     Type.Boolean({ description: 'It uses the time of the others instead of its clock.' }),
   ),
+  fenceAheadMs: Type.Optional(
+    Type.Number({ description: 'How far the write fence of the multi-master buckets lies in the future, or 0.' }),
+  ),
+  storedTimeAheadMs: Type.Optional(
+    Type.Number({ description: 'How far the time of its store or of a strong partition lies in the future, or 0.' }),
+  ),
   tasks: Type.Optional(Type.Array(Task, { description: 'Its background tasks.' })),
 }
 type PartialSelfReport = Static<ReturnType<typeof Type.Object<typeof selfReportFields>>>

@@ -2,7 +2,13 @@ import { isMissingData } from '@caskade/cluster/internal'
 import { countText } from '../number-text.js'
 import { fewerCopiesMessages, missingQuorumMessages, quorumChangeMessages } from './bucket-status.js'
 import type { ClusterReport, Explanation } from './cluster-schema.js'
-import { clockMessages, unfitMessages, warmupMessages } from './health-summary.js'
+import {
+  clockMessages,
+  futureFenceMessages,
+  futureTimeMessages,
+  unfitMessages,
+  warmupMessages,
+} from './health-summary.js'
 import { nodeNames } from './node-names.js'
 import { recopyMessages } from './recopy-summary.js'
 import { linkMessages, noRedundancyMessages, toleranceMessages } from './redundancy-summary.js'
@@ -71,6 +77,8 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...losses,
     ...pairMessages(report.pair),
     ...nodes.flatMap(clockMessages),
+    ...futureFenceMessages(nodes),
+    ...futureTimeMessages(nodes),
     ...nodes.flatMap(warmupMessages),
   ]
 }

@@ -1,6 +1,7 @@
 import { clockOffsetMaxMs, type UnfitReason } from '@caskade/cluster/internal'
 import { durationText } from '../number-text.js'
 import type { ClusterReport } from './cluster-schema.js'
+import { nodeNames } from './node-names.js'
 
 type Member = ClusterReport['nodes'][number]
 
@@ -25,4 +26,23 @@ export function clockMessages({ node, state, clockOffsetMs = 0, isClockCorrected
   const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
   const effect = isClockCorrected === true ? 'it uses the time of the others' : 'records expire at wrong times'
   return [`The clock of node ${node} is ${how}: ${effect}.`]
+}
+
+export function futureFenceMessages(nodes: readonly Member[]): string[] {
+  const aheadMs = Math.max(0, ...nodes.map(({ fenceAheadMs = 0 }) => fenceAheadMs))
+  if (aheadMs === 0) return []
+  return [
+    `The write fence of the multi-master buckets is ${durationText(aheadMs)} in the future, because a clock was ahead: ` +
+      'new writes get timestamps above it.',
+  ]
+}
+
+export function futureTimeMessages(nodes: readonly Member[]): string[] {
+  const ahead = nodes.filter(({ storedTimeAheadMs = 0 }) => storedTimeAheadMs > 0)
+  if (ahead.length === 0) return []
+  const duration = durationText(Math.max(...ahead.map(({ storedTimeAheadMs }) => storedTimeAheadMs!)))
+  return [
+    `The stored time of ${nodeNames(ahead.map(({ node }) => node))} is up to ${duration} in the future, because a clock was ahead: ` +
+      'records may not expire until then.',
+  ]
 }

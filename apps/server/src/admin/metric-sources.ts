@@ -24,6 +24,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
     cluster: () => cluster.overview,
     clockOffsetMs: () => partitions?.node.clockOffsetMs ?? 0,
+    timeAheadMs: () => Math.max(0, ...Object.values(partitions?.node.futureTimes ?? {})),
     certificateExpiresAt: () => certificate?.expiresAt ?? 0,
     brokenLinks: () => partitions?.node.brokenLinks.length ?? 0,
     backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,

@@ -50,6 +50,7 @@ export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): 
     ...(disk && { disk }),
     clockOffsetMs: partitions?.node.clockOffsetMs ?? 0,
     isClockCorrected: clusterClock.correctionMs !== 0,
+    ...(partitions?.node.futureTimes ?? { fenceAheadMs: 0, storedTimeAheadMs: 0 }),
     tasks: taskStatuses(router),
     refusesWrites: health.writesRefused !== undefined,
     stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],

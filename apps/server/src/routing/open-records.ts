@@ -205,6 +205,8 @@ const warningEvents = [
   'link-broken',
   'clock-differs',
   'writes-may-be-lost',
+  'old-copy-detected',
+  'repaired-time-withdrawn',
   'journal-damaged',
   'backlog-dropped',
   'store-behind',

@@ -48,6 +48,8 @@ export interface CoordinationDeps {
   readonly config: ProposerConfig
   /** Required if the topology is stored in etcd. */
   readonly etcdKey?: EtcdKey | undefined
+  /** Whether this node may vote. It may not while it lacks votes that it has cast on a later state of its disk. */
+  readonly mayVote?: () => boolean
   /** Called with each newer topology, in order. */
   readonly adopt: (topology: Topology, now: Now) => void
 }
@@ -230,7 +232,7 @@ export class Coordination implements ColdReceiver {
     const { identity, store, send } = this.#deps
     const isPrepare = type === coordinationType.prepare
     const message = isPrepare ? decodePrepare(body) : decodeAccept(body)
-    if (this.#acceptor === undefined || message.voter !== identity.member) return
+    if (this.#acceptor === undefined || message.voter !== identity.member || this.#deps.mayVote?.() === false) return
     let response: Uint8Array
     try {
       response = isPrepare

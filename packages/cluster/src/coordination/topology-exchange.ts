@@ -97,8 +97,9 @@ export class TopologyExchange implements ColdReceiver {
     if (topology.epoch <= this.#topology.epoch) return
     this.#topology = topology
     this.#bytes = encodeTopology(topology)
-    this.#persist()
+    // Store the topology last, so that a crash cannot keep it and lose the writes that its adoption requires.
     this.#adopt(topology, now)
+    this.#persist()
     const others = topology.members.filter(({ id, state }) => state !== 'removed' && id !== this.#self)
     for (let i = 0; i < helloFanout && others.length > 0; i++) {
       const [other] = others.splice(Math.floor(this.#random() * others.length), 1)

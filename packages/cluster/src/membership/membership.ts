@@ -29,7 +29,7 @@ export interface MembershipSink {
    * Called once, when gossip reveals a newer process that has this node's id and incarnation number. Either the local
    * disk is an old copy, or another process uses the same identity.
    */
-  supplanted(): void
+  supplanted(other: GossipUpdate, now: Now): void
 }
 
 export interface MembershipOptions {
@@ -109,6 +109,11 @@ export class Membership implements Liveness {
 
   get wakeAtMs(): number {
     return this.#wakeAtMs
+  }
+
+  /** Whether another node has sent all that it knows, which includes any other process of this node. */
+  get hasReceivedState(): boolean {
+    return this.#hasReceivedState
   }
 
   of(id: NodeId): Verdict {
@@ -230,7 +235,7 @@ export class Membership implements Liveness {
 
   #onUpdate(update: GossipUpdate, now: Now): void {
     if (update.id === this.#self.id) {
-      this.#onUpdateAboutSelf(update)
+      this.#onUpdateAboutSelf(update, now)
       return
     }
     const state = this.#nodes.get(update.id)
@@ -243,9 +248,9 @@ export class Membership implements Liveness {
       if (state.suspicion?.confirm(update.accuser)) this.#queue.add(update)
   }
 
-  #onUpdateAboutSelf(update: GossipUpdate): void {
+  #onUpdateAboutSelf(update: GossipUpdate, now: Now): void {
     if (isLaterProcess(update, this.#self)) {
-      if (!this.#isSupplanted) this.#sink.supplanted()
+      if (!this.#isSupplanted) this.#sink.supplanted(update, now)
       this.#isSupplanted = true
     }
     if (update.verdict === 'alive' || this.#self.verdict === 'left' || this.#isSupplanted) return

@@ -81,29 +81,6 @@ test('a node that lost its data joins as a new member with the next incarnation'
   expect(cluster.change(2, bucket('b'))).toMatchObject({ status: 'ok' })
 })
 
-test('a node whose disk is an old copy stops, empties the disk, and joins as a new member at the next start', () => {
-  const cluster = new CoordinatedCluster(4)
-  cluster.run(1000)
-  const old = new ModelReplicaStore()
-  for (const { name, bytes } of cluster.store(2).scanMeta('', undefined, 100)) old.putMeta(name, bytes)
-  old.put(1, Uint8Array.of(1), Uint8Array.of(2))
-  old.sync()
-  cluster.crash(2)
-  cluster.start(2)
-  cluster.run(3000)
-  cluster.crash(2)
-  cluster.start(2, { store: old })
-  cluster.run(5000)
-  expect(cluster.node(2).halted).toBe('supplanted')
-  expect(old.partitions()).toEqual([])
-  cluster.start(2)
-  cluster.run(5000)
-  expect(cluster.node(1).topology!.members.filter(({ id }) => id === idOf(2))).toMatchObject([
-    { incarnation: 1, state: 'removed' },
-    { incarnation: 2, state: 'up' },
-  ])
-})
-
 test('a node that was removed from the cluster while it was down stops after its start', () => {
   const cluster = new CoordinatedCluster(4)
   cluster.run(1000)

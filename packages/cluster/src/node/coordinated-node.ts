@@ -8,6 +8,7 @@ import type { ChangeResult, TopologyChangeRequest } from '../coordination/topolo
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
 import { Health, type HealthOptions } from '../health/health.js'
 import { healthType } from '../health/health-format.js'
+import type { GossipUpdate } from '../membership/gossip-update.js'
 import { Membership } from '../membership/membership.js'
 import { defaultMembershipConfig, type MembershipConfig } from '../membership/membership-config.js'
 import { membershipType } from '../membership/membership-format.js'
@@ -28,13 +29,18 @@ import { type DiskUse, recopyType } from '../rebalance/recopy-format.js'
 import { type BrokenLink, Relay } from '../relay/relay.js'
 import { relayType } from '../relay/relay-format.js'
 import type { ReplicaStore } from '../store/replica-store.js'
-import { storeErrorCode } from '../store/store-error.js'
+import { storeErrorCode, storeErrorOf } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
 import { reservedAhead } from '../strong/journal/reserved-times.js'
 import { type StrongOptions, StrongPartitions } from '../strong/partitions/strong-partitions.js'
-import { incrementBoot, type StoredIdentity, storedIdentity, storeIdentity, wipeMemberState } from './identity-store.js'
+import { messageType } from '../wire/message-type.js'
+import { BootNumber } from './boot-number.js'
+import { GenerationExchange } from './generation-exchange.js'
+import { type StoredIdentity, storedIdentity, storeIdentity, storeRivalAddress } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
 import { MultiMasterNode } from './multi-master-node.js'
+import { type OldCopyHalt, OldCopyRecovery } from './old-copy-recovery.js'
+import { partitionsHitByPowerLoss } from './power-loss-policy.js'
 
 export interface CoordinatedNodeConfig {
   readonly node: NodeConfig
@@ -101,10 +107,14 @@ export interface CoordinatedNodeOptions {
 }
 
 /**
- * Delay before retrying a startup step that failed with a store error, such as a full disk: storing the boot number, or
- * starting the strong partitions.
+ * Why a node has stopped serving requests, besides an `OldCopyHalt`.
+ * - `removed`: the topology does not contain this member any more.
+ * - `supplanted`: another process is running as this node.
  */
-const bootRetryMs = 500
+export type HaltReason = OldCopyHalt | 'removed' | 'supplanted'
+
+/** Delay before the strong partitions are started again after a store error, such as a full disk. */
+const strongRetryMs = 500
 const readdressTimeoutMs = 30_000
 const readdressRetryMs = 500
 /** Timeout for reading the latest topology by consensus. The read is then retried. */
@@ -136,22 +146,22 @@ export class CoordinatedNode {
   #copyPause: CopyPause | undefined
   #health: Health | undefined
   #relay: Relay | undefined
-  /** Multi-master requests that wait until the other members have confirmed or corrected this node's clock. */
+  #generations: GenerationExchange | undefined
+  #oldCopy: OldCopyRecovery | undefined
+  /** Multi-master requests that wait until the other members have confirmed this node's clock and disk. */
   readonly #heldRequests: ClientRequest[] = []
-  /** Earliest deadline of the requests that wait for other members to confirm this node's clock (`#heldRequests`). */
+  /** Earliest deadline of the requests that wait for other members (`#heldRequests`). */
   #heldUntilMs = Number.POSITIVE_INFINITY
   #strongAtMs = 0
   /**
-   * Whether the start of the strong partitions is waiting for other members to confirm this node's clock. Meanwhile
-   * `Health` schedules the wake-ups.
+   * Whether the start of the strong partitions is waiting for other members to confirm this node's clock or
+   * disk. Meanwhile `Health` or `GenerationExchange` schedules the wake-ups.
    */
-  #awaitsTime = false
+  #isStrongWaiting = false
   /** Whether this process has read the topology from the consensus register. */
   #hasReadRegister = false
-  /** The boot number, which counts this node's process starts. 0 until it has been incremented in the store. */
-  #boot = 0
-  #bootLsn = 0
-  #bootAtMs = 0
+  #readAtMs = 0
+  readonly #boot: BootNumber
   #clientAddresses: ClientAddresses | undefined
   #readdressAtMs = Number.POSITIVE_INFINITY
   /**
@@ -160,7 +170,7 @@ export class CoordinatedNode {
    */
   #readdressProtocol = Number.POSITIVE_INFINITY
   readonly #earlyChanges: TopologyChangeRequest[] = []
-  #halted: string | undefined
+  #halted: HaltReason | undefined
 
   /**
    * Loads the node's identity and topology from the store, or stores a new identity if there is none.
@@ -177,6 +187,7 @@ export class CoordinatedNode {
       throw new RangeError(
         `this disk is of node ${id} in cluster ${clusterId}, not of ${options.id} in ${options.clusterId}`,
       )
+    this.#boot = new BootNumber(store, options.sink.event)
     const reservedTime = options.strong?.storage.reservedTime ?? 0
     if (options.health !== undefined)
       options.health.clock.lowerBoundMs = wallMsOf(Math.max(0, reservedTime - reservedAhead))
@@ -200,12 +211,8 @@ export class CoordinatedNode {
     return this.#halted === undefined ? this.#strong : undefined
   }
 
-  /**
-   * The reason why this node has stopped serving requests and its process should exit, or `undefined` while it runs.
-   * - `removed`: the topology does not contain this member any more.
-   * - `supplanted`: a later process of this node exists, so this disk is an old copy.
-   */
-  get halted(): string | undefined {
+  /** Why this node has stopped serving requests and its process should exit, or `undefined` while it runs. */
+  get halted(): HaltReason | undefined {
     return this.#halted
   }
 
@@ -278,16 +285,18 @@ export class CoordinatedNode {
       this.#node!.wakeAtMs,
       this.#health?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#heldUntilMs,
+      this.#boot.wakeAtMs,
+      this.#generations!.wakeAtMs,
     )
-    if (this.#boot === 0) return Math.min(wakeAtMs, this.#bootAtMs)
-    if (this.#coordination === undefined && this.#options.store.durableTicket >= this.#bootLsn) return 0
+    if (this.#coordination === undefined) return wakeAtMs
     return Math.min(
       wakeAtMs,
+      this.#needsTopology ? this.#readAtMs : Number.POSITIVE_INFINITY,
       this.#membership?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#coordination?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#recopy?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#copyPause?.wakeAtMs ?? Number.POSITIVE_INFINITY,
-      this.#options.strong === undefined || this.#awaitsTime
+      this.#options.strong === undefined || this.#isStrongWaiting
         ? Number.POSITIVE_INFINITY
         : (this.#strong?.wakeAtMs ?? this.#strongAtMs),
     )
@@ -329,40 +338,46 @@ export class CoordinatedNode {
 
   /** Starts a multi-master request. The result goes to the sink's `reply`, possibly before this call returns. */
   request(request: ClientRequest, now: Now): void {
-    if (this.#joining === undefined && this.#halted === undefined) this.#requestWhenTimeKnown(request, now)
+    if (this.#joining === undefined && this.#halted === undefined) this.#requestWhenConfirmed(request, now)
     else
       this.#options.sink.reply(request.id, {
         status: 'error',
         code: 'CASKADE_UNAVAILABLE',
-        message: this.#halted === undefined ? 'this node has not joined yet' : `this node is ${this.#halted}`,
+        message:
+          this.#halted === undefined ? 'this node has not joined yet' : `this node has stopped (${this.#halted})`,
       })
   }
 
-  #requestWhenTimeKnown(request: ClientRequest, now: Now): void {
-    const clock = this.#options.health?.clock
-    if (clock?.unconfirmedSinceMs === undefined && this.#heldRequests.length === 0) this.#node!.request(request, now)
+  #requestWhenConfirmed(request: ClientRequest, now: Now): void {
+    const isConfirmed =
+      this.#options.health?.clock.unconfirmedSinceMs === undefined && !this.#generations!.isChecking(now)
+    if (isConfirmed && this.#heldRequests.length === 0) this.#node!.request(request, now)
     else {
       this.#heldRequests.push(request)
       this.#heldUntilMs = Math.min(this.#heldUntilMs, request.deadlineMs)
     }
   }
 
+  /** Whether this node still waits for other members to confirm its clock or its disk. Both waits time out. */
+  #awaitsPeers(now: Now): boolean {
+    return this.#health?.awaitsTime(now) === true || this.#generations!.isChecking(now)
+  }
+
   /**
    * Runs the health timers, and returns the current time with any clock correction applied.
    *
-   * Also starts the requests that were waiting for other members to confirm this node's clock (`#heldRequests`). They
-   * start once the clock is confirmed, the confirmation has timed out (see `Health.awaitsTime`), or the earliest of
-   * their deadlines has passed.
+   * Also starts the requests that were waiting for other members (`#heldRequests`), once that wait has ended or the
+   * earliest of their deadlines has passed.
    */
-  #tickHealth(options: HealthOptions, inputNow: Now): Now {
-    const { clock } = options
-    this.#health ??= this.#makeHealth(options, this.#node!, inputNow)
-    const mayBeCorrected = this.#health.onTimer(inputNow)
+  #tickHealth(inputNow: Now): Now {
+    const options = this.#options.health
+    if (options !== undefined) this.#health ??= this.#makeHealth(options, this.#node!, inputNow)
+    const mayBeCorrected = this.#health?.onTimer(inputNow) === true
     const releases =
-      this.#heldRequests.length > 0 && (!this.#health.awaitsTime(inputNow) || inputNow.monotonicMs >= this.#heldUntilMs)
+      this.#heldRequests.length > 0 && (!this.#awaitsPeers(inputNow) || inputNow.monotonicMs >= this.#heldUntilMs)
     if (!mayBeCorrected && !releases) return inputNow
-    if (releases) clock.trust()
-    const now = { ...inputNow, wallMs: clock.now() }
+    if (releases) options?.clock.trust()
+    const now = { ...inputNow, wallMs: options?.clock.now() ?? inputNow.wallMs }
     if (releases) {
       this.#heldUntilMs = Number.POSITIVE_INFINITY
       for (const request of this.#heldRequests.splice(0)) this.#node!.request(request, now)
@@ -405,11 +420,13 @@ export class CoordinatedNode {
       this.#joining.tick(inputNow)
       return
     }
-    const { health } = this.#options
-    const now = health === undefined || this.#halted !== undefined ? inputNow : this.#tickHealth(health, inputNow)
+    const now = this.#halted === undefined ? this.#tickHealth(inputNow) : inputNow
     if (this.#halted === undefined) {
-      if (this.#coordination === undefined) this.#startCoordination(now)
-      else if (now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
+      if (this.#boot.onTimer(now)) this.#onBootStored(now)
+      else if (this.#coordination !== undefined && now.monotonicMs >= this.#readdressAtMs) this.#readdress(now)
+      if (now.monotonicMs >= this.#readAtMs && this.#needsTopology) this.#readRegister(now)
+      this.#generations!.onTimer(now)
+      this.#oldCopy!.onTimer(now)
       this.#membership?.onTimer(now)
       this.#relay?.onTimer(now)
       this.#recopy?.onTimer(now)
@@ -490,8 +507,17 @@ export class CoordinatedNode {
         of: (id) => this.#membership?.of(id) ?? 'alive',
         isUnreachable: (member) => this.#strong?.isDead(member) === true,
       },
+      handshake: {
+        provenMs: (member, repairedMs) => generations.provenMs(member, repairedMs),
+        get isolatedFromMs() {
+          return generations.isolatedFromMs
+        },
+      },
       ...(merges === undefined ? {} : { merges }),
     })
+    const generations: GenerationExchange = this.#makeGenerations(node)
+    this.#generations = generations
+    this.#oldCopy = this.#makeOldCopy(node, generations)
     if (relay !== undefined) node.register(Object.values(relayType), relay)
     this.#relay = relay
     this.#copyPause = this.#makeCopyPause(node)
@@ -511,10 +537,67 @@ export class CoordinatedNode {
     return pause
   }
 
+  #makeGenerations(node: MultiMasterNode): GenerationExchange {
+    const { store, random, config, health, strong } = this.#options
+    const { member: self } = this.#identity
+    const { repair, epoch } = node
+    const onPowerLoss = (members: ReadonlySet<number>): void =>
+      repair.reportLoss(
+        partitionsHitByPowerLoss(node.topology, self, members),
+        'a write quorum of the multi-master replicas has lost power',
+      )
+    const hadPowerLoss = store.lostUnsynced && strong?.config.durability === 'process' && strong.storage.hadPowerLoss
+    const generations = new GenerationExchange({
+      self,
+      store,
+      topology: () => node.topology,
+      send: node.send,
+      random,
+      intervalMs: config.node.generationIntervalMs,
+      fsync: health?.stateSync ?? { synced: () => store.durableTicket, sync: () => store.ticket },
+      hasRestarted: this.#boot.hasRestarted,
+      hadPowerLoss,
+      counters: () => ({ boot: this.#boot.value, mintingEpoch: epoch.epoch }),
+      fenceMs: (now) => repair.fenceClock.at(now.monotonicMs),
+      onSeen(mintingEpoch, fenceMs, now) {
+        epoch.onSeenByPeer(mintingEpoch)
+        repair.fenceClock.raise(fenceMs, now.monotonicMs)
+      },
+      onUnfencedWrites: (stampMs) => repair.onUnfencedWrites(stampMs),
+      // Wait for the gossip, which shows whether the original of this disk is still running.
+      onOldCopy: (boot, peerEpoch, now) =>
+        this.#membership?.hasReceivedState === true &&
+        this.#halted === undefined &&
+        this.#oldCopy!.onDetected(boot, peerEpoch, now),
+      onPowerLoss,
+    })
+    if (hadPowerLoss) onPowerLoss(new Set([self]))
+    repair.fenceClock.raise(generations.storedFenceMs)
+    node.local.beforeFirstWrite = (stampMs) => generations.beforeFirstWrite(stampMs)
+    node.holdRequestsWhile((now) => generations.isChecking(now))
+    node.register([messageType.generation], generations)
+    return generations
+  }
+
+  #makeOldCopy(node: MultiMasterNode, generations: GenerationExchange): OldCopyRecovery {
+    const { store, strong, sink, isGivenUp } = this.#options
+    return new OldCopyRecovery({
+      self: this.#identity.member,
+      store,
+      node,
+      boot: this.#boot,
+      journal: strong?.storage,
+      event: sink.event,
+      isConfirmedBy: (member) => generations.isConfirmedBy(member),
+      isGivenUp: (id) => isGivenUp?.(id) === true,
+      halt: (why) => this.#halt(why),
+    })
+  }
+
   #makeRelay(): Relay {
     return new Relay({
       self: this.#identity.member,
-      boot: () => this.#boot,
+      boot: () => this.#boot.value,
       sink: this.#options.sink,
       frameOf: (type, body) => this.#node!.outbox.bulkFrame(type, body),
       isDead: (id) => ['dead', 'left'].includes(this.#membership!.of(id)),
@@ -562,30 +645,20 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts the membership protocol and the topology consensus once the incremented count of process starts (the boot
-   * number) is durable. Other nodes need that number to distinguish this process from the previous one.
+   * Starts the membership protocol and the topology consensus once the boot number is durable. Other nodes need that
+   * number to distinguish this process from the previous one. An old copy takes another number, and gossips it anew.
    */
-  #startCoordination(now: Now): void {
-    const { store, sink } = this.#options
-    if (this.#boot === 0) {
-      if (now.monotonicMs < this.#bootAtMs) return
-      try {
-        this.#boot = incrementBoot(store)
-        this.#bootLsn = store.ticket
-      } catch (error) {
-        const code = storeErrorCode(error)
-        if (code === undefined) throw error
-        this.#bootAtMs = now.monotonicMs + bootRetryMs
-        sink.event('boot-not-counted', { code })
-      }
-      return
-    }
-    if (store.durableTicket < this.#bootLsn) return
+  #onBootStored(now: Now): void {
     const node = this.#node!
     this.#membership = this.#makeMembership(now)
-    this.#coordination = this.#makeCoordination(node)
-    const { membership, coordination } = { membership: this.#membership, coordination: this.#coordination }
-    node.register(Object.values(membershipType), membership)
+    node.register(Object.values(membershipType), this.#membership)
+    if (this.#coordination === undefined) this.#startCoordination(node, now)
+    else this.#onTopology(node.topology, now)
+  }
+
+  #startCoordination(node: MultiMasterNode, now: Now): void {
+    const coordination = this.#makeCoordination(node)
+    this.#coordination = coordination
     node.register(Object.values(coordinationType), coordination)
     node.rebalance.propose = (change, deadlineMs, onDone, at) =>
       coordination.change(change, this.#randomId(), deadlineMs, onDone, at)
@@ -605,7 +678,7 @@ export class CoordinatedNode {
     const run = Math.floor(random() * 2 ** 32)
     return new Membership(
       {
-        self: { id, incarnation, boot: this.#boot, run, address },
+        self: { id, incarnation, boot: this.#boot.value, run, address },
         config: config.membership,
         random,
         sink: {
@@ -614,7 +687,7 @@ export class CoordinatedNode {
             sink.event('verdict', { node, verdict })
             this.#strong?.onVerdict()
           },
-          supplanted: () => this.#onSupplanted(),
+          supplanted: (other, at) => this.#onSupplanted(other, at),
         },
       },
       now,
@@ -625,7 +698,7 @@ export class CoordinatedNode {
     const { config, random, store, sink } = this.#options
     return new Coordination({
       identity: this.#identity,
-      boot: this.#boot,
+      boot: this.#boot.value,
       topology: node.topology,
       store,
       send: node.send,
@@ -633,6 +706,7 @@ export class CoordinatedNode {
       random,
       config: config.proposer,
       etcdKey: this.#options.etcdKey,
+      mayVote: () => this.#oldCopy!.mayVote,
       adopt: (topology, now) => {
         node.adoptTopology(topology, now)
         sink.adopted(topology)
@@ -668,38 +742,43 @@ export class CoordinatedNode {
   }
 
   /**
-   * Starts the strong partitions, unless this node is still waiting to compare its wall clock with the other members'
-   * clocks. After a store error, such as a full disk, the start is retried later.
+   * Starts the strong partitions, unless this node is still waiting for the other members. After a store error, such as
+   * a full disk, the start is retried later.
    */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
-    this.#awaitsTime = this.#health?.awaitsTime(now) === true
-    if (now.monotonicMs < this.#strongAtMs || this.#awaitsTime) return
-    if (strong.storage.isDamaged && !this.#hasReadRegister) {
-      this.#strongAtMs = now.monotonicMs + readTimeoutMs
-      this.#readRegister(now)
-      return
-    }
+    this.#isStrongWaiting = this.#awaitsPeers(now) || this.#boot.isPending || this.#needsTopology
+    if (now.monotonicMs < this.#strongAtMs || this.#isStrongWaiting) return
     try {
+      this.#oldCopy!.beforeStrongStart()
       this.#strong = this.#makeStrong(strong, node, now)
+      this.#oldCopy!.afterStrongStart()
       this.#watchSyncs(strong)
     } catch (error) {
       const code = storeErrorCode(error)
       if (code === undefined) throw error
-      this.#strongAtMs = now.monotonicMs + bootRetryMs
+      this.#strongAtMs = now.monotonicMs + strongRetryMs
       this.#options.sink.event('strong-not-started', { code })
     }
   }
 
   /**
-   * Reads the latest topology by consensus, by proposing an empty change. A node with a corrupt replication log does
-   * this before it starts its partitions. The log may have lost the terms that the node has promised to leaders, and
-   * the latest topology gives an upper bound for them.
+   * Whether the latest topology must be read before the strong partitions start. A corrupt or outdated replication log
+   * may have lost the terms that the node has promised to leaders, and the latest topology gives an upper bound for them.
    */
+  get #needsTopology(): boolean {
+    if (this.#coordination === undefined || this.#strong !== undefined) return false
+    return this.#oldCopy!.needsTopology || (!this.#hasReadRegister && this.#options.strong?.storage.isDamaged === true)
+  }
+
+  /** Reads the latest topology by consensus, by proposing an empty change. */
   #readRegister(now: Now): void {
+    this.#readAtMs = now.monotonicMs + readTimeoutMs
+    const { isOldCopy } = this.#oldCopy!
     const onDone = (result: ChangeResult) => {
       if (result.status !== 'ok' || this.#node!.topology.epoch < result.epoch) return
       this.#hasReadRegister = true
-      this.#strongAtMs = 0
+      if (isOldCopy) this.#oldCopy!.onRegisterRead()
+      this.#isStrongWaiting = false
     }
     this.#coordination!.change(
       { type: 'rows', steps: [] },
@@ -715,7 +794,7 @@ export class CoordinatedNode {
     const partitions = new StrongPartitions({
       ...strong,
       self: this.#identity.member,
-      boot: this.#boot,
+      boot: this.#boot.value,
       topology: node.topology,
       liveness: this.#membership!,
       fitness: this.#health,
@@ -740,6 +819,8 @@ export class CoordinatedNode {
     const newest = presentMembers(topology)
     this.#membership!.syncMembers([...newest.values()], now)
     this.#relay?.adopt(topology)
+    this.#generations!.adopt()
+    this.#oldCopy!.adopt()
     this.#strong?.adopt(topology, now)
     if (protocolOf(topology) > this.#readdressProtocol) this.#readdressAtMs = 0
     if (newest.get(this.#identity.id)?.number !== this.#identity.member) this.#halt('removed')
@@ -762,24 +843,15 @@ export class CoordinatedNode {
     this.#coordination!.change(change, this.#randomId(), now.monotonicMs + readdressTimeoutMs, onDone, now)
   }
 
-  /**
-   * Wipes the member's stored state and halts, because a later process of this node has run on another copy of the data
-   * directory. This copy may be missing votes, write ids (version vector dots) and deletions, so its data must not be
-   * used. The next start joins as a new member.
-   */
-  #onSupplanted(): void {
-    const { store, sink } = this.#options
-    try {
-      wipeMemberState(store, this.#node!.topology.partitions)
-    } catch (error) {
-      const code = storeErrorCode(error)
-      if (code === undefined) throw error
-      sink.event('disk-not-emptied', { code })
-    }
-    this.#halt('supplanted')
+  /** Handles gossip about another process of this node, which either still runs elsewhere or had a later disk. */
+  #onSupplanted({ verdict, address, boot }: GossipUpdate, now: Now): void {
+    if (verdict === 'alive' && address !== this.#options.address) {
+      storeErrorOf(() => storeRivalAddress(this.#options.store, address))
+      this.#halt('supplanted')
+    } else if (this.#oldCopy!.onDetected(boot + 1, 0, now)) this.#generations!.skipGenerations()
   }
 
-  #halt(why: string): void {
+  #halt(why: HaltReason): void {
     this.#halted = why
     this.#options.sink.event('halted', { why })
   }

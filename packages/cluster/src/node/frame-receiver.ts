@@ -53,6 +53,8 @@ export class FrameReceiver {
    * the writes a wrong timestamp.
    */
   isAwaitingTime = (_now: Now): boolean => false
+  /** Whether reads and forwarded writes must wait, because this node's disk may still turn out to be an old copy. */
+  isCheckingDisk = (_now: Now): boolean => false
   /** Number of multi-master reads and replicated writes received from other nodes since startup. */
   requests = 0
   readonly #deps: MultiMasterDeps
@@ -156,7 +158,8 @@ export class FrameReceiver {
   }
 
   #isHeld(type: number, now: Now): boolean {
-    return type === messageType.forward && this.isAwaitingTime(now)
+    if (type === messageType.get) return this.isCheckingDisk(now)
+    return type === messageType.forward && (this.isAwaitingTime(now) || this.isCheckingDisk(now))
   }
 
   /** Dispatches one message. `#reader` must be positioned at the message body. */

@@ -1,15 +1,12 @@
-import { readU32, writeU32 } from '../multi-master/causality/vector-bytes.js'
 import type { NodeIdentity } from '../port/identity.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 import { decodeIdentity, decodePromise, encodeIdentity, encodePromise, type StoredPromise } from './identity-format.js'
 
 const identityName = 'identity'
-const bootName = 'boot'
 const foundingName = 'founding'
+const rivalName = 'rival'
 const wipedName = 'forgotten'
-/** Number of metadata entries that `wipeMemberState` lists and removes at a time. */
-const scanPageSize = 256
 
 /** The identity as stored on the node's disk. `member` and `incarnation` are 0 until the node has joined. */
 export interface StoredIdentity extends NodeIdentity {
@@ -59,38 +56,16 @@ export function storePromise(store: ReplicaStore, promise: StoredPromise): void 
   store.putMeta(foundingName, encodePromise(promise))
 }
 
-/**
- * Increments the boot number and returns it. The caller must wait until the write is durable before sending the number
- * in a message, so that no two processes of this node use the same number.
- */
-export function incrementBoot(store: ReplicaStore): number {
-  const stored = store.getMeta(bootName)
-  const boot = stored === undefined ? 1 : readU32(stored, 0) + 1
-  const bytes = new Uint8Array(4)
-  writeU32(bytes, 0, boot)
-  store.putMeta(bootName, bytes)
-  return boot
+/** Returns the address at which another process was last found to run as this node, if any. */
+export function storedRivalAddress(store: ReplicaStore): string | undefined {
+  const bytes = store.getMeta(rivalName)
+  return bytes && Buffer.from(bytes).toString()
 }
 
-/**
- * Wipes a data directory that is an outdated copy of a member's, so that the next start joins as a new member.
- * Otherwise the copy could resurrect records whose deletion it has missed. The identity is removed last: after a crash
- * during the wipe, the node again detects that its data is outdated, and repeats the wipe.
- */
-export function wipeMemberState(store: ReplicaStore, partitions: number): void {
-  for (let partition = 0; partition < partitions; partition++) store.dropPartition(partition)
-  for (let names = namesOf(store); names.length > 0; names = namesOf(store))
-    for (const name of names) store.removeMeta(name)
-  store.putMeta(wipedName, new Uint8Array(1))
-  store.removeMeta(identityName)
+export function storeRivalAddress(store: ReplicaStore, address: string): void {
+  store.putMeta(rivalName, Buffer.from(address))
 }
 
-/** Whether `wipeMemberState` has wiped this disk, and the node has no new identity yet. */
+/** Whether a release up to 0.4.0 has wiped this disk because it was an old copy. */
 export const wasWiped = (store: ReplicaStore): boolean =>
   store.getMeta(wipedName) !== undefined && store.getMeta(identityName) === undefined
-
-const namesOf = (store: ReplicaStore): string[] =>
-  store
-    .scanMeta('', undefined, scanPageSize)
-    .map(({ name }) => name)
-    .filter((name) => name !== identityName)

@@ -10,7 +10,12 @@ import { LocalReplica } from '../multi-master/replication/local-replica.js'
 import { Messenger } from '../multi-master/replication/messenger.js'
 import { Minter } from '../multi-master/replication/minter.js'
 import { MintingEpoch } from '../multi-master/replication/minting-epoch.js'
-import { isAlive, type MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
+import {
+  alwaysConfirmed,
+  type Handshake,
+  isAlive,
+  type MultiMasterDeps,
+} from '../multi-master/replication/multi-master-deps.js'
 import { Peers } from '../multi-master/replication/peers.js'
 import { RecordLoads } from '../multi-master/replication/record-loads.js'
 import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.js'
@@ -46,6 +51,7 @@ export interface MultiMasterNodeOptions {
   readonly liveness: Liveness
   /** Merge functions, by the names that buckets refer to. */
   readonly merges?: ReadonlyMap<string, MergeFunction>
+  readonly handshake?: Handshake
 }
 
 /**
@@ -89,7 +95,7 @@ export class MultiMasterNode {
   constructor(options: MultiMasterNodeOptions) {
     const { identity, config, random, store, sink, topology, liveness } = options
     this.#store = store
-    this.epoch = new MintingEpoch(store, identity.member)
+    this.epoch = new MintingEpoch(store, identity.member, random)
     const clock = new HybridClock(config.clockSkewMaxMs)
     const watermarks = new RepairWatermarks(store, topology.partitions)
     this.local = new LocalReplica(store, this.epoch, clock, watermarks, sink)
@@ -118,6 +124,7 @@ export class MultiMasterNode {
       sink,
       merges: options.merges ?? new Map(),
       random,
+      handshake: options.handshake ?? alwaysConfirmed,
       routes,
     }
     this.hints = new HintStore(this.#deps)
@@ -160,13 +167,14 @@ export class MultiMasterNode {
    */
   adoptTopology(topology: Topology, now: Now): void {
     if (topology.epoch <= this.topology.epoch) return
+    const before = this.#deps.routes
     this.#deps.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
     this.outbox.protocol = protocolOf(topology)
     this.#deps.peers.adopt(this.#deps.routes)
+    this.repair.adopt(before)
     this.gets.onTopology(now)
     this.minter.onTopology(inWholeMs(now))
-    this.repair.adopt()
     this.rebalance.adopt()
   }
 
@@ -189,6 +197,11 @@ export class MultiMasterNode {
    */
   holdWritesWhile(isAwaitingTime: (now: Now) => boolean): void {
     this.#frames.isAwaitingTime = isAwaitingTime
+  }
+
+  /** Delays the reads and forwarded writes of other nodes while this node's disk may still turn out to be an old copy. */
+  holdRequestsWhile(isCheckingDisk: (now: Now) => boolean): void {
+    this.#frames.isCheckingDisk = isCheckingDisk
   }
 
   readonly send: SendCold = (to, type, body, canWait) => {

@@ -58,6 +58,11 @@ export interface NodeConfig {
    * the hybrid clock.
    */
   readonly clockSkewMaxMs: number
+  /**
+   * Interval at which a member raises its generations. An old copy of its disk that lacks less than this looks like a
+   * power loss. The default is below the 10 s after which the health check would fsync the store anyway.
+   */
+  readonly generationIntervalMs: number
 }
 
 export const defaultNodeConfig: NodeConfig = {
@@ -78,4 +83,5 @@ export const defaultNodeConfig: NodeConfig = {
   recopyDiskShareMax: 0.85,
   drivesMoves: true,
   clockSkewMaxMs: 5000,
+  generationIntervalMs: 9000,
 }

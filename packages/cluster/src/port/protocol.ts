@@ -175,6 +175,16 @@ export const gates = {
     protocol: 10,
     text: "An unfinished change of a bucket's N can be taken back while nodes are dead.",
   },
+  /**
+   * Every member replies to the `generation` message, so a starting node waits for those replies. Older releases skip
+   * the message.
+   */
+  generations: { protocol: 10, text: 'A restarted node serves only once the others have confirmed its disk.' },
+  /** Every member mints above all fences, so fences and repaired times may advance while they lie in the future. */
+  fenceClock: {
+    protocol: 10,
+    text: 'Deleted multi-master records are collected even after a clock has left timestamps in the future.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -49,6 +49,7 @@ const essentialMetaNames = [
   'acceptor-accepted',
   'minting-epoch',
   'fenced',
+  'generations',
 ]
 const storeFile = /^(?:\d{6,}\.(?:sst|log)|MANIFEST-\d{6,}|CURRENT)$/
 

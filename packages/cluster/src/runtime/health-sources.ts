@@ -6,7 +6,7 @@ export function healthSources(
   state: Store,
   onSyncFailed: (error: unknown) => void,
 ): Pick<HealthOptions, 'cpuMs' | 'stateSync'> {
-  let synced = 0
+  let [started, synced] = [0, 0]
   return {
     cpuMs() {
       // Older Node versions report only the CPU time of all threads together.
@@ -17,8 +17,11 @@ export function healthSources(
     stateSync: {
       synced: () => synced,
       sync() {
-        state.sync().then(() => synced++, onSyncFailed)
-        return synced + 1
+        const count = ++started
+        state.sync().then(() => {
+          synced = Math.max(synced, count)
+        }, onSyncFailed)
+        return count
       },
     },
   }

@@ -181,6 +181,10 @@ export class LogJournal implements JournalStorage {
     })
   }
 
+  markDamaged(): void {
+    this.isDamaged = true
+  }
+
   markRecovered(): void {
     if (this.hadPowerLoss) this.#recordPowerLoss(false)
     if (this.#heldStore !== undefined) this.#trackStore(this.#heldStore)

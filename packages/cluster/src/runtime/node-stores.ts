@@ -6,6 +6,7 @@ import type { Runtime } from '@caskade/engine/internal'
 import { lazyImport } from '@caskade/engine/internal'
 import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
+import { generationsName } from '../node/generation-format.js'
 import { storedIdentity } from '../node/identity-store.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
@@ -19,6 +20,9 @@ import type { RunningNodeOptions } from './running-node-options.js'
 import { endStoredTransactions } from './stored-transactions.js'
 
 const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
+
+/** Metadata that its owner fsyncs in the background, so that requests do not wait for it. */
+const backgroundSynced = [crashesName, generationsName]
 
 export interface StoresNode {
   readonly runtime: Runtime
@@ -107,7 +111,7 @@ export class NodeStores {
     )
     this.#markerWriter = markerWriter
     const mustReachDisk = (name: string) => {
-      if (name.startsWith('hint/') || name.startsWith('hidden/') || name === crashesName) return false
+      if (name.startsWith('hint/') || name.startsWith('hidden/') || backgroundSynced.includes(name)) return false
       markerWriter.changed()
       return true
     }

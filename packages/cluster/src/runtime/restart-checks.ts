@@ -10,6 +10,10 @@ const wipeAdvice = 'start it with an empty data directory and --join'
 /** Error messages that say why a data directory has become unusable, and what to do. */
 export const haltMessages = {
   supplanted: `another process has taken the place of this node: ${wipeAdvice}`,
+  'old-copy':
+    'the data directory of this node is an old copy, such as a restored snapshot: start the node again, and it fetches what it has missed',
+  'old-first':
+    'the data directory of this node is an old copy, and the second node has newer records: give this node up there with "caskade node give-up"',
   removed: `the cluster has removed this node: ${wipeAdvice}`,
   givenUp: `the cluster has given up this node, and has gone on without its data: ${wipeAdvice}`,
 } as const
@@ -18,6 +22,8 @@ export interface RestartedMember {
   readonly id: NodeId
   /** The topology on the member's disk. */
   readonly topology: Topology | undefined
+  /** See `storedRivalAddress`. */
+  readonly rivalAddress: string | undefined
   readonly join: readonly Address[]
   readonly transport: PeerTransport
   readonly givenUp: GivenUpNodes
@@ -33,12 +39,16 @@ export async function checkRestart(member: RestartedMember): Promise<void> {
 }
 
 /**
- * Throws if the member was removed, or if this data directory is a copy whose original node still runs at the member's
- * address.
+ * Throws if the member was removed, or if this data directory is a copy whose original node still runs where it was
+ * last known to.
  */
-async function refuseCopy({ id, topology, transport }: RestartedMember): Promise<void> {
+async function refuseCopy({ id, topology, rivalAddress, transport }: RestartedMember): Promise<void> {
   const { address, state } = topology?.members.findLast((each) => each.id === id) ?? {}
   if (state === 'removed') throw new RangeError(haltMessages.removed)
+  await Promise.all([...new Set([address, rivalAddress])].map((each) => refuseOtherProcess(transport, each)))
+}
+
+async function refuseOtherProcess(transport: PeerTransport, address: string | undefined): Promise<void> {
   const last = address === undefined ? undefined : addressFrom(address)
   if (last === undefined) return
   try {

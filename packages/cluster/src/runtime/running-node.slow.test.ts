@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openStore, slotOfKey } from '@caskade/engine'
 import { afterEach, expect, test, vi } from 'vitest'
+import { BootNumber } from '../node/boot-number.js'
 import { CoordinatedNode } from '../node/coordinated-node.js'
-import { incrementBoot, storedIdentity, storeIdentity } from '../node/identity-store.js'
+import { storedIdentity, storeIdentity } from '../node/identity-store.js'
 import { partitionOfSlot } from '../placement/partition.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import { StoreError } from '../store/store-error.js'
@@ -274,7 +275,7 @@ test('a node whose place another process has taken ends, and does not start agai
   cpSync(data, copy, { recursive: true })
   // Increment the count of process starts (the boot number) in the copied data directory, as if a node had run on the
   // copy while the original was unreachable.
-  await changeState(copy, incrementBoot)
+  await changeState(copy, (store) => new BootNumber(store, () => {}).onTimer({ monotonicMs: 0, wallMs: 0 }))
   const newer = await Client.start(copy, [])
   expect(await newer.increment('key')).toBe('2')
   const address = vi.spyOn(PeerTransport.prototype, 'identify').mockRejectedValue(new Error('it does not answer'))

@@ -6,7 +6,15 @@ import { keyBytesMax, type Store } from '@caskade/engine'
 import { envOf, type InvariantError, lazyImport, onBrokenInvariant, realRuntime, until } from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
-import { dropIdentity, storedIdentity, storedPromise, storePromise, wasWiped } from '../node/identity-store.js'
+import { type FutureTimes, futureTimes } from '../health/future-times.js'
+import {
+  dropIdentity,
+  storedIdentity,
+  storedPromise,
+  storedRivalAddress,
+  storePromise,
+  wasWiped,
+} from '../node/identity-store.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import { partitionsRefusal } from '../node/node-info.js'
 import { clusterIdOf } from '../node/start-policy.js'
@@ -290,6 +298,17 @@ export class RunningNode extends NodeRequests {
     return this.core?.health?.clocks.offsetMs ?? 0
   }
 
+  /** How far the times that this node has stored or heard of lie in the future, because a clock was once ahead. */
+  get futureTimes(): FutureTimes {
+    const { now } = this
+    return futureTimes({
+      wallMs: now.wallMs,
+      fenceMs: this.core?.node?.repair.fenceClock.at(now.monotonicMs) ?? 0,
+      storeBehindMs: this.records.clock.behindMs ?? 0,
+      partitionTime: this.strong?.times.latest ?? 0,
+    })
+  }
+
   /** The address at which other nodes reach this one, as `HOST:PORT`. */
   get address(): string {
     const { listen, advertise } = this.#options
@@ -348,8 +367,15 @@ export class RunningNode extends NodeRequests {
       await this.#openDisk()
     } else if (this.#isBootstrapping) await this.#bootstrap(identity === undefined)
     else if (this.#hasRestarted) {
-      const transport = this.#transport
-      await checkRestart({ id: this.#id, topology: this.#stored, join: members, transport, givenUp: this.givenUp! })
+      const [transport, rivalAddress] = [this.#transport, storedRivalAddress(this.#stores.state!)]
+      await checkRestart({
+        id: this.#id,
+        topology: this.#stored,
+        rivalAddress,
+        join: members,
+        transport,
+        givenUp: this.givenUp!,
+      })
       await this.#openDisk()
       await this.#startMember()
     } else {
@@ -792,7 +818,7 @@ export class RunningNode extends NodeRequests {
     if (node?.halted !== undefined) {
       const { sink } = this.#options
       if (node.halted === 'removed' && sink.removed !== undefined) sink.removed()
-      else sink.failed(new Error(node.halted === 'removed' ? haltMessages.removed : haltMessages.supplanted))
+      else sink.failed(new Error(haltMessages[node.halted]))
       return never
     }
     const wakeAtMs = Math.min(this.progress.onTurn(now), node?.wakeAtMs ?? never)

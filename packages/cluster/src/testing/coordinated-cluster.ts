@@ -3,23 +3,25 @@ import { createTopology } from '../coordination/create-topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import { CoordinatedNode, defaultCoordinatedNodeConfig } from '../node/coordinated-node.js'
+import type { ClientRequest } from '../port/client-request.js'
 import type { NodeId } from '../port/identity.js'
+import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { Now } from '../port/now.js'
-import type { Result } from '../port/result.js'
+import type { Result, ValueResult } from '../port/result.js'
 import type { Topology } from '../port/topology.js'
 import { defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-deps.js'
 import type { StrongOptions } from '../strong/partitions/strong-partitions.js'
 import { deliver } from './deliver.js'
 import { ModelJournalStorage, ModelStrongStore } from './model-journal.js'
 import { ModelReplicaStore } from './model-replica-store.js'
-import { idOf } from './small-cluster.js'
+import { idOf, succeeded, text, valuesOf } from './small-cluster.js'
 
 const clusterId = '00c1a57e00000001'
 
 interface Machine {
   node: CoordinatedNode | undefined
   store: ModelReplicaStore
-  readonly strong: StrongOptions
+  readonly strong: ReturnType<typeof emptyStrongOptions>
 }
 
 /**
@@ -34,6 +36,8 @@ export class CoordinatedCluster {
   readonly first: Topology
   link: (from: number, to: number) => boolean = () => true
   frameMs = 1
+  /** How far each node's wall clock is ahead. */
+  readonly clockErrorsMs = new Map<number, number>()
   readonly #machines: Machine[] = []
   #wire: { from: number; to: number; frame: Uint8Array; atMs: number }[] = []
   #ids = 0
@@ -41,9 +45,14 @@ export class CoordinatedCluster {
 
   readonly #isStrong: boolean
   readonly #config: StrongConfig
+  readonly #nodeConfig: NodeConfig
 
   /** Starts `nodes` nodes, which create the cluster. */
-  constructor(nodes: number, { partitions = 4, strong = false, config = defaultStrongConfig } = {}) {
+  constructor(
+    nodes: number,
+    { partitions = 4, strong = false, config = defaultStrongConfig, nodeConfig = defaultNodeConfig } = {},
+  ) {
+    this.#nodeConfig = nodeConfig
     this.#config = config
     this.#isStrong = strong
     this.first = createTopology({
@@ -62,6 +71,37 @@ export class CoordinatedCluster {
     return this.#machines[number]!.store
   }
 
+  journal(number: number): ModelJournalStorage {
+    return this.#machines[number]!.strong.storage
+  }
+
+  /** Copies the node's disk. The returned function puts the copy back, after which the node must restart. */
+  snapshot(number: number): () => void {
+    const { store, strong } = this.#machines[number]!
+    const restores = [store, strong.storage, strong.store].map((each) => each.snapshot())
+    return () => {
+      for (const restore of restores) restore()
+    }
+  }
+
+  /** Sends a request for the bucket `b` to a node, and waits for the result. */
+  send(number: number, fields: Partial<ClientRequest>): Result {
+    const id = ++this.#ids
+    const request = { id, bucket: 'b', deadlineMs: this.nowMs + 2000, ...fields } as ClientRequest
+    this.node(number).request(request, this.#nowAt(number))
+    this.node(number).tick(this.#nowAt(number))
+    this.run(3000, () => this.results.has(id))
+    return this.results.get(id)!
+  }
+
+  put(number: number, key: string, value: string, more: object = {}): ValueResult {
+    return succeeded(this.send(number, { type: 'put', key: text(key), value: text(value), ...more }))
+  }
+
+  get(number: number, key: string, more: object = {}): string[] {
+    return valuesOf(this.send(number, { type: 'get', key: text(key), ...more }))
+  }
+
   /** Starts a node on its previous store, or on `options.store`. */
   start(number: number, options: { create?: Topology; store?: ModelReplicaStore; address?: string } = {}): void {
     const store = options.store ?? this.#machines[number]?.store ?? new ModelReplicaStore()
@@ -77,7 +117,7 @@ export class CoordinatedCluster {
       id: idOf(number),
       ...labels(number),
       ...(options.address === undefined ? {} : { address: options.address }),
-      config: defaultCoordinatedNodeConfig,
+      config: { ...defaultCoordinatedNodeConfig, node: this.#nodeConfig },
       random: () => this.#random.next(),
       store,
       seeds: this.first.members.map(({ id }) => id),
@@ -113,11 +153,11 @@ export class CoordinatedCluster {
       const due = this.#wire.filter(({ atMs }) => atMs <= this.nowMs)
       this.#wire = this.#wire.filter(({ atMs }) => atMs > this.nowMs)
       for (const { from, to, frame } of due)
-        deliver(frame, (bytes) => this.#machines[to]?.node?.receive(idOf(from), bytes, this.now))
+        deliver(frame, (bytes) => this.#machines[to]?.node?.receive(idOf(from), bytes, this.#nowAt(to)))
       const arrived = new Set(due.map(({ to }) => to))
       for (const [number, machine] of this.#machines.entries())
         if (machine?.node !== undefined && (arrived.has(number) || machine.node.wakeAtMs <= this.nowMs))
-          machine.node.tick(this.now)
+          machine.node.tick(this.#nowAt(number))
     }
   }
 
@@ -129,6 +169,11 @@ export class CoordinatedCluster {
 
   #send(from: number, to: number, frame: Uint8Array): void {
     if (this.link(from, to)) this.#wire.push({ from, to, frame, atMs: this.nowMs + this.frameMs })
+  }
+
+  #nowAt(number: number): Now {
+    const { now } = this
+    return { ...now, wallMs: now.wallMs + (this.clockErrorsMs.get(number) ?? 0) }
   }
 
   get now(): Now {
@@ -144,7 +189,9 @@ const putKey: StrongOptions['run'] = (store, key) => {
   return new Uint8Array()
 }
 
-function emptyStrongOptions(config: StrongConfig): StrongOptions {
+function emptyStrongOptions(
+  config: StrongConfig,
+): StrongOptions & { storage: ModelJournalStorage; store: ModelStrongStore } {
   const storage = new ModelJournalStorage()
   const store = new ModelStrongStore(storage)
   return { config, storage, store, run: putKey }

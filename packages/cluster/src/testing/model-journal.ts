@@ -102,6 +102,11 @@ export class ModelJournalStorage implements JournalStorage {
     this.completeSync()
   }
 
+  markDamaged(): void {
+    this.#add(damaged)
+    this.wasDamaged = true
+  }
+
   markRecovered(): void {
     this.#recoveredLsn = this.lsn
   }
@@ -224,6 +229,21 @@ export class ModelJournalStorage implements JournalStorage {
     this.#syncing = end
     this.#powerLossLsn = end
     this.#recoveredLsn = 0
+  }
+
+  /** Copies the log. The returned function puts the copy back, without the backlog, while the node is down. */
+  snapshot(): () => void {
+    const changes = this.#changes.slice(0, this.committedLsn - this.#begin)
+    const { version, syncedLsn } = this
+    const state = [this.#begin, this.#powerLossLsn, this.#recoveredLsn] as const
+    return () => {
+      this.#changes = [...changes]
+      ;[this.#begin, this.#powerLossLsn, this.#recoveredLsn] = state
+      Object.assign(this, { version, syncedLsn, committedLsn: this.lsn })
+      this.#syncing = syncedLsn
+      this.crashProcess()
+      this.backlog.clear()
+    }
   }
 
   get isDamaged(): boolean {
@@ -395,6 +415,16 @@ export class ModelStrongStore implements StrongStore {
     if (key === undefined) return
     this.#corruptKeys.add(key)
     this.wasDamaged = true
+  }
+
+  /** Copies the records. The returned function puts the copy back, while the node is down. */
+  snapshot(): () => void {
+    const [records, undo, { durableTicket }] = [new Map(this.#records), [...this.#undo], this]
+    return () => {
+      for (const key of new Set([...this.#records.keys(), ...records.keys()])) this.#replace(key, records.get(key))
+      this.#undo = [...undo]
+      this.#syncing = this.durableTicket = durableTicket
+    }
   }
 
   get isCorrupt(): boolean {

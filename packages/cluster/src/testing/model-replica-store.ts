@@ -294,6 +294,18 @@ export class ModelReplicaStore implements ReplicaStore {
     }
   }
 
+  /** Copies the disk. The returned function puts the copy back, while the node is down. */
+  snapshot(): () => void {
+    const copy = [...this.#partitions].map(([number, records]) => [number, new Map(records)] as const)
+    // A node that has written since its last open is running, and its copy has no mark of a clean stop.
+    const lostUnsynced = this.#lsn > 0 || this.#lostUnsynced
+    return () => {
+      this.wipe()
+      for (const [number, records] of copy) this.#partitions.set(number, new Map(records))
+      this.#lostUnsynced = lostUnsynced
+    }
+  }
+
   /** The partitions that are not empty, ascending. */
   partitions(): number[] {
     return [...this.#partitions.keys()].filter((partition) => partition !== metaPartition).sort((a, b) => a - b)

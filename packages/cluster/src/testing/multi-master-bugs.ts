@@ -22,7 +22,7 @@ export const multiMasterBugs = {
     'request.holders = route.membersMask;',
   ),
   'sibling-dropped-on-merge': local('mergeRecords(a, b, bucket.resolution', 'mergeRecords(a, b, lww'),
-  'epoch-not-bumped': inFile('minting-epoch.js')('this.#persist(this.#epoch + 1,', 'this.#persist(1,'),
+  'epoch-not-bumped': inFile('minting-epoch.js')('actorOf(this.#member, epoch)', 'actorOf(this.#member, 1)'),
   'late-reply-counted': inFile('request-table.js')(
     'this.#lastId = (this.#lastId + 1) & idMask;',
     'for (this.#lastId = 0; this.pending.has(this.#lastId); ) this.#lastId++;',
@@ -53,5 +53,15 @@ export const multiMasterBugs = {
   'absence-confirmed-without-repair': removalPolicy('value.stampMs <= response.repairedMs &&', ''),
   'unconfirmed-value-served': inFile('deleted-value-remover.js')('job.hides ?', 'false ?'),
   'refetch-waits-for-dead-owner': inFile('refetch.js')('>= gates.refetchWithoutDead.protocol', '< 0'),
+  'fences-of-peers-ignored': inFile('fence-clock.js')(
+    'if (fenceMs > stampMsMax / 2)',
+    'if (fenceMs > this.#clock.ms + 60_000 && monotonicMs)',
+  ),
+  'epoch-continued': inFile('minting-epoch.js')(
+    'seconds > highest &&',
+    'highest > 0 ? highest + 1 : seconds > highest &&',
+  ),
+  'old-copy-unnoticed': inFile('generation-exchange.js')('message.seen.generation > peer.generation', 'false'),
+  'read-keeps-purged-value': inFile('purged-values.js')('if (purged.length === 0)', 'if (true)'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

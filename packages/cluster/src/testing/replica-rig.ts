@@ -80,6 +80,8 @@ export class ReplicaRig {
   readonly store = new ModelReplicaStore()
   readonly verdicts = new Map<number, Verdict>()
   readonly unreachable = new Set<number>()
+  /** The members that run release 0.4.0. */
+  readonly oldReleases = new Set<number>()
   readonly events: string[] = []
   /** The answers to clients: the request's id, the status or error code, and any values. */
   readonly answers: string[] = []
@@ -109,13 +111,15 @@ export class ReplicaRig {
     })
     peers.adopt(routes)
     const clock = new HybridClock(config.clockSkewMaxMs)
-    this.epoch = new MintingEpoch(store, self)
+    this.epoch = new MintingEpoch(store, self, () => 0)
     const local = new LocalReplica(store, this.epoch, clock, new RepairWatermarks(store, claim.length), sink)
     const header = { clusterLow: 0, clusterHigh: 0, member: self, incarnation: 1, epoch: 1 }
     const outbox = new Outbox(header, config.peerBytesMax)
     const loads = new RecordLoads(store)
     const merges = new Map()
-    this.deps = { self, config, store, local, loads, clock, outbox, peers, sink, merges, random: () => 0, routes }
+    const handshake = { provenMs: (member: number, ms: number) => (this.oldReleases.has(member) ? undefined : ms) }
+    const random = () => 0
+    this.deps = { self, config, store, local, loads, clock, outbox, peers, sink, merges, random, handshake, routes }
     this.hints = new HintStore(this.deps)
     this.messenger = new Messenger(this.deps, this.epoch)
     this.trees = local.observer = new PartitionTrees(store, routes, config.pageRecordsMax)

@@ -13,6 +13,7 @@ export const messageType = {
   pull: 75,
   pulled: 76,
   repairReport: 77,
+  generation: 78,
   // Reserved ranges: 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health,
   // 120-121 relay. Each module lists its types in its own *-format.ts.
 } as const
@@ -32,6 +33,7 @@ const durableTypes: ReadonlySet<number> = new Set([
   messageType.accepted,
   messageType.pulled,
   messageType.repairReport,
+  messageType.generation,
 ])
 
 /**

@@ -175,6 +175,16 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'Check the latest writes of your application. With --durability sync they survive a power cut of several machines.',
   ],
   [
+    /^old-copy-detected$/,
+    'This node has started on an old copy of its disk. It fetches what it has missed from the other nodes.',
+    'Writes that no other node has are lost: "caskade status" says whether there may be any.',
+  ],
+  [
+    /^repaired-time-withdrawn$/,
+    'Another node has accepted writes while it was cut off, with a clock that was far behind. Repair spreads them.',
+    'No write is lost. Check the clock of that node with "caskade doctor".',
+  ],
+  [
     /^nodes-given-up$/,
     'Lost nodes were given up. Acknowledged writes may be lost with them.',
     'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',

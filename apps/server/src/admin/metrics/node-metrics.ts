@@ -58,6 +58,7 @@ export interface MetricSources {
   scrubbedAt: () => number
   tasks: () => readonly TaskStatus[]
   clockOffsetMs: () => number
+  timeAheadMs: () => number
   /** Returns the certificate's expiry in milliseconds since the epoch, or 0 if the node has no certificate. */
   certificateExpiresAt: () => number
   /** Returns the statistics of the change history, or `undefined` if the history is disabled. */
@@ -253,6 +254,11 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_clock_offset_seconds',
     'How far the clock of this node is ahead of those of most others. Negative: behind.',
     () => sources.clockOffsetMs() / 1000,
+  )
+  gauge(
+    'caskade_cluster_time_ahead_seconds',
+    'How far a write fence or a stored time lies in the future, because a clock was once ahead.',
+    () => sources.timeAheadMs() / 1000,
   )
 
   gauge(

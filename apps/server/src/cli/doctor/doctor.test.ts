@@ -56,6 +56,18 @@ test.each([
   expect(texts).toEqual(warnings.map((text) => expect.stringContaining(text)))
 })
 
+test('times that a wrong clock has left in the future are named', () => {
+  const nodes = [{}, { fenceAheadMs: 3_540_000 }, { storedTimeAheadMs: 20_000 }, { storedTimeAheadMs: 40_000 }]
+  const report = { nodes: nodes.map((each, i) => ({ node: i + 1, state: 'alive', ...each })) } as ClusterReport
+  expect(findingsOf(report, []).clocks).toMatchObject([
+    {
+      level: 'warning',
+      text: expect.stringMatching(/^The write fence of the multi-master buckets is 59 min in the future/),
+    },
+    { level: 'warning', text: expect.stringMatching(/^The stored time of nodes 3 and 4 is up to 40 s in the future/) },
+  ])
+})
+
 test('wrong addresses and a wrong clock are found', async () => {
   const other = await testNode()
   const { url } = await testNode({

@@ -2,7 +2,7 @@ import { clockOffsetMaxMs } from '@caskade/cluster/internal'
 import type { Checkup } from '../../admin/checkup.js'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { stallMessages } from '../../admin/cluster-summary.js'
-import { unfitMessages } from '../../admin/health-summary.js'
+import { futureFenceMessages, futureTimeMessages, unfitMessages } from '../../admin/health-summary.js'
 import { nodeNames } from '../../admin/node-names.js'
 import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
@@ -48,7 +48,7 @@ export function findingsOf(
     addresses: inspections.flatMap((inspection) => [...addressFindings(inspection, checkups)]),
     tls: tlsFindings(checkups),
     users: userFindings(checkups),
-    clocks: inspections.flatMap((inspection) => [...clockFindings(inspection)]),
+    clocks: [...inspections.flatMap((inspection) => [...clockFindings(inspection)]), ...futureTimeFindings(report)],
     disks: [
       ...pauseMessages(report.pausedCopies).map((text) => problem(text, pauseAdvice)),
       ...checkups.flatMap((checkup) => [...diskFindings(checkup)]),
@@ -162,6 +162,16 @@ function* clockFindings({ member, clockOffsetMs = 0 }: NodeInspection): Generato
     `The clock of node ${member.node} is ${how} that of this machine.`,
     'Run chrony or another NTP service on both. With a wrong clock, records expire at wrong times.',
   )
+}
+
+function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
+  for (const text of futureFenceMessages(nodes))
+    yield warning(
+      text,
+      'Keep all clocks right, and finish any upgrade. They catch up in twice that time, and no write is lost.',
+    )
+  for (const text of futureTimeMessages(nodes))
+    yield warning(text, 'Wait for the clocks to catch up, or see "A clock is wrong" in the runbooks.')
 }
 
 function* diskFindings({

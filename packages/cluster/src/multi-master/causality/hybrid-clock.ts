@@ -31,6 +31,8 @@ export class HybridClock {
    */
   refused = 0
   readonly #maxSkewMs: number
+  /** The highest time passed to `raise`. */
+  #floorMs = 0
 
   /** `maxSkewMs` is how far an observed timestamp may be ahead of this node's wall clock. */
   constructor(maxSkewMs: number) {
@@ -72,10 +74,11 @@ export class HybridClock {
 
   /**
    * Advances the clock to a timestamp from another node. Returns false and counts it in `refused` if it is more than
-   * `maxSkewMs` ahead of the wall clock, so that one wrong clock cannot advance the clocks of all nodes.
+   * `maxSkewMs` ahead of both the wall clock and the fences, so that one wrong clock cannot advance the clocks of all
+   * nodes.
    */
   observe(ms: number, logical: number, wallMs: number): boolean {
-    if (ms > wallMs + this.#maxSkewMs) {
+    if (ms > Math.max(wallMs, this.#floorMs) + this.#maxSkewMs) {
       this.refused++
       return false
     }
@@ -87,10 +90,11 @@ export class HybridClock {
   }
 
   /**
-   * Advances the clock to at least `ms`, regardless of the wall clock. This node rejects writes with timestamps up to
-   * `fencedMs`, so repair calls this, also after a restart, to keep new timestamps above that limit.
+   * Advances the clock to at least `ms`, regardless of the wall clock. Members reject writes with timestamps up to
+   * their fences, so `FenceClock` calls this to keep new timestamps above all of them.
    */
   raise(ms: number): void {
+    this.#floorMs = Math.max(this.#floorMs, ms)
     if (ms <= this.ms) return
     this.ms = ms
     this.logical = 0

@@ -105,7 +105,7 @@ export class DeletedValueRemover {
     const isTarget = !(route.readSets[0]! & (1 << route.members.indexOf(self)))
     const repairedMs = Math.max(0, ...responses.map((response) => response.repairedMs))
     // Skip tombstones and expired values, which `TombstoneCollection` purges.
-    const values = state.siblings.filter((value) => isVisible(value, repairedMs))
+    const values = state.siblings.filter((value) => isVisible(value, Math.min(repairedMs, local.watermarks.wallMs)))
     const withVerdict = (verdict: ValueVerdict) =>
       values.filter((value) => evaluateValue(value, responses, others.length, isTarget) === verdict)
     const hidden = job.hides ? withVerdict('unconfirmed') : []

@@ -1,6 +1,7 @@
 import type { Bucket } from '../../port/topology.js'
 import type { KeyedRecord } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import { recordTimestampMs } from '../record/read-record.js'
 import type { HintStore } from '../replication/hint-store.js'
 import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
@@ -40,11 +41,12 @@ export class PartitionHandoff {
    * caller may delete the records without an fsync, because the store makes the hints durable before the deletion.
    */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
-    const { routes, self, store, local, config, sink } = this.#deps
+    const { routes, self, store, local, config, sink, handshake } = this.#deps
     // Hints are needed only if this member was ever down for so long that its partitions were re-replicated without its
     // records. It may have missed topology changes and cannot tell which partitions those were, so it then creates
-    // hints for all that it drops.
-    if (!routes.member(self)?.outages?.times) return 'done'
+    // hints for all that it drops. An isolated old copy may also have taken writes for partitions that had long moved.
+    const fromMs = routes.member(self)?.outages?.times ? 0 : handshake.isolatedFromMs
+    if (fromMs === undefined) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`
     if (scanId !== this.#scanId) [this.#cursor, this.#earlierBytes] = [undefined, this.#hints.bytes]
@@ -59,9 +61,9 @@ export class PartitionHandoff {
     for (const { key, record } of page) {
       // Leave half of the hint capacity for client writes.
       if (this.#hints.bytes > config.hintBytesMax / 2) return 'no room'
-      const isRepaired = local.isRepaired(partition, record, bucket)
+      const isElsewhere = recordTimestampMs(record) < fromMs || local.isRepaired(partition, record, bucket)
       const freesSpace = this.#hints.bytes - this.#earlierBytes < fullDiskBytesMax
-      if (!isRepaired && this.#hints.add(replica, partition, key, record, bucket, freesSpace) !== replyStatus.ok)
+      if (!isElsewhere && this.#hints.add(replica, partition, key, record, bucket, freesSpace) !== replyStatus.ok)
         return 'no room'
       this.#cursor = key
     }

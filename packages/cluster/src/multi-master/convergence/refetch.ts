@@ -116,8 +116,13 @@ export class Refetch {
    */
   onLostWrites(): void {
     this.#isPaused = false
-    for (const partition of this.#deps.routes.topology.claim.keys()) {
-      this.#reportSoleReplicaLoss(partition)
+    this.start([...this.#deps.routes.topology.claim.keys()])
+  }
+
+  /** Schedules a refetch of these partitions. `cause` explains a loss in the log, unless the cause is corruption. */
+  start(partitions: readonly number[], cause?: string): void {
+    for (const partition of partitions) {
+      this.#reportSoleReplicaLoss(partition, cause)
       this.#repair.trees.discard(partition)
       if (!this.#redundancyOf(partition).isReplicated) continue
       if (storeErrorOf(() => this.#markIncomplete(partition)) === undefined) continue
@@ -125,6 +130,14 @@ export class Refetch {
       // `#begin` persists the mark before it discards any records.
       this.#deps.local.watermarks.incomplete.add(partition)
       this.#repair.trees.damaged(partition)
+    }
+  }
+
+  /** Reports that acknowledged writes may be lost in these partitions, except where that is already known. */
+  reportLoss(partitions: readonly number[], reason: string): void {
+    for (const partition of partitions.filter((each) => !this.#lost.has(each))) {
+      this.#lost.add(partition)
+      this.#deps.sink.event('writes-may-be-lost', { partition, reason })
     }
   }
 
@@ -306,12 +319,14 @@ export class Refetch {
     return this.#redundancyOf(partition).isReplicated || isDeparting(routes.member(self)!)
   }
 
-  #reportSoleReplicaLoss(partition: number): void {
+  #reportSoleReplicaLoss(partition: number, cause?: string): void {
     if (!this.#redundancyOf(partition).isSoleReplica) return
     this.#lost.add(partition)
     this.#deps.sink.event('writes-may-be-lost', {
       partition,
-      reason: 'the only copy of multi-master records is damaged',
+      reason: cause
+        ? `${cause}, and no other node has its multi-master records`
+        : 'the only copy of multi-master records is damaged',
     })
   }
 

@@ -30,7 +30,7 @@ class Rig extends ReplicaRig {
       blocked: new Set<number>(),
       pulledMs: new Map(),
     }
-    for (const member of members) this.rounds.onReport(member, { ...report, ...fields })
+    for (const member of members) this.rounds.onReport(member, { ...report, ...fields }, this.now)
     return this
   }
 
@@ -44,13 +44,13 @@ class Rig extends ReplicaRig {
 
 describe('repair rounds', () => {
   test('report to all other members four times per interval, and check eight times', () => {
-    const rig = new Rig().hear().hear({ wallMs: 700 }, [4])
+    const rig = new Rig().hear({ fencedMs: 500 }).hear({ wallMs: 700, fencedMs: 0 }, [4])
     rig.changeMember(5, { state: 'removed' })
-    rig.hear({ wallMs: 1 }, [5])
+    rig.hear({ wallMs: 1, fencedMs: 0 }, [5])
     rig.blocked = [0]
     rig.wake(1000)
     const report = { epoch: 2, wallMs: 1000, fencedMs: 600, blocked: new Set([0]), pulledMs: new Map() }
-    expect([rig.reports, rig.deps.clock.ms]).toEqual([[2, 3, 4].map((to) => ({ ...report, to })), 601])
+    expect([rig.reports, rig.deps.clock.ms]).toEqual([[2, 3, 4].map((to) => ({ ...report, to })), 651])
     const steps = [1099, 1100, 1200].map((ms) => [rig.wake(ms) !== undefined, rig.rounds.wakeAtMs])
     expect(steps).toEqual([
       [false, 1100],
@@ -61,8 +61,14 @@ describe('repair rounds', () => {
 
   test.each<[string, (rig: Rig) => unknown, number]>([
     ['all clocks are ahead of its own', (rig) => rig.hear({ wallMs: 5000 }), 900],
-    ['a member has not reported', (rig) => rig.hear({}, [2, 3, 4]), 0],
-    ['a report is of a later epoch', (rig) => rig.hear({}, [2, 3, 4]).hear({ epoch: 2 }, [5]), 0],
+    ['a member has not reported', (rig) => rig.hear({ fencedMs: 0 }, [2, 3, 4]), 0],
+    [
+      'a report is of a later epoch',
+      (rig) => rig.hear({ fencedMs: 0 }, [2, 3, 4]).hear({ epoch: 2, fencedMs: 0 }, [5]),
+      0,
+    ],
+    ['a member has a fence in the future', (rig) => rig.hear({ fencedMs: 5000 }, [2]), 5000],
+    ['such a fence is heard under protocol 9', (rig) => rig.hear({ fencedMs: 5000 }).adopt({ protocol: 9 }), 900],
     ['the disk is full', (rig) => Object.assign(rig.hear().store, { full: true }), 0],
   ])('if %s, set the right fence', (_, prepare, fencedMs) => {
     const rig = new Rig()
@@ -153,6 +159,48 @@ describe('repair rounds', () => {
       return `${rig.watermarks.repairedMs[0]} ${rig.repaired.length}`
     })
     expect(steps).toEqual(['0 0', '700 1', '700 1', '700 1', '700 1', '800 2'])
+  })
+})
+
+describe('with a fence in the future', () => {
+  test('the fence advances at half speed, and new timestamps stay half a grace period above it', () => {
+    const rig = new Rig().hear({ fencedMs: 5000 })
+    const steps = [1000, 1200, 3000].map((ms) => [rig.wake(ms)!.fencedMs, rig.deps.clock.ms])
+    expect(steps).toEqual([
+      [5000, 5051],
+      [5100, 5151],
+      [6000, 6051],
+    ])
+    expect([11_051, 11_052].map((ms) => rig.deps.clock.observe(ms, 0, 1000))).toEqual([true, false])
+  })
+
+  test.each([
+    [10, 5000],
+    [9, 900],
+  ])('the repaired time under protocol %i is %i', (protocol, repairedMs) => {
+    const rig = new Rig({ protocol })
+    rig.watermarks.raiseFence(5000)
+    rig.hear({ fencedMs: 5000, pulledMs: new Map([[0, 5000]]) }).wake(1000)
+    rig.pulls.end(true)
+    rig.wake(1200)
+    expect(rig.watermarks.repairedMs[0]).toBe(repairedMs)
+  })
+
+  test('values count as expired by the slowest clock, which the own earlier report does not hold back', () => {
+    const rig = new Rig().hear({ wallMs: 3000 }).hear({ wallMs: 2000 }, [3])
+    const steps = [1000, 2500].map((wallMs, i) => {
+      rig.wallMs = wallMs
+      rig.wake(1000 + 100 * i)
+      return [rig.watermarks.wallMs, rig.watermarks.slowestWallMs]
+    })
+    expect(steps).toEqual([
+      [1000, 1000],
+      [2500, 2000],
+    ])
+  })
+
+  test('a fence that no timestamp could exceed is ignored', () => {
+    expect(new Rig().hear({ fencedMs: 2 ** 47 }).wake(1000)!.fencedMs).toBe(900)
   })
 })
 

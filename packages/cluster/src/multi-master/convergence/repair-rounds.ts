@@ -1,10 +1,12 @@
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import type { Member } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
 import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { FenceClock } from './fence-clock.js'
 import type { PullScheduler } from './pull-scheduler.js'
 import { encodeRepairReport, type RepairReport } from './repair-format.js'
 
@@ -32,7 +34,7 @@ export interface RoundDeps {
  * cluster member reports to all others, and computes three timestamps in turn.
  *
  * 1. `fencedMs`: this member neither issues nor accepts new writes up to this timestamp. It is the slowest member's
- *    clock minus the grace period.
+ *    clock minus the grace period, or the time of the `FenceClock` if that is later.
  * 2. `pulledMs`: this member has every write of the partition up to this timestamp. It is the lowest `fencedMs` in the
  *    cluster at the start of the last complete fetch from all other replicas.
  * 3. `repairedMs`: all replicas of the partition have every write up to this timestamp, so tombstones up to it may be
@@ -40,6 +42,7 @@ export interface RoundDeps {
  */
 export class RepairRounds {
   wakeAtMs = 0
+  readonly fenceClock: FenceClock
   readonly #deps: MultiMasterDeps
   readonly #round: RoundDeps
   /** The latest anti-entropy progress report of each member, including this node. */
@@ -56,9 +59,11 @@ export class RepairRounds {
   constructor(deps: MultiMasterDeps, round: RoundDeps) {
     this.#deps = deps
     this.#round = round
+    this.fenceClock = new FenceClock(deps.clock, deps.config.tombstoneGraceMs, deps.local.watermarks.fencedMs)
   }
 
-  onReport(from: MemberNumber, report: RepairReport): void {
+  onReport(from: MemberNumber, report: RepairReport, now: Now): void {
+    this.fenceClock.raise(report.fencedMs, now.monotonicMs)
     if (report.epoch <= this.#deps.routes.epoch) this.#reports.set(from, report)
   }
 
@@ -78,6 +83,7 @@ export class RepairRounds {
     const intervalMs = config.repairIntervalMs
     this.wakeAtMs = now.monotonicMs + Math.min(checkEveryMaxMs, intervalMs / checksPerInterval)
     if (buckets.length === 0 || intervalMs === Number.POSITIVE_INFINITY) return
+    this.#readClocks(now)
     if (now.monotonicMs >= this.#nextReportAtMs) this.#report(now)
     // Skip partitions that are being moved, because their new replicas fetch all records anyway.
     const moving = new Set(moves.map(({ partition }) => partition))
@@ -91,19 +97,35 @@ export class RepairRounds {
     }
   }
 
+  #readClocks({ monotonicMs, wallMs }: Now): void {
+    const { local, self } = this.#deps
+    const reported = [...this.#reports].filter(([member]) => member !== self).map(([, report]) => report.wallMs)
+    local.watermarks.wallMs = wallMs
+    local.watermarks.slowestWallMs = Math.min(wallMs, ...reported)
+    this.fenceClock.at(monotonicMs)
+  }
+
+  /** Whether every member mints above all fences. A new member with release 0.4.0 knows only its wall clock. */
+  get #followsFences(): boolean {
+    return protocolOf(this.#deps.routes.topology) >= gates.fenceClock.protocol
+  }
+
   #report(now: Now): void {
-    const { routes, config, clock, local, self } = this.#deps
+    const { routes, config, local, self } = this.#deps
     this.#nextReportAtMs = now.monotonicMs + config.repairIntervalMs / reportsPerInterval
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
+    const fenceMs = Math.max(
+      slowestMs - config.tombstoneGraceMs,
+      this.#followsFences ? this.fenceClock.at(now.monotonicMs) : 0,
+    )
     // Persist `fencedMs` before sending the report, because that write also makes the records fetched so far durable.
     // The report says that this node has those records, and other members rely on it, so a power loss must not undo
     // them.
-    const reachesDisk =
-      storeErrorOf(() => local.watermarks.raiseFence(slowestMs - config.tombstoneGraceMs)) === undefined
+    const reachesDisk = storeErrorOf(() => local.watermarks.raiseFence(fenceMs)) === undefined
     const { fencedMs } = local.watermarks
-    clock.raise(fencedMs + 1)
+    this.fenceClock.raise(fencedMs, now.monotonicMs)
     const pulledMs = new Map<number, number>()
     for (const [partition, { replicaEpoch, ms }] of this.#pulled)
       if (reachesDisk && replicaEpoch === routes.replicaEpochOf(partition)) pulledMs.set(partition, ms)
@@ -134,7 +156,9 @@ export class RepairRounds {
 
   #advanceRepaired(partition: number, replicas: readonly MemberNumber[]): void {
     const { watermarks } = this.#deps.local
-    const ms = this.#lowest(replicas, partition, ({ pulledMs }) => pulledMs.get(partition) ?? 0)
+    const pulledMs = this.#lowest(replicas, partition, (report) => report.pulledMs.get(partition) ?? 0)
+    const isAhead = !this.#followsFences && pulledMs > watermarks.wallMs
+    const ms = isAhead ? watermarks.wallMs - this.#deps.config.tombstoneGraceMs : pulledMs
     if (ms <= watermarks.repairedMs[partition]!) return
     if (storeErrorOf(() => watermarks.markRepaired(partition, ms)) === undefined) this.#round.onRepaired(partition)
   }

@@ -7,7 +7,9 @@ import type { HintStore } from '../replication/hint-store.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { gainedPartitions, type RoutingTable } from '../replication/route.js'
 import { DeletedValueRemover } from './deleted-value-remover.js'
+import type { FenceClock } from './fence-clock.js'
 import { HiddenValues } from './hidden-values.js'
 import { PartitionDrop } from './partition-drop.js'
 import { PartitionHandoff } from './partition-handoff.js'
@@ -39,6 +41,7 @@ export class Repair implements ColdReceiver {
   readonly pulls: PullScheduler
   readonly collection: TombstoneCollection
   readonly poll: ReplicaPoll
+  readonly fenceClock: FenceClock
   readonly #hints: HintStore
   readonly #hidden: HiddenValues
   readonly #scrubs = new Map<string, ReplicaScrub>()
@@ -71,10 +74,7 @@ export class Repair implements ColdReceiver {
       trees: this.trees,
       pulls: this.pulls,
       epoch,
-      invalidate: (partition) => {
-        this.pulls.invalidate(partition)
-        this.#rounds.invalidate(partition)
-      },
+      invalidate: (partition) => this.#invalidate(partition),
     })
     this.#drop = new PartitionDrop(deps, this.trees, epoch, new PartitionHandoff(deps, hints))
     this.#rounds = new RepairRounds(deps, {
@@ -83,9 +83,7 @@ export class Repair implements ColdReceiver {
       blocked: () => [...hints.partitions.keys(), ...this.#drop.unchecked, ...watermarks.incomplete],
       onRepaired: (partition) => this.collection.schedule(partition),
     })
-    // This node rejects writes with timestamps up to `fencedMs`, which survives restarts. The hybrid clock must
-    // therefore start above it, regardless of the wall clock.
-    deps.clock.raise(watermarks.fencedMs + 1)
+    this.fenceClock = this.#rounds.fenceClock
   }
 
   get wakeAtMs(): number {
@@ -136,6 +134,36 @@ export class Repair implements ColdReceiver {
     storeErrorOf(() => this.#hints.recount())
   }
 
+  /** Refetches these partitions, whose records may be outdated. `reason` explains a loss in the log. */
+  refetch(partitions: readonly number[], reason: string): void {
+    this.#refetch.start(partitions, reason)
+  }
+
+  /** Reports that acknowledged writes may be lost in these partitions, except where that is already known. */
+  reportLoss(partitions: readonly number[], reason: string): void {
+    this.#refetch.reportLoss(partitions, reason)
+  }
+
+  /**
+   * Withdraws this node's claims to have every write from `stampMs` on, because a member has issued such timestamps
+   * without knowing this node's fence. Repair would otherwise take those writes for deleted values.
+   *
+   * @throws the store's errors
+   */
+  onUnfencedWrites(stampMs: number): void {
+    const { local, routes, sink } = this.#deps
+    if (stampMs > local.watermarks.fencedMs) return
+    const partitions = local.watermarks.repairedMs.filter((ms) => ms >= stampMs).length
+    for (const partition of routes.topology.claim.keys()) this.#invalidate(partition)
+    local.watermarks.withdrawFrom(stampMs)
+    if (partitions > 0) sink.event('repaired-time-withdrawn', { partitions, timeMs: stampMs })
+  }
+
+  #invalidate(partition: number): void {
+    this.pulls.invalidate(partition)
+    this.#rounds.invalidate(partition)
+  }
+
   /** Starts the scrub with this id unless it exists, and returns its progress. See `ReplicaScrub`. */
   scrub(id: string): ReplicaScrubProgress {
     if (!this.#scrubs.has(id)) this.#scrubs.set(id, new ReplicaScrub(this.#deps, this.pulls))
@@ -166,15 +194,18 @@ export class Repair implements ColdReceiver {
     return this.#unscanned.length > 0 || this.trees.isBuilding || this.damagedPartitions > 0
   }
 
-  adopt(): void {
-    this.trees.adopt(this.#deps.routes)
+  /** Switches to the topology in `deps.routes`. `before` is the previous one. */
+  adopt(before: RoutingTable): void {
+    const { routes, self, local } = this.#deps
+    storeErrorOf(() => local.watermarks.forget(gainedPartitions(before, routes, self)))
+    this.trees.adopt(routes)
     this.#drop.adopt()
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     if (member === 0) return
     if (type === messageType.pulled) this.pulls.onResponse(member, body, now)
-    else if (type === messageType.repairReport) this.#rounds.onReport(member, decodeRepairReport(body))
+    else if (type === messageType.repairReport) this.#rounds.onReport(member, decodeRepairReport(body), now)
     else
       this.#send(
         from,

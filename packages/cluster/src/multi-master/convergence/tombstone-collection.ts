@@ -1,5 +1,4 @@
 import { storeErrorOf } from '../../store/store-error.js'
-import { isCollectable } from '../record/collectable.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyPrefix, leafOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
@@ -74,7 +73,7 @@ export class TombstoneCollection {
         const after = last !== undefined && leafOfKey(last) === leaf ? last : keyPrefix(bucket, leaf)
         const page = store.scan(partition, after, pageSize, keyPrefix(bucket))
         for (const { key, record } of page) {
-          if (isCollectable(record, local.watermarks.repairedMs[partition]!)) {
+          if (local.watermarks.isCollectable(partition, record)) {
             local.purge(partition, key, record)
             this.collected++
           } else times.add(key, record)

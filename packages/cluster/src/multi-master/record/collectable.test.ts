@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { recordOf } from '../../testing/test-records.js'
-import { collectableAtMs, hasUnseenValueUpTo, isCollectable, isDeletion, isStampedUpTo } from './collectable.js'
+import { collectableAtMs, isCollectable, isDeletion, isStampedUpTo } from './collectable.js'
 
 const optional = (record: string | undefined) => (record === undefined ? undefined : recordOf(record))
 
@@ -25,18 +25,12 @@ test.each([
 })
 
 test.each([
-  ['A1 | A1=x@10', undefined, true],
-  ['A1 | A1=x@11', undefined, false],
-  ['A1 | A1-@5', undefined, false],
-  ['A1 | A1=x@5~10', undefined, false],
-  ['A1 | A1=x@5~11', undefined, true],
-  ['A2 | A2=x@5', 'A1 | A1=o@1', true],
-  ['A2 | A2=x@5', 'A2 B1 | B1=o@6', false],
-  ['A1 B1 | A1=x@5 B1=y@6', 'A1 | A1=x@5', true],
-  ['A1 B1 | A1=x@5 B1=y@6', 'B1 | B1=y@6', true],
-  ['A1 B1 | A1=x@5 B1=y@11', 'A1 | A1=x@5', false],
-])('%s has a value up to 10 that %s has not seen: %s', (received, local, expected) => {
-  expect(hasUnseenValueUpTo(recordOf(received), optional(local), 10)).toBe(expected)
+  ['A1 | A1=x@5~9', 8, false],
+  ['A1 | A1=x@5~9', 9, true],
+  ['A1 | A1-@9', 1, true],
+  ['A1 B1 | A1-@9 B1=y@5~9', 8, false],
+])('with a repaired time in the future, %s is collectable at the time %d: %s', (record, wallMs, expected) => {
+  expect(isCollectable(recordOf(record), 100, wallMs)).toBe(expected)
 })
 
 test.each([

@@ -1,5 +1,5 @@
 import { covers, emptyVector } from '../causality/version-vector.js'
-import { isVisible } from './read-record.js'
+import { hasVisibleSibling } from './read-record.js'
 import {
   decodeRecord,
   expiresFlag,
@@ -15,10 +15,12 @@ import { compareWinners } from './record-state.js'
 
 /**
  * Whether a record may be purged: each sibling is timestamped up to `throughMs`, and is a tombstone or has expired by
- * then. `throughMs` is the timestamp up to which all replicas have every write. No local clock is involved, so all
- * replicas decide alike.
+ * then. `throughMs` is the timestamp up to which all replicas have every write. It may lie in the future, so a value
+ * must also have expired by `wallMs`.
  */
-export const isCollectable = (record: Uint8Array, throughMs: number): boolean => collectableAtMs(record) <= throughMs
+export function isCollectable(record: Uint8Array, throughMs: number, wallMs = throughMs): boolean {
+  return collectableAtMs(record) <= throughMs && (wallMs >= throughMs || !hasVisibleSibling(record, wallMs))
+}
 
 /**
  * Returns the timestamp up to which all replicas must have every write before the record may be purged (see
@@ -33,17 +35,6 @@ export function collectableAtMs(record: Uint8Array): number {
     atMs = Math.max(atMs, readStampMs(record, at), flags & tombstoneFlag ? 0 : readExpiresAt(record, at))
   }
   return atMs
-}
-
-/**
- * Whether the record `received` has an old value that the record `local` has not seen. Old means that the value was
- * written no later than `throughMs`, and had not expired by then.
- */
-export function hasUnseenValueUpTo(received: Uint8Array, local: Uint8Array | undefined, throughMs: number): boolean {
-  const history = local === undefined ? emptyVector : decodeRecord(local).history
-  return decodeRecord(received).siblings.some(
-    (each) => each.stampMs <= throughMs && isVisible(each, throughMs) && !covers(history, each.actor, each.counter),
-  )
 }
 
 /**

@@ -5,9 +5,11 @@ import type { Bucket } from '../../port/topology.js'
 import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { type Context, coversSession } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
+import { purgedValues, type RepairedRecord, withoutPurgedValues } from '../record/purged-values.js'
 import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
 import type { MultiMasterDeps } from './multi-master-deps.js'
+import { suspicion } from './peers.js'
 import { intersectsReadQuorums, isQuorum, responsesNeeded } from './quorum.js'
 import { isTopologyMismatch, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
@@ -59,12 +61,19 @@ interface PendingRead extends PendingRequest {
    * timestamp, and this is the highest so far.
    */
   repairedMs: number
+  /** As `repairedMs`, but only of the replicas that are counted in `merged`, and limited by `Handshake.provenMs`. */
+  provenMs: number
+  /** Whether one replica has a value that another has deleted and purged. */
+  isDisputed: boolean
+  /** The response of each replica by its bit, if this read repeats a disputed one. */
+  readonly responses: Map<number, RepairedRecord> | undefined
   isRepairing: boolean
   /**
    * This node's own record, which counts as a response once `localLsn` is durable. `localLsn` is Infinity if no local
    * response is pending.
    */
   localRecord: Uint8Array | undefined
+  localRepairedMs: number
   localLsn: number
 }
 
@@ -92,8 +101,11 @@ export class GetCoordinator {
     this.#messenger = messenger
   }
 
-  /** Starts a read. `avoided` is a bit mask of replicas to query only if the others are too few. */
-  start(read: ClientRead, now: Now, avoided = 0): void {
+  /**
+   * Starts a read. `avoided` is a bit mask of replicas to query only if the others are too few. With `isDisputed`, it
+   * queries all others.
+   */
+  start(read: ClientRead, now: Now, avoided = 0, isDisputed = false): void {
     const { routes } = this.#deps
     const { key, deadlineMs } = read
     const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
@@ -120,12 +132,17 @@ export class GetCoordinator {
       merged: undefined,
       holders: 0,
       repairedMs: 0,
+      provenMs: 0,
+      isDisputed: false,
+      responses: isDisputed ? new Map() : undefined,
       isRepairing: false,
       localRecord: undefined,
+      localRepairedMs: 0,
       localLsn: Number.POSITIVE_INFINITY,
     }
     this.table.add(request)
-    this.#queryEnough(request)
+    if (isDisputed) this.#sendTo(request, unqueried(request))
+    else this.#queryEnough(request)
     request.queriedFirst = request.queried & ~avoided
     this.#scheduleHedge(request, now)
     this.#check(request, now)
@@ -191,10 +208,11 @@ export class GetCoordinator {
       ? local.applyRepair(partition, key, request.merged!, bucket)
       : local.readOwned(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
-      this.#recordResponse(request, bit, status, undefined)
+      this.#recordResponse(request, bit, status, undefined, 0)
       return
     }
-    request.repairedMs = Math.max(request.repairedMs, local.watermarks.repairedMsFor(partition, bucket))
+    request.localRepairedMs = local.watermarks.repairedMsFor(partition, bucket)
+    request.repairedMs = Math.max(request.repairedMs, request.localRepairedMs)
     request.localRecord = request.isRepairing ? undefined : local.record
     request.localLsn = local.lsnOf(partition, key)
     this.#countLocal(request)
@@ -217,28 +235,61 @@ export class GetCoordinator {
   #countLocal(request: PendingRead): boolean {
     if (request.localLsn > this.#deps.store.durableTicket) return false
     request.localLsn = Number.POSITIVE_INFINITY
-    this.#recordResponse(request, bitOf(request.route, this.#deps.self), replyStatus.ok, request.localRecord)
+    const bit = bitOf(request.route, this.#deps.self)
+    this.#recordResponse(request, bit, replyStatus.ok, request.localRecord, request.localRepairedMs)
     return true
   }
 
-  #recordResponse(request: PendingRead, bit: number, status: number, record: Uint8Array | undefined): void {
+  #recordResponse(
+    request: PendingRead,
+    bit: number,
+    status: number,
+    record: Uint8Array | undefined,
+    repairedMs: number,
+  ): void {
     if (request.isRepairing) {
       if (status === replyStatus.ok) request.holders |= bit
       else if (status === replyStatus.diskFull || status === replyStatus.exhausted) request.unwritable |= bit
     } else if (status === replyStatus.ok) {
       request.responded |= bit
-      if (record !== undefined) this.#merge(request, bit, record)
+      if (request.responses === undefined) this.#merge(request, bit, record, repairedMs)
+      else this.#mergeDisputed(request, request.responses.set(bit, { record, repairedMs }))
+      request.provenMs = Math.max(request.provenMs, repairedMs)
     } else {
       request.failed |= bit
     }
   }
 
-  #merge(request: PendingRead, bit: number, record: Uint8Array): void {
+  #merge(request: PendingRead, bit: number, record: Uint8Array | undefined, repairedMs: number): void {
     const before = request.merged
-    const isEqual = before !== undefined && sameBytes(before, record)
-    if (!isEqual) request.merged = before ? this.#deps.local.merge(before, record, request.bucket) : record
+    if (before !== undefined && record !== undefined && sameBytes(before, record)) {
+      request.holders |= bit
+      return
+    }
+    const { wallMs } = this.#deps.local.watermarks
+    if (before !== undefined && purgedValues(before, record, repairedMs, wallMs).length > 0) request.isDisputed = true
+    if (record === undefined) return
+    if (request.provenMs > 0 && purgedValues(record, before, request.provenMs, wallMs).length > 0)
+      request.isDisputed = true
+    request.merged = before ? this.#deps.local.merge(before, record, request.bucket) : record
     if (request.merged !== before) request.holders = 0
-    if (isEqual || request.merged === record) request.holders |= bit
+    if (request.merged === record) request.holders |= bit
+  }
+
+  /**
+   * Merges all responses again, without the values that were deleted. Their holders have lost the tombstone after the
+   * other replicas purged it, for example with an old copy of a disk.
+   */
+  #mergeDisputed(request: PendingRead, responses: ReadonlyMap<number, RepairedRecord>): void {
+    const { local } = this.#deps
+    const all = [...responses.values()]
+    const records = all.flatMap(
+      ({ record }) => (record && withoutPurgedValues(record, all, local.watermarks.wallMs)) ?? [],
+    )
+    const merged = records.length === 0 ? undefined : records.reduce((a, b) => local.merge(a, b, request.bucket))
+    request.merged = merged
+    request.holders = 0
+    for (const [bit, { record }] of responses) if (merged && record && sameBytes(merged, record)) request.holders |= bit
   }
 
   onReply(from: MemberNumber, { id, status, record, repairedMs }: Reply, now: Now): void {
@@ -252,7 +303,7 @@ export class GetCoordinator {
     }
     if (isTopologyMismatch(status)) this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     request.repairedMs = Math.max(request.repairedMs, repairedMs)
-    this.#recordResponse(request, bit, status, record)
+    this.#recordResponse(request, bit, status, record, this.#deps.handshake.provenMs(from, repairedMs) ?? 0)
     if (status !== replyStatus.ok && !request.isRepairing) this.#queryEnough(request)
     this.#check(request, now)
   }
@@ -264,8 +315,13 @@ export class GetCoordinator {
       return
     }
     if (!request.isRepairing) {
-      if (!hasEnoughResponses(request, request.responded)) return
-      if (read.session !== undefined && !coversSession(request.merged, read.session, request.repairedMs)) {
+      if (request.isDisputed) {
+        this.table.remove(request)
+        this.start(read, now, request.avoided, true)
+        return
+      }
+      if (!hasEnoughResponses(request, request.responded) || this.#awaitsDispute(request, now)) return
+      if (read.session !== undefined && !coversSession(request.merged, read.session, this.#sessionMs(request))) {
         this.#queryBest(request)
         this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
         return
@@ -277,6 +333,25 @@ export class GetCoordinator {
     if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, r))
       this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs))
     else if (request.unwritable !== 0) this.#retryWithoutHolders(request, now)
+  }
+
+  /** Whether the repetition of a disputed read should wait for more replicas, which it does until the first resend. */
+  #awaitsDispute({ responses, route, responded, failed, beganAtMs }: PendingRead, now: Now): boolean {
+    const { config, peers, self } = this.#deps
+    if (responses === undefined || now.monotonicMs >= beganAtMs + config.resendIntervalMs) return false
+    const missing = route.readSets[0]! & ~(responded | failed)
+    return route.members.some(
+      (each, i) => missing & (1 << i) && (each === self || peers.suspicionOf(each) === suspicion.none),
+    )
+  }
+
+  /**
+   * Returns the time up to which a session's missing writes count as purged. Until the first repair round after an
+   * upgrade, that is the old release's repaired time, once no replica is left to ask.
+   */
+  #sessionMs({ repairedMs, responded, route }: PendingRead): number {
+    const isExhausted = repairedMs === 0 && (route.readSets[0]! & ~responded) === 0
+    return isExhausted ? this.#deps.local.watermarks.legacyRepairedMs : repairedMs
   }
 
   /**

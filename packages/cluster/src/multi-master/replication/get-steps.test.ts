@@ -236,3 +236,66 @@ test('a read whose own record turns out to be corrupt after its load asks anothe
   load()
   expect(rig.sent()).toEqual(gets(2))
 })
+
+test.each<[string, string | undefined, number, string]>([
+  ['has purged it too', undefined, 5, '7 notFound'],
+  ['is new', undefined, 0, '7 notFound'],
+  ['has it too', x, 5, '7 ok x'],
+])(
+  'if one replica has a value that another has purged, all are asked, and the third %s',
+  (_, third, repairedMs, answer) => {
+    for (const order of [1, -1]) {
+      const rig = started()
+      const steps = [() => rig.replied(1, x), () => rig.replied(2, undefined, 'ok', 5)].sort(() => order)
+      expect(steps.map((step) => step())).toEqual([[], gets(1, 2, 3)])
+      expect([...steps.map((step) => step()), rig.answers.length]).toEqual([[], [], 0])
+      rig.replied(3, third, 'ok', repairedMs)
+      expect(rig.answers).toEqual([answer])
+    }
+  },
+)
+
+test('a read of a purged value waits 200 ms for a silent replica, and not for a dead one', () => {
+  const answers = [false, true].map((isDead) => {
+    const rig = started()
+    if (isDead) rig.verdicts.set(3, 'dead')
+    for (let i = 0; i < 2; i++)
+      for (const [member, record] of [x, undefined].entries()) rig.replied(member + 1, record, 'ok', 5)
+    return [1199, 1200].map((ms) => rig.wake(ms) && rig.answers.length)
+  })
+  expect(answers).toEqual([
+    [0, 1],
+    [1, 1],
+  ])
+})
+
+test('a read leaves out a purged sibling by its own repaired time, and repairs the holder', () => {
+  const rig = new Rig().put({ k: y })
+  rig.watermarks.markRepaired(0, 1)
+  rig.start()
+  expect([rig.replied(2, both), rig.replied(2, both)]).toEqual([gets(2, 3), []])
+  expect(rig.replied(3, y, 'ok', 1)).toEqual([2, 3].map((member) => `${member} replicate k A1 B1 | B1=y@2`))
+  for (const member of [2, 3]) rig.replied(member)
+  expect(rig.answers).toEqual(['7 ok y'])
+})
+
+test('the repaired time of release 0.4.0 hides no value', () => {
+  const rig = started()
+  rig.oldReleases.add(2)
+  expect([rig.replied(1, x), rig.replied(2, undefined, 'ok', 5)]).toEqual([[], [`2 replicate k ${x}`]])
+})
+
+test.each([
+  [2, ['7 notFound']],
+  [1, []],
+])(
+  'a session read after an upgrade from a repaired time of %i, with all replicas asked, gives %j',
+  (legacyMs, answers) => {
+    const rig = new Rig({ self: 4 })
+    Object.assign(rig.watermarks, { legacyRepairedMs: legacyMs })
+    rig.start({ r: 1, session })
+    expect([rig.replied(1), rig.replied(2), rig.answers.length]).toEqual([gets(2), gets(3), 0])
+    rig.replied(3)
+    expect(rig.answers).toEqual(answers)
+  },
+)

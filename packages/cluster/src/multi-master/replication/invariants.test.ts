@@ -46,7 +46,7 @@ test('a node restarts above its stored fence, even if its clock is far behind', 
   const fencedMs = cluster.wallMs + 1e9
   cluster.nodes[1]!.local.watermarks.raiseFence(fencedMs)
   cluster.start(1)
-  expect(cluster.put(1, 'k', 'v')).toMatchObject({ status: 'ok', timestampMs: fencedMs + 1 })
+  expect(cluster.put(1, 'k', 'v')).toMatchObject({ status: 'ok', timestampMs: fencedMs + 30_001 })
 })
 
 test('a minted dot that is not above the counter floor breaks an invariant, and is not stored', () => {

@@ -8,11 +8,12 @@ import { treatmentOf } from '../../store/store-error-policy.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import { hasUnseenValueUpTo, isCollectable, isDeletion, isStampedUpTo } from '../record/collectable.js'
+import { isDeletion, isStampedUpTo } from '../record/collectable.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type MintParams, mintRecord } from '../record/mint-record.js'
 import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
+import { purgedValues } from '../record/purged-values.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { siblingCountOf } from '../record/record-format.js'
@@ -43,6 +44,11 @@ export class LocalReplica {
    */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
+  /**
+   * Called once, with a lower bound of all timestamps of this process, before its first write is stored. If it throws a
+   * store error, the write fails.
+   */
+  beforeFirstWrite: ((stampMs: number) => void) | undefined
   readonly watermarks: RepairWatermarks
   readonly counters: ResolutionCounters = { lwwLosses: 0, reusedDots: 0 }
   readonly #store: ReplicaStore
@@ -112,7 +118,7 @@ export class LocalReplica {
     const hasDeletedSibling =
       siblingCountOf(record) > 1 &&
       this.#read(partition, key) !== replyStatus.damaged &&
-      hasUnseenValueUpTo(record, this.record, this.watermarks.repairedMsFor(partition, bucket))
+      this.#hasPurgedValue(partition, record, bucket)
     return hasDeletedSibling ? replyStatus.overloaded : this.mergeAndStore(partition, key, record, bucket)
   }
 
@@ -123,8 +129,7 @@ export class LocalReplica {
   mergeAndStore(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
     const status = this.#read(partition, key)
     const before = this.record
-    if (status === replyStatus.absent && isCollectable(record, this.watermarks.repairedMs[partition]!))
-      return replyStatus.ok
+    if (status === replyStatus.absent && this.watermarks.isCollectable(partition, record)) return replyStatus.ok
     if (status === replyStatus.absent) return this.put(partition, key, before, record)
     if (status !== replyStatus.ok) return status
     const merged = this.merge(before!, record, bucket)
@@ -142,8 +147,16 @@ export class LocalReplica {
     const isObsolete =
       this.isRepaired(partition, record, bucket) &&
       this.read(partition, key) !== replyStatus.damaged &&
-      (this.record === undefined || hasUnseenValueUpTo(record, this.record, this.watermarks.repairedMs[partition]!))
+      (this.record === undefined || this.#hasPurgedValue(partition, record, bucket))
     return isObsolete ? replyStatus.ok : this.applyWrite(partition, key, record, bucket)
+  }
+
+  /** Whether a received record has a value that was deleted and purged here. The local record must be in `record`. */
+  #hasPurgedValue(partition: number, received: Uint8Array, bucket: Bucket): boolean {
+    const { watermarks } = this
+    return (
+      purgedValues(received, this.record, watermarks.repairedMsFor(partition, bucket), watermarks.wallMs).length > 0
+    )
   }
 
   /** Whether periodic anti-entropy has proved that every replica received all writes in the record. */
@@ -175,7 +188,7 @@ export class LocalReplica {
     const { restoredRecord } = write
     const dots = restoredRecord?.values.length ?? 1
     try {
-      this.#epoch.reserve(dots)
+      this.#epoch.reserve(dots, wallMs)
     } catch (error) {
       return statusOf(error)
     }
@@ -203,9 +216,21 @@ export class LocalReplica {
     if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#mintParams.clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
     if (isNewWrite) this.#checkNewWrite(base, record)
-    return record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)
-      ? replyStatus.tooLarge
-      : this.put(partition, key, before, record)
+    if (record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)) return replyStatus.tooLarge
+    if (isNewWrite && this.beforeFirstWrite !== undefined) return this.#putFirst(partition, key, record)
+    return this.put(partition, key, before, record)
+  }
+
+  #putFirst(partition: number, key: Uint8Array, record: Uint8Array): ReplyStatus {
+    try {
+      this.beforeFirstWrite!(this.#mintParams.clock.ms)
+    } catch (error) {
+      return statusOf(error)
+    }
+    this.beforeFirstWrite = undefined
+    // Read the old record again, because a write to the store invalidates borrowed bytes.
+    if (this.#read(partition, key) === replyStatus.damaged) return replyStatus.damaged
+    return this.put(partition, key, this.record, record)
   }
 
   #checkNewWrite(base: Uint8Array | undefined, record: Uint8Array): void {

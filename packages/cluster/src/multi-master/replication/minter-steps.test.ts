@@ -65,7 +65,7 @@ test('a write is answered with both siblings after w replicas have it, and forgo
 
 test('the own replica counts only once its record is durable', () => {
   const rig = new Rig()
-  rig.epoch.raise()
+  rig.epoch.reserve(0, 0)
   rig.store.sync()
   rig.store.slow = true
   rig.start()

@@ -1,51 +1,86 @@
 import { expect, test } from 'vitest'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
-import { epochOfActor } from '../causality/actor.js'
-import { MintingEpoch } from './minting-epoch.js'
+import { actorOf } from '../causality/actor.js'
+import { counterMax, readU48 } from '../causality/vector-bytes.js'
+import { firstEpochAfter, MintingEpoch } from './minting-epoch.js'
 
-/** Simulates a node start on the store, and returns the epoch that the node's new dots would carry. */
-function open(store: ModelReplicaStore): number {
-  const epoch = new MintingEpoch(store, 1)
-  store.sync()
-  return epochOfActor(epoch.actor)
+const atSecond = (seconds: number): number => Date.UTC(2020, 0) + 1000 * seconds
+const open = (store: ModelReplicaStore, random = 0): MintingEpoch => new MintingEpoch(store, 2, () => random)
+
+function mint(epoch: MintingEpoch, seconds = 0): number {
+  epoch.reserve(1, atSecond(seconds))
+  return epoch.epoch
 }
 
-test('an open that may have lost writes raises the epoch, even if nothing is minted afterwards', () => {
+test.each([
+  ['the clock if it is higher', 100, 101, 0.5, 101],
+  ['a random step if the clock is not higher', 100, 100, 0.5, 2149],
+  ['at least the next one', 100, 5, 0, 101],
+  ['at most 4096 more', 100, 5, 0.99999, 4196],
+  ['the clock until 2088', 100, 2 ** 31 - 1, 0, 2 ** 31 - 1],
+  ['no clock beyond 2088', 100, 2 ** 31, 0, 101],
+])('the first epoch of a process is %s', (_, highest, seconds, random, expected) => {
+  expect(firstEpochAfter(highest, atSecond(seconds), () => random)).toBe(expected)
+})
+
+test.each(['restart', 'crash'] as const)(
+  'after a %s, the first write takes a new epoch, and later ones keep it',
+  (end) => {
+    const store = new ModelReplicaStore()
+    const before = mint(open(store), 50)
+    store.sync()
+    store[end]()
+    const epoch = open(store)
+    const first = mint(epoch)
+    expect([first > before, mint(epoch, 99), epoch.counterFloor]).toEqual([true, first, 2])
+    expect([epoch.actor, epoch.ticket]).toEqual([actorOf(2, first), store.ticket])
+  },
+)
+
+test('an old copy takes an epoch above those of its later self, from the clock or from a peer', () => {
   const store = new ModelReplicaStore()
-  const epoch = new MintingEpoch(store, 1)
-  epoch.reserve()
-  store.sync()
-  const before = epochOfActor(epoch.actor)
-  store.restart()
-  expect(open(store)).toBe(before)
-  store.crash()
-  const after = open(store)
-  expect(after).toBeGreaterThan(before)
-  store.restart()
-  expect(open(store)).toBe(after)
+  mint(open(store), 100)
+  const restore = store.snapshot()
+  expect(mint(open(store), 200)).toBe(200)
+  restore()
+  expect(mint(open(store), 201)).toBe(201)
+  restore()
+  const behind = open(store)
+  for (const seen of [201, 150]) behind.onSeenByPeer(seen)
+  expect(mint(behind, 0)).toBe(202)
+})
+
+test('an epoch in use ends if a peer has seen a higher one, but not the same', () => {
+  const epoch = open(new ModelReplicaStore())
+  const epochs = [mint(epoch, 100), ...[100, 101].map((seen) => epoch.onSeenByPeer(seen) ?? mint(epoch))]
+  expect(epochs).toEqual([100, 100, 102])
+})
+
+test('the epoch rises before records are discarded and before the counters run out, and restarts the counters', () => {
+  const epoch = open(new ModelReplicaStore())
+  mint(epoch, 100)
+  epoch.raise()
+  expect([epoch.counterFloor, mint(epoch)]).toEqual([0, 101])
+  epoch.counterFloor = Math.floor(counterMax / 2)
+  expect([mint(epoch), mint(epoch), epoch.counterFloor]).toEqual([101, 102, 1])
 })
 
 test('a node with a full disk starts, but cannot mint until there is room', () => {
   const store = new ModelReplicaStore()
-  new MintingEpoch(store, 1).reserve()
+  mint(open(store), 100)
   store.sync()
   store.crash()
   store.full = true
-  const epoch = new MintingEpoch(store, 1)
-  expect(() => epoch.reserve()).toThrow('disk is full')
+  const epoch = open(store)
+  expect(() => mint(epoch)).toThrow('disk is full')
   store.full = false
-  const before = epoch.actor
-  epoch.reserve()
-  expect(epoch.actor).toBeGreaterThan(before)
+  expect(mint(epoch)).toBe(101)
 })
 
-test('after a clean stop the epoch goes on, above all counters that were used', () => {
+test('after a crash, the store tells release 0.4.0 to start a new epoch, even if nothing is minted', () => {
   const store = new ModelReplicaStore()
-  const epoch = new MintingEpoch(store, 1)
-  for (let i = 0; i < 1_100_000; i++) epoch.reserve()
-  store.restart()
-  const next = new MintingEpoch(store, 1)
-  next.reserve()
-  expect(next.actor).toBe(epoch.actor)
-  expect(next.counterFloor).toBeGreaterThan(epoch.counterFloor)
+  store.putMeta('minting-epoch', Uint8Array.of(0, 0, 0, 7, 0, 0, 0, 16, 0, 0))
+  store.sync()
+  store.crash()
+  expect([open(store).epoch, readU48(store.getMeta('minting-epoch')!, 4)]).toEqual([8, counterMax])
 })

@@ -2,20 +2,31 @@ import type { Actor, MemberNumber } from '../../port/identity.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { actorOf } from '../causality/actor.js'
-import { counterMax, readU32, readU48, writeU32, writeU48 } from '../causality/vector-bytes.js'
+import { counterMax, readU32, writeU32, writeU48 } from '../causality/vector-bytes.js'
 
 const metaName = 'minting-epoch'
-/** Number of dot counters that one metadata write reserves. */
-const reservedCounters = 1 << 20
+/** The wall clock suggests epochs as seconds since 2020. A clock beyond 2088 is ignored, so that it cannot use them up. */
+const [clockOriginMs, clockSecondsMax] = [Date.UTC(2020, 0), 2 ** 31]
+const randomStepMax = 4096
 
 /**
- * Guarantees that this node never reuses a dot (a write id: actor and counter). It persists two numbers
+ * Returns the first epoch of a process, which must differ from all that its member has used. `highest` is the highest
+ * one that its disk or its peers know of. An old copy of a disk whose peers are down knows too little, so the clock
+ * chooses the epoch if it is higher, and a random number in [0, 1) otherwise.
+ */
+export function firstEpochAfter(highest: number, wallMs: number, random: () => number): number {
+  const seconds = Math.floor((wallMs - clockOriginMs) / 1000)
+  return seconds > highest && seconds < clockSecondsMax ? seconds : highest + 1 + Math.floor(random() * randomStepMax)
+}
+
+/**
+ * Guarantees that this node never reuses a dot (a write id: actor and counter), with two numbers
  * (docs/cluster/multi-master.md):
  * - The counter floor. `LocalReplica` raises it with every write to any key, so a key whose tombstone was purged never
  *   gets an old dot again.
  * - The epoch, which is part of the node's actor id. A new dot claims that its record has seen all earlier dots of this
- *   actor for the key. A node that discards records that may still exist elsewhere cannot claim that, so it must first
- *   raise its epoch.
+ *   actor for the key. A node cannot claim that after it has discarded records, or after a start, because its disk may
+ *   be an old copy. It then first takes a new epoch.
  *
  * The store makes writes durable in order, so a crash that loses the new epoch also brings back the discarded records.
  */
@@ -30,18 +41,15 @@ export class MintingEpoch {
    * A node-wide lower bound for the counters of new dots (write ids), across all keys. `reserve` raises it by one for
    * each dot.
    */
-  counterFloor: number
+  counterFloor = 0
   readonly #store: ReplicaStore
   readonly #member: MemberNumber
+  readonly #random: () => number
   #epoch: number
-  /**
-   * The limit up to which `counterFloor` may rise before a new limit must be written to the store. Client writes need
-   * not wait for the fsync of this limit: a node that loses unsynced writes takes a new actor id, so its new dots
-   * cannot collide with earlier ones.
-   */
-  #reservedFloor: number
-  /** Whether a new epoch must be started before the next write is assigned a dot. */
-  #isStale: boolean
+  /** The highest epoch of this member that a peer has seen. */
+  #seenByPeers = 0
+  /** Whether `firstEpochAfter` must choose an epoch before the next write is assigned a dot. */
+  #isStale = true
   /**
    * A timestamp after which this node has made no write under any of its earlier actor ids (epochs). The first
    * `mayFold` call under the current actor id sets it.
@@ -49,20 +57,19 @@ export class MintingEpoch {
   #earlierEpochsEndMs: number | undefined
 
   /** @throws CASKADE_CORRUPTION or CASKADE_IO if the epoch is unreadable. The node must then join as a new member. */
-  constructor(store: ReplicaStore, member: MemberNumber) {
+  constructor(store: ReplicaStore, member: MemberNumber, random: () => number) {
     this.#store = store
     this.#member = member
-    // Pad with zeros, because earlier releases stored only the epoch, without the counter floor that follows it.
-    const stored = new Uint8Array(10)
-    stored.set(store.getMeta(metaName) ?? [])
-    this.#epoch = readU32(stored, 0)
-    this.#reservedFloor = this.counterFloor = readU48(stored, 4)
+    this.#random = random
+    this.#epoch = readU32(store.getMeta(metaName) ?? new Uint8Array(4), 0)
     this.actor = actorOf(member, this.#epoch)
-    this.#isStale = this.#epoch === 0 || store.lostUnsynced
-    // If unsynced writes were lost, persist a new epoch now rather than at the first write. Otherwise, after a clean
-    // shutdown, the next start would no longer know of the loss. A failure can be ignored: a full disk cannot record a
-    // clean shutdown either, so the next start sees the loss again.
+    // Release 0.4.0 continues the stored epoch after a clean shutdown, and would not know of the lost writes after a
+    // downgrade. A failure can be ignored: a full disk cannot record a clean shutdown either.
     if (store.lostUnsynced) storeErrorOf(() => this.raise())
+  }
+
+  get epoch(): number {
+    return this.#epoch
   }
 
   /**
@@ -70,10 +77,12 @@ export class MintingEpoch {
    *
    * @throws the store's errors, in which case no dot may be assigned
    */
-  reserve(dots = 1): void {
-    if (this.#isStale || this.counterFloor > counterMax / 2) this.raise()
+  reserve(dots: number, wallMs: number): void {
+    if (this.#isStale || this.counterFloor > counterMax / 2) {
+      this.#begin(firstEpochAfter(Math.max(this.#epoch, this.#seenByPeers), wallMs, this.#random))
+      this.#isStale = false
+    }
     this.counterFloor += dots
-    if (this.counterFloor >= this.#reservedFloor) this.#persist(this.#epoch, this.counterFloor + reservedCounters)
   }
 
   /**
@@ -83,12 +92,13 @@ export class MintingEpoch {
    * @throws the store's errors, in which case the caller must not discard any records
    */
   raise(): void {
-    this.#persist(this.#epoch + 1, reservedCounters)
-    this.#isStale = false
-    this.#earlierEpochsEndMs = undefined
-    this.counterFloor = 0
-    this.ticket = this.#store.ticket
-    this.actor = actorOf(this.#member, this.#epoch)
+    this.#begin(this.#epoch + 1)
+  }
+
+  /** Makes later writes use an epoch above one that a peer has seen, unless that is the current one. */
+  onSeenByPeer(epoch: number): void {
+    this.#seenByPeers = Math.max(this.#seenByPeers, epoch)
+    this.#isStale ||= epoch > this.#epoch
   }
 
   /**
@@ -101,12 +111,16 @@ export class MintingEpoch {
     return repairedMs > this.#earlierEpochsEndMs
   }
 
-  #persist(epoch: number, reserved: number): void {
+  #begin(epoch: number): void {
     const bytes = new Uint8Array(10)
     writeU32(bytes, 0, epoch)
-    writeU48(bytes, 4, reserved)
+    // Release 0.4.0 reads its counter floor here. The maximum makes it start a new epoch after a downgrade.
+    writeU48(bytes, 4, counterMax)
     this.#store.putMeta(metaName, bytes)
     this.#epoch = epoch
-    this.#reservedFloor = reserved
+    this.#earlierEpochsEndMs = undefined
+    this.counterFloor = 0
+    this.ticket = this.#store.ticket
+    this.actor = actorOf(this.#member, epoch)
   }
 }

@@ -10,6 +10,20 @@ import { type Peers, suspicion } from './peers.js'
 import type { RecordLoads } from './record-loads.js'
 import type { RoutingTable } from './route.js'
 
+export interface Handshake {
+  /**
+   * Returns how much of a member's repaired time proves that values were deleted, which is less than all while the
+   * member has not heard of this node's writes below it. Returns `undefined` if the member may run release 0.4.0, whose
+   * repaired times can be false.
+   */
+  provenMs(member: MemberNumber, repairedMs: number): number | undefined
+  /** The first timestamp that this process has issued, if it had reached no majority of the members by then. */
+  readonly isolatedFromMs?: number | undefined
+}
+
+/** The handshake of a node that runs without `CoordinatedNode`. */
+export const alwaysConfirmed: Handshake = { provenMs: (_, repairedMs) => repairedMs }
+
 /** Dependencies shared by a node's multi-master state machines. Only `MultiMasterNode` changes `routes`. */
 export interface MultiMasterDeps {
   readonly self: MemberNumber
@@ -24,6 +38,8 @@ export interface MultiMasterDeps {
   readonly merges: MergeFunctions
   /** Returns a random number in [0, 1). */
   readonly random: () => number
+  /** What the handshake with the other members has established. See `GenerationExchange`. */
+  readonly handshake: Handshake
   routes: RoutingTable
 }
 

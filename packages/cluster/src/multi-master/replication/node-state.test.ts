@@ -2,10 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { keyOf, nameOf, ReplicaRig, sortedNames } from '../../testing/replica-rig.js'
 import { defaultBucket, idOf, siblingsBucket, text, valuesOf } from '../../testing/small-cluster.js'
-import { actorOf } from '../causality/actor.js'
-import { counterMax } from '../causality/vector-bytes.js'
 import { BucketRecords, type KeyPage } from './bucket-records.js'
-import { MintingEpoch } from './minting-epoch.js'
 import { isAlive } from './multi-master-deps.js'
 import { RepairWatermarks } from './repair-watermarks.js'
 import { type PendingRequest, RequestTable } from './request-table.js'
@@ -149,17 +146,6 @@ test('watermarks survive a restart, the fence never goes back, and a refused wri
     change: { n: 3, r: 2, w: 2, ownersMin, copiesMin: 2 },
   }))
   expect([defaultBucket, ...changes].map((bucket) => marks.repairedMsFor(1, bucket))).toEqual([101, 101, 0])
-})
-
-test('the minting epoch stores its floor before it reaches it, and rises before the counters run out', () => {
-  const store = new ModelReplicaStore()
-  const epoch = new MintingEpoch(store, 2)
-  const storedFloor = () => new MintingEpoch(store, 2).counterFloor
-  const floors = [(1 << 20) - 1, 1].map((dots) => epoch.reserve(dots) ?? storedFloor())
-  expect([floors, epoch.actor, epoch.ticket]).toEqual([[1 << 20, 2 << 20], actorOf(2, 1), 1])
-  epoch.counterFloor = Math.floor(counterMax / 2)
-  expect([1, 1].map((dots) => epoch.reserve(dots) ?? epoch.actor)).toEqual([actorOf(2, 1), actorOf(2, 2)])
-  expect([epoch.counterFloor, epoch.ticket]).toEqual([1, store.ticket])
 })
 
 test('a stored key begins with its bucket and its leaf, whatever its length', () => {

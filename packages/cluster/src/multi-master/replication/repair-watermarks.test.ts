@@ -1,6 +1,7 @@
 import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { EngineReplicaStore } from '../../store/engine-replica-store.js'
+import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { text } from '../../testing/small-cluster.js'
 import { RepairWatermarks } from './repair-watermarks.js'
 
@@ -19,4 +20,41 @@ test('what was pulled before a report survives a power cut, also while the fence
   const afterCut = await openInline(storage.crashClone(0, 1), {})
   expect(new EngineReplicaStore(afterCut, options).scan(0, undefined, 10)).toHaveLength(2)
   await Promise.all([engine.close(), afterCut.close()])
+})
+
+function repairedThrough(...times: number[]) {
+  const store = new ModelReplicaStore()
+  const marks = new RepairWatermarks(store, times.length)
+  for (const [partition, ms] of times.entries()) marks.markRepaired(partition, ms)
+  return {
+    store,
+    marks,
+    both: () => [marks, new RepairWatermarks(store, times.length)].map((each) => [...each.repairedMs]),
+  }
+}
+
+test('the repaired times of release 0.4.0 prove no deletion', () => {
+  const store = new ModelReplicaStore()
+  for (const [partition, ms] of [9, 7].entries())
+    store.putMeta(`repaired/${partition}`, Uint8Array.of(0, 0, 0, 0, 0, ms))
+  const { repairedMs, legacyRepairedMs } = new RepairWatermarks(store, 2)
+  expect([[...repairedMs], legacyRepairedMs]).toEqual([[0, 0], 9])
+})
+
+test('repaired times are withdrawn to below an unfenced write', () => {
+  const { marks, both } = repairedThrough(40, 50, 60)
+  marks.withdrawFrom(50)
+  expect(both()).toEqual(Array(2).fill([40, 49, 49]))
+})
+
+test('a repaired time is forgotten at once on a full disk, and stored by the next call', () => {
+  const { store, marks, both } = repairedThrough(40, 50)
+  store.full = true
+  expect(() => marks.forget([1])).toThrow('full')
+  expect(both().map((each) => each[1])).toEqual([0, 50])
+  store.full = false
+  marks.forget([])
+  const { ticket } = store
+  marks.forget([1])
+  expect([both(), store.ticket]).toEqual([Array(2).fill([40, 0]), ticket])
 })

@@ -2,9 +2,12 @@ import { invariant } from '@caskade/engine/internal'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { readU48, writeU48 } from '../causality/vector-bytes.js'
+import { isCollectable } from '../record/collectable.js'
 
 const fenceName = 'fenced'
-const repairedPrefix = 'repaired/'
+const repairedPrefix = 'repaired-through/'
+/** The repaired times of releases up to 0.4.0, in which a new member could issue timestamps below them. */
+const legacyPrefix = 'repaired/'
 const incompletePrefix = 'incomplete/'
 
 /**
@@ -12,7 +15,7 @@ const incompletePrefix = 'incomplete/'
  * partition's timestamp up to which all replicas have every write, and the partitions that must be recovered from
  * corruption. `RepairRounds` and `Refetch` update it, and reads and writes consult it.
  *
- * Each method writes to the store before it changes the memory, so a method that throws a store error has no effect.
+ * Except for `forget`, each method writes to the store before it changes the memory, so the two agree after an error.
  */
 export class RepairWatermarks {
   /** The write fence: this node issues no timestamp up to this time, and rejects late writes with such a timestamp. */
@@ -21,7 +24,15 @@ export class RepairWatermarks {
   readonly repairedMs: Float64Array
   /** Partitions in which this node has lost records, and which it has not yet recovered from other replicas. */
   readonly incomplete = new Set<number>()
+  /** The highest repaired time that an earlier release has stored, or 0. It proves no deletion. */
+  readonly legacyRepairedMs: number
+  /** This node's wall clock, up to a second ago. Values expire by wall clocks, even if the watermarks are ahead. */
+  wallMs = Number.POSITIVE_INFINITY
+  /** The lowest of `wallMs` and the wall clocks that the other members have last reported. */
+  slowestWallMs = Number.POSITIVE_INFINITY
   readonly #store: ReplicaStore
+  /** Partitions whose stored repaired time `forget` has yet to overwrite. */
+  readonly #unstored = new Set<number>()
 
   constructor(store: ReplicaStore, partitions: number) {
     this.#store = store
@@ -29,6 +40,8 @@ export class RepairWatermarks {
     this.repairedMs = new Float64Array(partitions)
     for (const { name, bytes } of store.scanMeta(repairedPrefix, undefined, partitions))
       this.repairedMs[Number(name.slice(repairedPrefix.length))] = readU48(bytes, 0)
+    const legacy = store.scanMeta(legacyPrefix, undefined, partitions)
+    this.legacyRepairedMs = legacy.reduce((ms, { bytes }) => Math.max(ms, readU48(bytes, 0)), 0)
     for (const { name } of store.scanMeta(incompletePrefix, undefined, partitions))
       this.incomplete.add(Number(name.slice(incompletePrefix.length)))
   }
@@ -50,6 +63,38 @@ export class RepairWatermarks {
     invariant(throughMs >= beforeMs, 'the repaired time must not go back from %s to %s', beforeMs, throughMs)
     this.#store.putMeta(repairedPrefix + partition, bytesOf(throughMs))
     this.repairedMs[partition] = throughMs
+  }
+
+  /**
+   * Lowers all repaired times to below `stampMs`, because a member has issued that timestamp without knowing this node's
+   * fence. After a store error, some are lowered.
+   */
+  withdrawFrom(stampMs: number): void {
+    for (const [partition, throughMs] of this.repairedMs.entries()) {
+      if (throughMs < stampMs) continue
+      this.#store.putMeta(repairedPrefix + partition, bytesOf(stampMs - 1))
+      this.repairedMs[partition] = stampMs - 1
+    }
+  }
+
+  /**
+   * Forgets the repaired times of partitions in which this node has become a replica of another bucket, whose records it
+   * may lack. That takes effect even if the store fails, and the next call stores it.
+   */
+  forget(partitions: readonly number[]): void {
+    for (const partition of partitions.filter((each) => this.repairedMs[each]! > 0)) {
+      this.repairedMs[partition] = 0
+      this.#unstored.add(partition)
+    }
+    for (const partition of this.#unstored) {
+      this.#store.putMeta(repairedPrefix + partition, bytesOf(this.repairedMs[partition]!))
+      this.#unstored.delete(partition)
+    }
+  }
+
+  /** Whether the record has only tombstones and expired values that all replicas have received. */
+  isCollectable(partition: number, record: Uint8Array): boolean {
+    return isCollectable(record, this.repairedMs[partition]!, this.slowestWallMs)
   }
 
   /**

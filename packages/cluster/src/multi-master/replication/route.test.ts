@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import type { Bucket, Move } from '../../port/topology.js'
+import type { Bucket, Move, Topology } from '../../port/topology.js'
 import { ReplicaRig, type RigOptions } from '../../testing/replica-rig.js'
 import { defaultBucket, idOf, siblingsBucket } from '../../testing/small-cluster.js'
-import { bitOf, type Route } from './route.js'
+import { bitOf, gainedPartitions, type Route } from './route.js'
 
 const claim = [
   [1, 2, 3],
@@ -96,4 +96,18 @@ test('members, their bits and buckets are looked up', () => {
     defaultBucket,
     undefined,
   ])
+})
+
+test.each<[string, Partial<Topology>, number[]]>([
+  ['takes the place of a lost replica', { claim: [[1, 4, 5]] }, [0]],
+  ['joins the replicas of a bucket whose n rises', { buckets: [{ ...defaultBucket, n: 4 }] }, [0]],
+  ['begins to serve reads in a move', { moves: [{ partition: 0, to: [1, 2, 4], phase: 'readNew' }] }, [0]],
+  ['is only being filled', { moves: [{ partition: 0, to: [1, 2, 4], phase: 'readOld' }] }, []],
+  ['gets a new bucket', { buckets: [defaultBucket, { ...defaultBucket, number: 5, n: 5 }] }, []],
+  ['keeps its place', {}, []],
+])('a member that %s has gained the partitions %j', (_, fields, gained) => {
+  const rig = new ReplicaRig({ self: 4, claim: [[1, 2, 3, 4, 5]], buckets: [defaultBucket] })
+  const before = rig.deps.routes
+  rig.adopt({ changedAt: [2], ...fields })
+  expect([4, 1].map((member) => gainedPartitions(before, rig.deps.routes, member))).toEqual([gained, []])
 })

@@ -121,6 +121,19 @@ export class RoutingTable {
   }
 }
 
+/** Returns the partitions in which `member` serves the reads of an existing bucket under `after`, but did not before. */
+export function gainedPartitions(before: RoutingTable, after: RoutingTable, member: MemberNumber): number[] {
+  const serves = (route: Route): boolean => (route.readSets[0]! & bitOf(route, member)) !== 0
+  return [...after.topology.claim.keys()].filter(
+    (partition) =>
+      after.replicaEpochOf(partition) > before.epoch &&
+      before.topology.buckets.some(
+        ({ number, n }) =>
+          serves(after.route(partition, after.bucketByNumber(number)?.n ?? 0)) && !serves(before.route(partition, n)),
+      ),
+  )
+}
+
 function routeOf(topology: Topology, partition: number, n: number, change?: Bucket['change']): Route {
   const current = (topology.claim[partition] ?? []).slice(0, n)
   const move = topology.moves.find((each) => each.partition === partition)

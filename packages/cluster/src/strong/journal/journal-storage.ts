@@ -28,6 +28,8 @@ export interface JournalStorage {
    * should soon trim the old part of the log.
    */
   readonly isDamaged: boolean
+  /** Sets `isDamaged`, because the log is an old copy. Call it before `stored`. */
+  markDamaged(): void
   /** The log's format version. See `journalVersions`. */
   readonly version: number
   /** Raises the format version. Call it only once no member needs an earlier version. */
