@@ -93,6 +93,7 @@ const moving = { ...five, nodes: 6, buckets: majorities, target: ['62345'] }
 
 test.each<[string, Sketch, dead: string, awaited: string, irreplaceable: string]>([
   ['nobody at rest', { ...five, buckets: majorities }, '12', '', ''],
+  ['nor a lost majority at rest', {}, '23', '', ''],
   ['a new strong replica', { rows: ['1:123'], claim: ['124'] }, '34', '4', ''],
   ['a strong majority', { rows: ['1:123'], claim: ['124'] }, '23', '23', ''],
   ['the only remaining replica', { rows: ['1:123'], claim: ['2'] }, '2', '2', ''],
