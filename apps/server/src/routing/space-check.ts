@@ -20,8 +20,6 @@ interface DiskSample {
 
 /** A node of release 0.4.0 has statistics only from the second request on. They are requested for this long. */
 const [sampleWaitMs, sampleRetryMs] = [2000, 100]
-/** The headroom of such a node is taken to be this node's, but at most this share of its disk. */
-const headroomShareMax = 0.4
 
 /**
  * Refuses topology changes whose copies do not fit on the disks. `Partitions` owns it, and every request that changes
@@ -74,8 +72,8 @@ export class SpaceCheck {
     return reports
   }
 
-  /** Gets the free space of a node of release 0.4.0, which ignores the request `space`. */
-  async #sampledReport(member: number, ownHeadroomBytes: number): Promise<SpaceReport | undefined> {
+  /** Gets the free space of a node of release 0.4.0, which ignores the request `space`, and assumes its headroom. */
+  async #sampledReport(member: number, headroomBytes: number): Promise<SpaceReport | undefined> {
     const { runtime } = this.#partitions
     for (
       const untilMs = runtime.nowMs() + sampleWaitMs;
@@ -86,7 +84,6 @@ export class SpaceCheck {
       if (sample === undefined) continue
       const { disk } = sample.storage
       if (!disk?.totalBytes) return {}
-      const headroomBytes = Math.min(ownHeadroomBytes, Math.ceil(headroomShareMax * disk.totalBytes))
       // The device is unknown. Equal sizes on one machine suggest a shared disk.
       return { disk: { device: disk.totalBytes, freeBytes: disk.freeBytes, headroomBytes } }
     }
