@@ -136,3 +136,20 @@ test.each<[string, 'drained' | 'out', rows: string[], string]>([
   const reports = reportsOf(topology, { 3: { strongBytes: rows[0] === '1:123' ? 16 : 10 } })
   expect(shortagesOf(topology, [ofMember('refill', 3)], [], reports)).toBe(expected)
 })
+
+test('partitions that no holder has measured count as the average of all other members', () => {
+  const topology = cluster(4, 1)
+  const reports = reportsOf(topology, { 1: { strongBytes: 4 * 64 }, 4: undefined })
+  expect(planSpace(topology, [ofMember('drain', 4)], reports, []).strongBytes).toBe(4 * 32)
+})
+
+test('a repeated change does not report unknown disks', () => {
+  const reports = reportsOf(draining, { 3: { disk: undefined } })
+  expect(planSpace(draining, [ofMember('drain', 4)], reports, []).unchecked).toEqual([])
+})
+
+test('a shared disk has the least free space that its nodes have measured', () => {
+  const topology = cluster(4, 3, [], 'one')
+  const reports = reportsOf(topology, { 2: { disk: diskOf(9999) } })
+  expect(shortagesOf(topology, [ofMember('drain', 4)], [], reports)).toBe('1,2,3:192!')
+})

@@ -228,7 +228,9 @@ export class RunningNode extends NodeRequests {
   }
 
   get #openStores(): Store[] {
-    return [this.#stores.records, this.#stores.stateStore].filter((store) => store !== undefined)
+    const { records, state, stateStore } = this.#stores
+    // After a failed start of a cluster, `stateStore` is closed and `state` is unset.
+    return [records, state && stateStore].filter((store) => store !== undefined)
   }
 
   /** The free space of this node's disk and its headroom, or `undefined` if the file system reports no size. */
