@@ -5,7 +5,7 @@ import { recordTimestampMs } from '../record/read-record.js'
 import type { HintStore } from '../replication/hint-store.js'
 import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { keyPrefix } from '../replication/stored-key.js'
+import { keyPrefix, leafCount, leafOfKey } from '../replication/stored-key.js'
 
 const pageSizeMax = 64
 /** On a nearly full disk, the handoff of a partition adds at most this many bytes of hints at a time. */
@@ -30,6 +30,8 @@ export class PartitionHandoff {
   #cursor: Uint8Array | undefined
   /** Total size of this node's stored hints when the running handoff scan began. */
   #earlierBytes = 0
+  /** Whether the running scan has met a corrupt record. It then reads one record at a time, to get all readable ones. */
+  #hasMetDamage = false
 
   constructor(deps: MultiMasterDeps, hints: HintStore) {
     this.#deps = deps
@@ -41,7 +43,7 @@ export class PartitionHandoff {
    * caller may delete the records without an fsync, because the store makes the hints durable before the deletion.
    */
   step(partition: number, bucket: Bucket): 'done' | 'more' | 'no room' {
-    const { routes, self, store, local, config, sink, handshake } = this.#deps
+    const { routes, self, local, config, handshake } = this.#deps
     // Hints are needed only if this member was ever down for so long that its partitions were re-replicated without its
     // records. It may have missed topology changes and cannot tell which partitions those were, so it then creates
     // hints for all that it drops. An isolated old copy may also have taken writes for partitions that had long moved.
@@ -49,14 +51,10 @@ export class PartitionHandoff {
     if (fromMs === undefined) return 'done'
     const { replicaEpoch, members } = routes.route(partition, bucket.n)
     const scanId = `${partition} ${bucket.number} ${replicaEpoch}`
-    if (scanId !== this.#scanId) [this.#cursor, this.#earlierBytes] = [undefined, this.#hints.bytes]
+    if (scanId !== this.#scanId)
+      [this.#cursor, this.#earlierBytes, this.#hasMetDamage] = [undefined, this.#hints.bytes, false]
     this.#scanId = scanId
-    const pageSize = Math.min(pageSizeMax, config.pageRecordsMax)
-    let page: readonly KeyedRecord[] = []
-    const error = storeErrorOf(() => {
-      page = store.scan(partition, this.#cursor, pageSize, keyPrefix(bucket.number))
-    })
-    if (error !== undefined) sink.event('records-discarded', { partition, ranges: 1 })
+    const { page, isLast } = this.#nextPage(partition, bucket)
     const replica = members.find((member) => isAlive(this.#deps, member)) ?? members[0]!
     for (const { key, record } of page) {
       // Leave half of the hint capacity for client writes.
@@ -67,6 +65,27 @@ export class PartitionHandoff {
         return 'no room'
       this.#cursor = key
     }
-    return page.length < pageSize ? 'done' : 'more'
+    // If the caller cannot drop the records now, the next scan reports the corrupt ones again.
+    if (isLast && this.#hasMetDamage) this.#scanId = ''
+    return isLast ? 'done' : 'more'
+  }
+
+  /** Reads the records after the cursor. An unreadable record's key is unknown, so the rest of its leaf is skipped. */
+  #nextPage(partition: number, { number }: Bucket): { page: readonly KeyedRecord[]; isLast: boolean } {
+    const { store, config, sink } = this.#deps
+    for (;;) {
+      const pageSize = this.#hasMetDamage ? 1 : Math.min(pageSizeMax, config.pageRecordsMax)
+      let page: readonly KeyedRecord[] = []
+      const error = storeErrorOf(() => {
+        page = store.scan(partition, this.#cursor, pageSize, keyPrefix(number))
+      })
+      if (error === undefined) return { page, isLast: page.length < pageSize }
+      if (this.#hasMetDamage) {
+        const nextLeaf = (this.#cursor === undefined ? 0 : leafOfKey(this.#cursor)) + 1
+        if (nextLeaf === leafCount) return { page, isLast: true }
+        this.#cursor = keyPrefix(number, nextLeaf)
+      } else sink.event('records-discarded', { partition, ranges: 1 })
+      this.#hasMetDamage = true
+    }
   }
 }
