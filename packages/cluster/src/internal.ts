@@ -24,6 +24,7 @@ export { gates } from './port/protocol.js'
 export { replicationFactorRefusal } from './port/replication-factor.js'
 export type { PausedMember } from './rebalance/copy-pause.js'
 export { isMissingData, toleratedFailures } from './rebalance/tolerance-policy.js'
+export type { StoredBucketRecord } from './runtime/stored-buckets.js'
 export { byPartition, sortedByPartition } from './strong/commands/by-partition.js'
 export { deferAsLarge, sharedVersionOf } from './strong/journal/command-view.js'
 export type { PageFilter } from './strong/listing/page-format.js'
@@ -38,6 +39,10 @@ export type {
 } from './strong/transactions/large-run.js'
 export { runLarge, storedKeys } from './strong/transactions/large-store.js'
 export { defaultWriteSizes } from './strong/transactions/large-writes.js'
+
+/** Loads the reader of a stopped member's multi-master records, which a running node does not need. */
+export const loadStoredBuckets = (): Promise<typeof import('./runtime/stored-buckets.js')> =>
+  import('./runtime/stored-buckets.js')
 
 // Minimum protocol versions of features, under the names that version 0.2.0 exported. New code uses `gates`.
 export const evictionProtocol: number = gates.eviction.protocol

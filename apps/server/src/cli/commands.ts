@@ -121,8 +121,12 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     arguments: [
       ['[file]', 'NDJSON, unless the name ends in .csv or .rdb (Redis); .gz adds gzip; default or -: standard output'],
     ],
-    help: 'Export records to a file, in key order',
-    examples: ['caskade export backup.ndjson.gz', 'caskade export --prefix user: users.csv'],
+    help: "Export records to a file; with --data-dir, a stopped member's multi-master records",
+    examples: [
+      'caskade export backup.ndjson.gz',
+      'caskade export --prefix user: users.csv',
+      'caskade export buckets.ndjson --data-dir data/lost/member',
+    ],
     load: async () => (await import('./files/export.js')).exportFile,
   },
   {

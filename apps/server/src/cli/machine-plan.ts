@@ -92,7 +92,9 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
   checkPorts(plan)
   const remaining = plan.filter((settings) => !existsSync(removedMarkerPath(settings)))
   if (remaining.length === 0)
-    throw new ConfigError('the cluster has removed all these nodes: use an empty data directory')
+    throw new ConfigError(
+      'the cluster has removed all these nodes: use an empty data directory. To save records from the old one, see docs/runbooks/damaged-member.md#load-saved-records',
+    )
   return remaining
 }
 

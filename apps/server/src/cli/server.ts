@@ -82,7 +82,11 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   })
   const isRemoved = await Promise.race([stopped.then(() => false), node.removed.then(() => true)])
   if (isRemoved) parent?.removed()
-  if (isRemoved) out.write('The cluster has removed this node. Its data directory is not needed any more.\n')
+  if (isRemoved)
+    out.write(
+      'The cluster has removed this node. Its data directory is not needed any more.\n' +
+        'If it was removed while unreachable, first save its bucket records with "caskade export FILE --data-dir DIR".\n',
+    )
   out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
   // Skip the leadership transfer if the parent process is stopping all nodes of the cluster, because no node could take
   // over.

@@ -82,6 +82,7 @@ const dataFileCommands = [
   'convert',
   'backup',
   'restore',
+  'export',
   ...keyCommands,
 ] as const
 const serverAndClients = [...server, ...connectingCommands] as const
@@ -96,7 +97,7 @@ export const settings = [
     type: 'path',
     default: './data',
     help: 'data directory',
-    commands: ['server', 'check', 'repair', 'backup', 'restore', ...keyCommands],
+    commands: ['server', 'check', 'repair', 'backup', 'restore', 'export', ...keyCommands],
   },
   {
     name: 'backup-dir',

@@ -70,6 +70,7 @@ test.each(ciCases(damages, 1, 2, 7))(
     expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')
     const earlier = readdirSync(join(data, 'lost')).filter((name) => name.startsWith('member-'))
     expect(earlier.map((name) => readdirSync(join(data, 'lost', name)))).toEqual([['earlier']])
+    expect(again.partitions!.node.files!.damage.keptRecords).toEqual([join(data, 'lost/member')])
     await again.close()
     await untilHealthy(await start(0), [2, 3, 4])
   },

@@ -9,6 +9,7 @@ import { canRunWithout } from '../node/node-info.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 import { treatmentOf } from '../store/store-error-policy.js'
+import { storeFile } from '../store/store-file.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import type { ClusterFinderOptions } from './cluster-finder.js'
 import { discoverNodes } from './join-list.js'
@@ -51,7 +52,6 @@ const essentialMetaNames = [
   'fenced',
   'generations',
 ]
-const storeFile = /^(?:\d{6,}\.(?:sst|log)|MANIFEST-\d{6,}|CURRENT)$/
 
 /**
  * Opens and validates the state store, and throws a `DamagedStateError` if it is corrupt or has lost data. `openState`
@@ -143,7 +143,7 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
   await persistStep(directory, { ...readMemberMarker(directory)!, step: 'moved' })
   sink.event('state-set-aside', {
     path: aside,
-    message: 'this node joins as a new member; delete the directory when it has its copies',
+    message: `this node joins as a new member. Load the records that only this directory has, then delete it: ${runbook}`,
   })
 }
 

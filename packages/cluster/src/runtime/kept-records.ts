@@ -11,23 +11,29 @@ export const timeName = (wallMs: number): string => new Date(wallMs).toISOString
 /** Whether a checkpoint still has its `UNFINISHED` file, which the engine removes once the checkpoint is durable. */
 const isUnfinished = (directory: string): boolean => existsSync(join(directory, 'UNFINISHED'))
 const isComplete = (directory: string): boolean => existsSync(join(directory, 'CURRENT')) && !isUnfinished(directory)
+/** Whether a directory has one of the stores that `setMemberAside` moves. Either may have lost its `CURRENT` file. */
+const hasMemberFiles = (directory: string): boolean =>
+  existsSync(join(directory, 'CURRENT')) || existsSync(join(directory, 'cluster', 'node'))
 
 /**
  * The store checkpoints in `lost/records-TIME`, which are taken before erasing records that may be the last copy of
  * acknowledged writes (rule 43 in docs/cluster/strong.md). Only an operator deletes a complete checkpoint.
+ * `directories` also reports `lost/member` and its predecessors, which hold both stores of an earlier membership.
  */
 export class KeptRecords {
   readonly #store: Store
   #known: string[] | undefined
+  #members: string[] | undefined
 
   constructor(store: Store) {
     this.#store = store
   }
 
-  /** The complete checkpoints, oldest first, including those of earlier processes. */
+  /** The files of earlier memberships, then the complete checkpoints, oldest first, also of earlier processes. */
   get directories(): readonly string[] {
     this.#known = (this.#known ?? this.#list()).filter(isComplete)
-    return this.#known
+    this.#members = (this.#members ?? this.#list('member')).filter(hasMemberFiles)
+    return [...this.#members, ...this.#known]
   }
 
   /** Takes a checkpoint, and resolves with its directory once it is durable. */
@@ -43,10 +49,10 @@ export class KeptRecords {
     return pathAt(wallMs)
   }
 
-  #list(): string[] {
+  #list(start = prefix): string[] {
     const lost = join(this.#store.directory, 'lost')
     try {
-      const names = readdirSync(lost).filter((name) => name.startsWith(prefix))
+      const names = readdirSync(lost).filter((name) => name.startsWith(start))
       return names.sort().map((name) => join(lost, name))
     } catch {
       return []

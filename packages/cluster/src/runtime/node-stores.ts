@@ -17,6 +17,7 @@ import { MemberFiles } from './member-files.js'
 import { type MemberMarker, MemberMarkerWriter } from './member-marker.js'
 import { openStrongDisk, type StrongDisk, type StrongDiskDeps } from './open-strong-disk.js'
 import type { RunningNodeOptions } from './running-node-options.js'
+import { SkippedWrites } from './skipped-writes.js'
 import { endStoredTransactions } from './stored-transactions.js'
 
 const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
@@ -82,6 +83,9 @@ export class NodeStores {
   }
 
   async openState(): Promise<{ engine: Store; state: ReplicaStore }> {
+    const { recordsDirectory } = this.#options
+    const skipped =
+      recordsDirectory === undefined ? undefined : new SkippedWrites(recordsDirectory, this.#node.runtime.wallMs())
     const engine = this.add(
       await openStore(join(this.#options.directory, 'node'), {
         ...this.#options.stateOptions,
@@ -90,6 +94,7 @@ export class NodeStores {
         isMember: true,
         softDeletes: true,
         onEvent: (event) => {
+          skipped?.onEvent(event)
           this.#options.stateOptions?.onEvent?.(event)
           this.#options.sink.stateEvent?.(event)
           if (this.#files === undefined) this.#stateEvents.push(event)
@@ -132,6 +137,10 @@ export class NodeStores {
     // later power loss could look like a clean shutdown (see `EngineReplicaStore`).
     await engine.sync()
     this.state = state
+    if (skipped?.hasCopies === true) {
+      const topology = (await loadTopologyExchange()).storedTopology(state)
+      if (topology !== undefined) skipped.dropIfReplicated(topology)
+    }
     return { engine, state }
   }
 

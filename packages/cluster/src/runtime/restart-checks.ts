@@ -6,16 +6,18 @@ import { HandshakeError } from './handshake.js'
 import type { PeerTransport } from './peer-transport.js'
 
 const wipeAdvice = 'start it with an empty data directory and --join'
+const saveAdvice =
+  'Its directory may have the only copy of some records, so first save those of buckets with "caskade export FILE --data-dir DIR", and the others as docs/runbooks/damaged-member.md#load-saved-records describes'
 
 /** Error messages that say why a data directory has become unusable, and what to do. */
 export const haltMessages = {
-  supplanted: `another process has taken the place of this node: ${wipeAdvice}`,
+  supplanted: `another process has taken the place of this node: ${wipeAdvice}. ${saveAdvice}`,
   'old-copy':
     'the data directory of this node is an old copy, such as a restored snapshot: start the node again, and it fetches what it has missed',
   'old-first':
     'the data directory of this node is an old copy, and the second node has newer records: give this node up there with "caskade node give-up"',
-  removed: `the cluster has removed this node: ${wipeAdvice}`,
-  givenUp: `the cluster has given up this node, and has gone on without its data: ${wipeAdvice}`,
+  removed: `the cluster has removed this node: ${wipeAdvice}. ${saveAdvice}`,
+  givenUp: `the cluster has given up this node, and has gone on without its data: ${wipeAdvice}. ${saveAdvice}`,
 } as const
 
 export interface RestartedMember {

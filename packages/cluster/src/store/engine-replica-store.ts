@@ -20,7 +20,8 @@ import { treatmentOf } from './store-error-policy.js'
  */
 const metaPartition = 0xffff
 const ownPartition = 0xfffe
-const prefixBytes = 2
+/** Length of the partition number with which each key of the engine store begins. */
+export const prefixBytes = 2
 const prefetchedKeyBytesMax = 512
 const noBytes = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
@@ -32,9 +33,16 @@ const closedMark = Buffer.from('closed')
  */
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 
+/** The engine keys of all records are below this key. */
+export const recordKeysEnd: Uint8Array = Uint8Array.of(ownPartition >>> 8, ownPartition & 0xff)
+
+/** Returns the engine key of a metadata entry. */
+export const metaKey = (name: string): Uint8Array =>
+  Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name))
+
 /** Reads the metadata of an `EngineReplicaStore` directly from its engine store, which may be read-only. */
 export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
-  getMeta: (name) => store.getEntry(Uint8Array.of(metaPartition >>> 8, metaPartition & 0xff, ...latin1(name)))?.value,
+  getMeta: (name) => store.getEntry(metaKey(name))?.value,
 })
 
 export interface EngineReplicaStoreOptions {

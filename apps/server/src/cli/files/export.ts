@@ -1,10 +1,7 @@
 import { createHash, type Hash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
-import { open, rename, rm, truncate } from 'node:fs/promises'
-import { pipeline } from 'node:stream/promises'
-import { createGzip } from 'node:zlib'
 import { omissionMessages } from '@caskade/engine/internal'
-import { bytesText, countOf } from '../../number-text.js'
+import { countOf } from '../../number-text.js'
 import { type Command, type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { NodeClient } from '../node-client.js'
@@ -12,7 +9,8 @@ import { createProgress } from '../progress.js'
 import { linesOf } from '../record-pages.js'
 import { warn } from '../terminal-text.js'
 import { collectionLines, listedCollection, typeMarker } from './collection-export.js'
-import { arrayFormatter, type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
+import { type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
+import { formatterOf, isGzip, report, writeFile } from './export-output.js'
 import { ExportPages, type ExportPosition } from './export-pages.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
@@ -30,14 +28,6 @@ interface ExportProgress extends ExportPosition {
   bytes: number
   digest: string
   witness: Witness
-}
-
-const isGzip = (path: string) => /\.gz$/i.test(path)
-
-async function formatterOf(format: string): Promise<ExportFormatter> {
-  if (format === 'dynamodb') throw new CliError(exitCode.usage, 'an export has the format ndjson, json, csv or rdb')
-  if (format === 'csv') return (await import('./csv-export.js')).csvFormatter()
-  return format === 'json' ? arrayFormatter : ndjsonFormatter
 }
 
 /**
@@ -74,41 +64,6 @@ function recordsOf(
   let count = 0
   for (let at = page.indexOf(0x0a); at !== -1; at = page.indexOf(0x0a, at + 1)) count++
   return { lines: [page], count, last: page.subarray(page.lastIndexOf(0x0a, -2) + 1) }
-}
-
-/** Writes to `FILE.part`, which is renamed when it is complete. */
-async function writeFile(path: string, chunks: AsyncIterable<Buffer>, keptBytes: number): Promise<void> {
-  const partial = `${path}.part`
-  if (keptBytes === 0) await rm(partial, { force: true })
-  else await truncate(partial, keptBytes)
-  const file = await open(partial, 'a', 0o600)
-  try {
-    // Write each chunk before requesting the next. When the producer is asked for a chunk, it saves the export's
-    // progress, and assumes that all earlier chunks are in the file.
-    const append = async (source: AsyncIterable<Buffer>) => {
-      for await (const chunk of source) await file.appendFile(chunk)
-    }
-    await (isGzip(path) ? pipeline(chunks, createGzip({ chunkSize: 256 * 1024 }), append) : append(chunks))
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await rename(partial, path)
-}
-
-function report(
-  { config, out }: CommandContext,
-  path: string,
-  records: number,
-  bytes: number,
-  startedMs: number,
-): void {
-  const seconds = (performance.now() - startedMs) / 1000
-  out.write(
-    config.text('output') === 'table'
-      ? `exported ${countOf(records, 'record')} (${bytesText(bytes)}) to ${path} in ${seconds.toFixed(2)} s\n`
-      : `${JSON.stringify({ records, bytes, seconds, file: path })}\n`,
-  )
 }
 
 /**
@@ -155,6 +110,10 @@ export const exportFile: Command = async (context) => {
   const path = args[0] ?? '-'
   const toFile = path !== '-'
   const format = config.optionalText('format') ?? /\.(csv|rdb)(?:\.gz)?$/.exec(path.toLowerCase())?.[1] ?? 'ndjson'
+  // Export offline only if `--data-dir` is given as a flag. The same setting in the environment or config file may be
+  // meant for the running node.
+  if (config.resolved.get('data-dir')?.source === 'flag')
+    return (await import('./export-directory.js')).exportDirectory(context, path, format)
   if (format === 'rdb') return exportRdb(context, path)
   const formatter = await formatterOf(format)
   const prefix = config.optionalText('prefix')
