@@ -149,32 +149,40 @@ test('a node that is killed, and has a damaged log or manifest then, heals', { t
   expect(cluster.log()).not.toContain('writes-may-be-lost')
 })
 
-test.each(ciCases(['running', 'stopped'], 0))(
+test.each(ciCases(['running', 'stopped', 'stopped with its peer'], 0))(
   'a node that starts from an old copy, taken while it was %s, loses no write in silence',
   { timeout: 300_000 },
   async (state) => {
     const cluster = await threeNodes()
     const { nodes, directoryOf } = cluster
+    const isUnnoticed = state === 'stopped with its peer'
     await cluster.write('old')
     if (state === 'running') process.kill(nodes[2]!.pid, 'SIGSTOP')
     else await nodes[2]!.signal('SIGTERM')
+    if (isUnnoticed) await nodes[3]!.signal('SIGTERM')
     cpSync(directoryOf(2), directoryOf(0), { recursive: true })
     if (state === 'running') process.kill(nodes[2]!.pid, 'SIGCONT')
     else await cluster.start(2)
-    await cluster.whole()
-    await nodes[3]!.signal('SIGTERM')
+    if (!isUnnoticed) {
+      await cluster.whole()
+      await nodes[3]!.signal('SIGTERM')
+    }
     await cluster.write('new')
     await Promise.all([1, 2].map((number) => nodes[number]!.signal('SIGKILL')))
     rmSync(directoryOf(2), { recursive: true })
     renameSync(directoryOf(0), directoryOf(2))
     await Promise.all([3, 2].map(cluster.start))
-    // After a clean stop, nothing shows that the copy is old: the two go on without the new writes.
-    if (state === 'stopped')
-      await vi.waitFor(async () => expect(await cluster.without('old', 3)).toEqual([]), pollOptions)
+    // Node 3 has never seen a later state of the copy, so the two go on without the new writes.
+    if (isUnnoticed) await vi.waitFor(async () => expect(await cluster.without('old', 3)).toEqual([]), pollOptions)
     await cluster.start(1)
+    if (isUnnoticed) {
+      await nodes[2]!.ended
+      expect(nodes[2]!.output).toContain('the data directory of this node is an old copy')
+      await cluster.start(2)
+    }
     await cluster.whole()
-    if (state === 'running') expect(await cluster.without('new')).toEqual([])
-    else await vi.waitFor(() => expect(cluster.log()).toContain('writes-may-be-lost'), pollOptions)
+    if (isUnnoticed) await vi.waitFor(() => expect(cluster.log()).toContain('writes-may-be-lost'), pollOptions)
+    else expect(await cluster.without('new')).toEqual([])
     // The copies become equal without a scrub.
     await cluster.whole()
     expect(await cluster.check()).toMatchObject({ code: 0 })

@@ -131,9 +131,10 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
   test('os: all machines lose the writes since their last sync, and say so', async () => {
     // The writes take more than 12 seconds.
     const agesMs = await cutAll('os-all', 2000)
-    // Multi-master records have no journal, so the kernel's writeback decides how many are lost.
+    // Multi-master records have no journal, and are synced less often.
     expect(Math.max(...agesMs.strong)).toBeLessThan(10_000)
     expect(reportsLoss()).toBe(true)
+    for (const machine of machines.all) expect(machine.output).toContain('multi-master replicas has lost power')
   })
 
   test('sync: neither one machine nor all lose anything', async () => {

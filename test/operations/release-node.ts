@@ -11,6 +11,8 @@ export class ReleaseNode {
   readonly directory: string
   /** The directory of the server package that the next start runs. */
   installed: string
+  /** How far the wall clock of the next start is ahead. */
+  clockOffsetMs = 0
   readonly #config: Partial<NodeConfig>
   #process: Program | undefined
 
@@ -28,7 +30,14 @@ export class ReleaseNode {
 
   /** Resolves when the node is ready. If it ends before, rejects with its output. */
   async start(): Promise<void> {
-    const command = [process.execPath, ...nodeFlags, entry, this.installed, JSON.stringify(this.#config)]
+    const command = [
+      process.execPath,
+      ...nodeFlags,
+      entry,
+      this.installed,
+      JSON.stringify(this.#config),
+      `${this.clockOffsetMs}`,
+    ]
     this.#process = new Program(command, { hasChannel: true })
     await this.#process.message()
   }

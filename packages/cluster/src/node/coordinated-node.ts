@@ -512,6 +512,10 @@ export class CoordinatedNode {
         get isolatedFromMs() {
           return generations.isolatedFromMs
         },
+        get unreportedBelowMs() {
+          return generations.unreportedBelowMs
+        },
+        beforeWrite: (stampMs) => generations.beforeWrite(stampMs),
       },
       ...(merges === undefined ? {} : { merges }),
     })
@@ -546,6 +550,8 @@ export class CoordinatedNode {
         partitionsHitByPowerLoss(node.topology, self, members),
         'a write quorum of the multi-master replicas has lost power',
       )
+    const ownPartitions = (): number[] =>
+      node.topology.claim.flatMap((replicas, partition) => (replicas.includes(self) ? partition : []))
     const hadPowerLoss = store.lostUnsynced && strong?.config.durability === 'process' && strong.storage.hadPowerLoss
     const generations = new GenerationExchange({
       self,
@@ -560,10 +566,15 @@ export class CoordinatedNode {
       counters: () => ({ boot: this.#boot.value, mintingEpoch: epoch.epoch }),
       fenceMs: (now) => repair.fenceClock.at(now.monotonicMs),
       onSeen(mintingEpoch, fenceMs, now) {
-        epoch.onSeenByPeer(mintingEpoch)
+        if (epoch.onSeenByPeer(mintingEpoch))
+          repair.reportLoss(
+            ownPartitions(),
+            'an old copy has taken writes while it was cut off and its clock was behind',
+          )
         repair.fenceClock.raise(fenceMs, now.monotonicMs)
       },
-      onUnfencedWrites: (stampMs) => repair.onUnfencedWrites(stampMs),
+      onUnfencedWrites: (stampMs, member) => repair.onUnfencedWrites(stampMs, member),
+      hasForeignRecords: () => repair.hasForeignRecords,
       // Wait for the gossip, which shows whether the original of this disk is still running.
       onOldCopy: (boot, peerEpoch, now) =>
         this.#membership?.hasReceivedState === true &&
@@ -573,7 +584,7 @@ export class CoordinatedNode {
     })
     if (hadPowerLoss) onPowerLoss(new Set([self]))
     repair.fenceClock.raise(generations.storedFenceMs)
-    node.local.beforeFirstWrite = (stampMs) => generations.beforeFirstWrite(stampMs)
+    node.local.beforeFirstWrite = (stampMs) => generations.beforeWrite(stampMs)
     node.holdRequestsWhile((now) => generations.isChecking(now))
     node.register([messageType.generation], generations)
     return generations
@@ -746,7 +757,9 @@ export class CoordinatedNode {
    * a full disk, the start is retried later.
    */
   #startStrong(strong: StrongOptions, node: MultiMasterNode, now: Now): void {
-    this.#isStrongWaiting = this.#awaitsPeers(now) || this.#boot.isPending || this.#needsTopology
+    // Wait longer than requests do, because an old copy that is detected after this start needs a restart.
+    const isUnconfirmed = this.#awaitsPeers(now) || this.#generations!.awaitsFirstReply(now)
+    this.#isStrongWaiting = isUnconfirmed || this.#boot.isPending || this.#needsTopology
     if (now.monotonicMs < this.#strongAtMs || this.#isStrongWaiting) return
     try {
       this.#oldCopy!.beforeStrongStart()

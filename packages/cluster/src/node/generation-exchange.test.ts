@@ -17,6 +17,7 @@ class Rig {
   nowMs = 0
   fenceMs = 0
   isHandled = true
+  hasForeignRecords = false
   #sent: GenerationMessage[] = []
 
   readonly store: ModelReplicaStore
@@ -39,6 +40,7 @@ class Rig {
         this.fenceMs = Math.max(this.fenceMs, fenceMs)
       },
       onUnfencedWrites: (ms) => this.calls.push(`unfenced ${ms}`),
+      hasForeignRecords: () => this.hasForeignRecords,
       onOldCopy: (boot, epoch) => this.calls.push(`old copy ${boot} ${epoch}`) > 0 && this.isHandled,
       onPowerLoss: (members) => this.calls.push(`power ${[...members]}`),
       ...deps,
@@ -65,8 +67,8 @@ class Rig {
       own: counters(0),
       seen: counters(0),
       fenceMs: 0,
-      mintedFromMs: 0,
-      receiverMintedFromMs: 0,
+      unfenced: [],
+      unfencedDigest: 0,
       requestsReply: false,
       hadPowerLoss: false,
       ...fields,
@@ -155,29 +157,33 @@ test('the highest counters of a peer and the highest fence survive a restart, un
   expect(new Rig(rig.store).wake()[0]!.seen).toEqual(counters(0))
 })
 
+const unfenced = [{ run: 7, stampMs: 50 }]
+
 test('a peer is answered if it asks, if its process is new, or if it reports other unfenced writes', () => {
   const rig = new Rig()
-  const steps = [
-    {},
-    {},
-    { requestsReply: true },
-    { run: 8 },
-    { run: 8, mintedFromMs: 50 },
-    { run: 8, mintedFromMs: 50 },
-  ]
-  const replies = steps.map((fields) =>
-    rig.hear(2, fields).map((each) => [each.receiverRun, each.receiverMintedFromMs]),
-  )
-  expect([replies, rig.calls]).toEqual([[[[9, 0]], [], [[9, 0]], [[8, 0]], [[8, 50]], []], ['unfenced 50']])
+  const steps = [{}, {}, { requestsReply: true }, { run: 8 }, { run: 8, unfenced }, { run: 8, unfenced }, { run: 8 }]
+  const replies = steps.map((fields) => rig.hear(2, fields).map((each) => [each.receiverRun, each.unfencedDigest]))
+  expect([replies, rig.calls]).toEqual([[[[9, 0]], [], [[9, 0]], [[8, 0]], [[8, 57]], [], []], ['unfenced 50']])
 })
 
-test('unfenced writes that cannot be taken into account are not confirmed', () => {
+test('unfenced writes are taken into account once, also if an old copy repeats them after a restart', () => {
+  const rig = new Rig()
+  rig.hear(2, { unfenced })
+  rig.wake()
+  const next = new Rig(rig.store)
+  expect([next.hear(2, { unfenced })[0]!.unfencedDigest, next.calls]).toEqual([57, []])
+  next.hear(2, { unfenced: [...unfenced, { run: 7, stampMs: 70 }, { run: 6, stampMs: 80 }] })
+  next.hear(2, { unfenced: [{ run: 5, stampMs: 50 }] })
+  expect(next.calls).toEqual(['unfenced 70', 'unfenced 50'])
+})
+
+test('unfenced writes that cannot be taken into account are not acknowledged', () => {
   const onUnfencedWrites = () => {
     throw new StoreError('CASKADE_DISK_FULL', 'full')
   }
   const rig = new Rig(undefined, { onUnfencedWrites })
-  expect(rig.hear(2, { mintedFromMs: 50 })).toMatchObject([{ receiverMintedFromMs: 0 }])
-  expect(rig.hear(2, { mintedFromMs: 50 })).toEqual([])
+  expect(rig.hear(2, { unfenced })).toMatchObject([{ unfencedDigest: 0 }])
+  expect(rig.hear(2, { unfenced })).toEqual([])
 })
 
 test('a peer that has seen a higher generation reveals an old copy, which then moves past all that its peers have seen', () => {
@@ -209,22 +215,49 @@ test('a peer that was down reveals an old copy, however far the generations for 
   expect(next.calls).toEqual(['old copy 4 1'])
 })
 
-test('the first timestamp is reported to the peers that had not replied, also after a restart, until they confirm it', () => {
+const stampsOf = (messages: GenerationMessage[]) =>
+  messages.map((each) => each.unfenced.map(({ stampMs }) => stampMs).join())
+
+test('a write is reported to the peers that had not replied, also after a restart, until they acknowledge it', () => {
   const rig = new Rig()
   rig.hear(2)
-  rig.exchange.beforeFirstWrite(50)
+  rig.exchange.beforeWrite(50)
   expect([2, 3].map((member) => rig.exchange.provenMs(member, 90))).toEqual([90, 49])
   const next = new Rig(rig.store)
-  next.exchange.beforeFirstWrite(60)
+  next.exchange.beforeWrite(60)
   next.topology = createTopology({ nodes, partitions: 1 })
-  expect(next.wake().map(({ mintedFromMs }) => mintedFromMs)).toEqual([60, 50, 50])
-  expect([rig, next].map(({ exchange }) => exchange.isolatedFromMs)).toEqual([undefined, 60])
-  const proven = [0, 50].map((receiverMintedFromMs) => {
-    next.hear(3, { receiverMintedFromMs })
+  expect(stampsOf(next.wake())).toEqual(['60', '50,60', '50,60'])
+  expect([rig, next, new Rig(rig.store)].map(({ exchange }) => exchange.isolatedFromMs)).toEqual([undefined, 60, 60])
+  const proven = [51, 31 * 51 + 61].map((unfencedDigest) => {
+    next.hear(3, { unfencedDigest })
     return next.exchange.provenMs(3, 90)
   })
-  expect([proven, next.hear(3, { requestsReply: true })[0]!.mintedFromMs]).toEqual([[49, 90], 0])
+  expect([proven, stampsOf(next.hear(3, { requestsReply: true }))]).toEqual([[49, 90], ['']])
 })
+
+test('of more than eight unfenced writes, the oldest become one with the earliest timestamp', () => {
+  const rig = new Rig()
+  for (const ms of [2, 1, 3, 4, 5, 6, 7, 8, 9, 10]) rig.exchange.beforeWrite(ms)
+  expect([stampsOf(rig.wake())[0], rig.exchange.unreportedBelowMs]).toEqual(['1,4,5,6,7,8,9,10', 10])
+})
+
+test.each([
+  ['all is known and handed off', 1, false, '', undefined, 0],
+  ['a peer knows a newer topology', 2, false, '50', 50, 40],
+  ['records remain to be handed off', 1, true, '50', 50, 0],
+])(
+  'after all known peers have replied, what is kept for further members depends on whether %s',
+  (_, epoch, hasForeignRecords, ...expected) => {
+    const rig = Object.assign(new Rig(), { hasForeignRecords })
+    rig.exchange.beforeWrite(50)
+    for (const member of [2, 3]) rig.hear(member, { epoch, unfencedDigest: 51 })
+    rig.round(0)
+    const next = Object.assign(new Rig(rig.store), { topology: createTopology({ nodes, partitions: 1 }) })
+    const kept = [stampsOf(next.wake())[2], next.exchange.isolatedFromMs]
+    rig.exchange.beforeWrite(40)
+    expect([...kept, rig.exchange.unreportedBelowMs]).toEqual(expected)
+  },
+)
 
 test('under protocol 9, a repaired time proves nothing until its peer has replied', () => {
   const rig = new Rig()

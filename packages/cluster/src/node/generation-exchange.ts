@@ -1,5 +1,6 @@
 import { invariant } from '@caskade/engine/internal'
 import type { SyncSource } from '../health/sync-watch.js'
+import type { Handshake } from '../multi-master/replication/multi-master-deps.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
@@ -11,6 +12,7 @@ import { messageType } from '../wire/message-type.js'
 import {
   decodeGeneration,
   decodeStoredGenerations,
+  digestOf,
   encodeGeneration,
   encodeStoredGenerations,
   type GenerationMessage,
@@ -18,10 +20,13 @@ import {
   type MemberCounters,
   type PeerGenerations,
 } from './generation-format.js'
+import { earliestMs, handleUnfencedWrites, UnfencedWrites } from './unfenced-writes.js'
 
 /** After a restart, requests wait at most this long for a majority of the members to confirm the disk. */
 const confirmWaitMsMax = 500
-/** Interval at which peers that have not confirmed the disk are asked again: during that wait, and afterwards. */
+/** The nodes of a cluster that restarts as a whole come up within about this time of each other. */
+const firstReplyWaitMsMax = 5000
+/** Interval at which peers that have not confirmed the disk are asked again: during those waits, and afterwards. */
 const [fastRetryMs, slowRetryMs] = [100, 1000]
 const syncPollMs = 20
 /** An old copy raises its generations by this much, which puts them above those that its absent peers have seen. */
@@ -47,11 +52,13 @@ export interface GenerationDeps {
   /** Called with what each message says about this member. */
   readonly onSeen: (mintingEpoch: number, fenceMs: number, now: Now) => void
   /**
-   * Called if a peer has issued timestamps from this time on without knowing this node's fence.
+   * Called if a peer has stored writes from this timestamp on without knowing this node's fence.
    *
    * @throws the store's errors, in which case the peer says so again
    */
-  readonly onUnfencedWrites: (mintedFromMs: number) => void
+  readonly onUnfencedWrites: (stampMs: number, member: MemberNumber) => void
+  /** Whether this node may still hold records of partitions that it does not own. */
+  readonly hasForeignRecords: () => boolean
   /**
    * Called if a peer has seen a later state of this member, so that this disk is an old copy. `boot` is the highest boot
    * number that the peer knows, and `epoch` that of its topology. Returns whether that is handled. Otherwise requests wait, and the peer is asked again.
@@ -68,8 +75,8 @@ interface Peer extends PeerGenerations {
   run: number
   /** Whether the peer has replied to this process, and has found nothing that this node has not handled. */
   hasConfirmed: boolean
-  /** The peer's `mintedFromMs` that this process has passed to `onUnfencedWrites`. */
-  peerMintedFromMs: number
+  /** See `GenerationMessage.unfencedDigest`. */
+  unfencedDigest: number
   /** The generation in the peer's first message to this process. A higher one shows that the peer has fsynced since. */
   firstGeneration: number | undefined
 }
@@ -84,9 +91,9 @@ interface Peer extends PeerGenerations {
  *
  * The messages also carry the fences and minting epochs, which an old copy or a new member lacks.
  */
-export class GenerationExchange implements ColdReceiver {
-  /** The first timestamp that this process has issued, if no majority had confirmed the disk by then. */
+export class GenerationExchange implements ColdReceiver, Handshake {
   isolatedFromMs: number | undefined
+  unreportedBelowMs = never
   /** The highest fence that earlier processes have heard of. */
   readonly storedFenceMs: number
   readonly #deps: GenerationDeps
@@ -94,7 +101,9 @@ export class GenerationExchange implements ColdReceiver {
   readonly #peers = new Map<MemberNumber, Peer>()
   readonly #lostPower = new Set<MemberNumber>()
   #fenceMs: number
-  #firstStampMs = 0
+  readonly #unfenced: UnfencedWrites
+  /** The highest topology epoch that a peer has sent. */
+  #peerEpoch = 0
   /** Set while a majority has yet to confirm the disk after a restart. */
   #isAwaitingMajority: boolean
   /** Set while a peer says that the disk is an old copy, and `onOldCopy` has not handled that yet. */
@@ -113,6 +122,8 @@ export class GenerationExchange implements ColdReceiver {
     const bytes = deps.store.getMeta(generationsName)
     const stored = bytes && decodeStoredGenerations(bytes)
     this.#fenceMs = this.storedFenceMs = stored?.fenceMs ?? 0
+    this.isolatedFromMs = stored?.isolatedFromMs || undefined
+    this.#unfenced = new UnfencedWrites(stored?.unfenced ?? [])
     for (const [member, generations] of stored?.peers ?? []) this.#peers.set(member, peerOf(generations))
     this.#isAwaitingMajority = deps.hasRestarted && !this.#hasMajority
   }
@@ -126,11 +137,10 @@ export class GenerationExchange implements ColdReceiver {
     return this.#peers.get(member)?.hasConfirmed === true
   }
 
-  /** See `Handshake.provenMs`. */
   provenMs(member: MemberNumber, repairedMs: number): number | undefined {
     if (this.isConfirmedBy(member)) return repairedMs
     if (!this.#isUniversal) return undefined
-    return Math.min(repairedMs, (this.#peerOf(member).mintedFromMs || never) - 1)
+    return Math.min(repairedMs, earliestMs(this.#unfenced.unacknowledgedBy(this.#peerOf(member))) - 1)
   }
 
   /** Whether requests should still wait, because too few members have confirmed that the disk is no old copy. */
@@ -143,18 +153,25 @@ export class GenerationExchange implements ColdReceiver {
     )
   }
 
-  /**
-   * Records the first timestamp of this process for the peers whose fences it does not know yet. Call it before storing
-   * that write.
-   *
-   * @throws the store's errors, in which case the write must not be stored
-   */
-  beforeFirstWrite(stampMs: number): void {
-    const unconfirmed = this.#others.map(([, member]) => this.#peerOf(member)).filter((peer) => !peer.hasConfirmed)
-    for (const peer of unconfirmed) peer.mintedFromMs = Math.min(peer.mintedFromMs || never, stampMs)
-    if (unconfirmed.length > 0) this.#persist()
-    this.#firstStampMs = stampMs
-    if (!this.#hasMajority) this.isolatedFromMs = stampMs
+  /** Whether no peer has confirmed the disk yet, but one may well be starting too. */
+  awaitsFirstReply({ monotonicMs }: Now): boolean {
+    return (
+      this.#isAwaitingMajority &&
+      monotonicMs < (this.#startedAtMs ?? monotonicMs) + firstReplyWaitMsMax &&
+      this.#isUniversal &&
+      !this.#others.some(([, member]) => this.isConfirmedBy(member))
+    )
+  }
+
+  beforeWrite(stampMs: number): void {
+    if (!this.#isConfirmedByAll) {
+      const unconfirmed = this.#others.map(([, member]) => this.#peerOf(member)).filter((peer) => !peer.hasConfirmed)
+      this.#unfenced.add({ run: this.#run, stampMs }, unconfirmed)
+      if (this.#isAwaitingMajority && this.#isUniversal)
+        this.isolatedFromMs = Math.min(this.isolatedFromMs ?? never, stampMs)
+      this.#persist()
+    }
+    this.unreportedBelowMs = this.#isConfirmedByAll ? 0 : stampMs
   }
 
   /** Asks the members that have joined. */
@@ -172,7 +189,8 @@ export class GenerationExchange implements ColdReceiver {
     if (monotonicMs < this.#retryAtMs) return
     const unconfirmed = this.#others.filter(([, member]) => !this.isConfirmedBy(member))
     for (const [id, member] of unconfirmed) this.#send(id, member, true, now)
-    const retryMs = monotonicMs < this.#startedAtMs + confirmWaitMsMax ? fastRetryMs : slowRetryMs
+    const isUrgent = monotonicMs < this.#startedAtMs + confirmWaitMsMax || this.awaitsFirstReply(now)
+    const retryMs = isUrgent ? fastRetryMs : slowRetryMs
     this.#retryAtMs = unconfirmed.length === 0 ? never : monotonicMs + retryMs
   }
 
@@ -182,6 +200,7 @@ export class GenerationExchange implements ColdReceiver {
     const peer = this.#peerOf(member)
     this.#deps.onSeen(message.seen.mintingEpoch, message.fenceMs, now)
     this.#fenceMs = this.#deps.fenceMs(now)
+    this.#peerEpoch = Math.max(this.#peerEpoch, message.epoch)
     if (message.seen.generation > peer.generation) {
       this.#isDisputed = !this.#deps.onOldCopy(message.seen.boot, message.epoch, now)
       if (this.#isDisputed) {
@@ -193,9 +212,10 @@ export class GenerationExchange implements ColdReceiver {
       this.skipGenerations()
     }
     this.#onPowerLoss(member, peer, message)
-    const isNews = this.#remember(peer, message)
-    if (!peer.hasConfirmed && message.receiverRun === this.#run && message.receiverMintedFromMs === peer.mintedFromMs) {
-      Object.assign(peer, { hasConfirmed: true, mintedFromMs: 0 })
+    const isNews = this.#remember(member, peer, message)
+    const isAcknowledged = message.unfencedDigest === digestOf(this.#unfenced.unacknowledgedBy(peer))
+    if (!peer.hasConfirmed && message.receiverRun === this.#run && isAcknowledged) {
+      Object.assign(peer, { hasConfirmed: true, unacknowledged: 0 })
       this.#isAwaitingMajority &&= !this.#hasMajority
       this.#raiseAtMs = 0
     }
@@ -211,22 +231,18 @@ export class GenerationExchange implements ColdReceiver {
   }
 
   /** Takes in what a peer says about itself. Returns whether the peer waits to hear that. */
-  #remember(peer: Peer, { run, own, mintedFromMs }: GenerationMessage): boolean {
+  #remember(member: MemberNumber, peer: Peer, { run, own, unfenced }: GenerationMessage): boolean {
     const seen = {
       generation: Math.max(peer.seen.generation, own.generation),
       boot: Math.max(peer.seen.boot, own.boot),
       mintingEpoch: Math.max(peer.seen.mintingEpoch, own.mintingEpoch),
     }
-    const isNewRun = run !== peer.run
-    Object.assign(peer, { seen, run })
+    const before = [peer.run, peer.unfencedDigest]
+    const handle = (stampMs: number): void => this.#deps.onUnfencedWrites(stampMs, member)
+    const isHandled = storeErrorOf(() => handleUnfencedWrites(peer, unfenced, handle)) === undefined
+    Object.assign(peer, { seen, run, unfencedDigest: isHandled ? digestOf(unfenced) : 0 })
     this.#isDirty = true
-    if (!isNewRun && mintedFromMs === peer.peerMintedFromMs) return false
-    if (mintedFromMs === 0 || storeErrorOf(() => this.#deps.onUnfencedWrites(mintedFromMs)) === undefined) {
-      peer.peerMintedFromMs = mintedFromMs
-      return true
-    }
-    peer.peerMintedFromMs = 0
-    return isNewRun
+    return run !== before[0] || (unfenced.length > 0 && peer.unfencedDigest !== before[1])
   }
 
   #onPowerLoss(member: MemberNumber, peer: Peer, { own, hadPowerLoss }: GenerationMessage): void {
@@ -243,6 +259,8 @@ export class GenerationExchange implements ColdReceiver {
   #raise(nowMs: number): void {
     const { fsync, intervalMs } = this.#deps
     this.#raiseAtMs = nowMs + intervalMs
+    if (this.#isConfirmedByAll && !this.#deps.hasForeignRecords())
+      [this.#unfenced.all, this.isolatedFromMs] = [[], undefined]
     const confirmed = this.#others.map(([, member]) => this.#peerOf(member)).filter((peer) => peer.hasConfirmed)
     const generations = new Map(confirmed.map((peer) => [peer, ++peer.generation]))
     storeErrorOf(() => {
@@ -279,8 +297,8 @@ export class GenerationExchange implements ColdReceiver {
       own: { generation: peer.syncedGeneration, ...this.#deps.counters() },
       seen: peer.seen,
       fenceMs: this.#deps.fenceMs(now),
-      mintedFromMs: peer.mintedFromMs,
-      receiverMintedFromMs: peer.peerMintedFromMs,
+      unfenced: this.#unfenced.unacknowledgedBy(peer),
+      unfencedDigest: peer.unfencedDigest,
       requestsReply,
       hadPowerLoss: this.#hadPowerLossWith(peer),
     })
@@ -293,17 +311,20 @@ export class GenerationExchange implements ColdReceiver {
     for (const member of this.#peers.keys())
       if (member < nextMember && !members.some(({ number, state }) => number === member && state !== 'removed'))
         this.#peers.delete(member)
-    const bytes = encodeStoredGenerations({ fenceMs: this.#fenceMs, peers: this.#peers })
+    const bytes = encodeStoredGenerations({
+      fenceMs: this.#fenceMs,
+      isolatedFromMs: this.isolatedFromMs ?? 0,
+      unfenced: this.#unfenced.all,
+      peers: this.#peers,
+    })
     this.#deps.store.putMeta(generationsName, bytes)
   }
 
   #peerOf(member: MemberNumber): Peer {
     let peer = this.#peers.get(member)
     if (peer === undefined) {
-      // An old copy may have issued its timestamps before it heard of this member.
-      const stamps = [this.#firstStampMs, ...[...this.#peers.values()].map(({ mintedFromMs }) => mintedFromMs)]
-      const mintedFromMs = Math.min(...stamps.map((ms) => ms || never))
-      peer = peerOf({ generation: 0, seen: noCounters, mintedFromMs: mintedFromMs === never ? 0 : mintedFromMs })
+      // An old copy may have stored writes before it heard of this member.
+      peer = peerOf({ generation: 0, seen: noCounters, unacknowledged: this.#unfenced.all.length, handled: [] })
       this.#peers.set(member, peer)
     }
     return peer
@@ -320,6 +341,13 @@ export class GenerationExchange implements ColdReceiver {
     return protocolOf(this.#deps.topology()) >= gates.generations.protocol
   }
 
+  /** Whether all members have confirmed the disk, and none knows a newer topology, which could have more members. */
+  get #isConfirmedByAll(): boolean {
+    return (
+      this.#peerEpoch <= this.#deps.topology().epoch && this.#others.every(([, member]) => this.isConfirmedBy(member))
+    )
+  }
+
   get #hasMajority(): boolean {
     const others = this.#others
     return 2 * (1 + others.filter(([, member]) => this.isConfirmedBy(member)).length) > 1 + others.length
@@ -331,6 +359,6 @@ const peerOf = (stored: PeerGenerations): Peer => ({
   syncedGeneration: stored.generation,
   run: 0,
   hasConfirmed: false,
-  peerMintedFromMs: 0,
+  unfencedDigest: 0,
   firstGeneration: undefined,
 })

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import {
   decodeGeneration,
   decodeStoredGenerations,
+  digestOf,
   encodeGeneration,
   encodeStoredGenerations,
 } from './generation-format.js'
@@ -26,11 +27,11 @@ test.each([
       own: { generation: 5, boot: 6, mintingEpoch: 7 },
       seen: { generation: 8, boot: 9, mintingEpoch: 10 },
       fenceMs: 11,
-      mintedFromMs: 12,
-      receiverMintedFromMs: 13,
+      unfenced: [{ run: 12, stampMs: 13 }],
+      unfencedDigest: 14,
     }
     const counters = [u64(5), u32(6), u32(7), u64(8), u32(9), u32(10)]
-    const hex = ['01', flags, ...[1, 2, 3, 4].map(u32), ...counters, ...[11, 12, 13].map(u64)].join('')
+    const hex = ['01', flags, ...[1, 2, 3, 4].map(u32), ...counters, u64(11), '01', u32(12), u64(13), u32(14)].join('')
     expect([hexOf(encodeGeneration(message)), decodeGeneration(Buffer.from(hex, 'hex'))]).toEqual([hex, message])
     for (const bad of [`02${hex.slice(2)}`, `${hex}00`, hex.slice(0, -2)])
       expect(() => decodeGeneration(Buffer.from(bad, 'hex'))).toThrow(
@@ -40,11 +41,44 @@ test.each([
 )
 
 test('stored generations have fixed bytes', () => {
-  const peer = { generation: 3, seen: { generation: 4, boot: 5, mintingEpoch: 6 }, mintedFromMs: 7 }
-  const stored = { fenceMs: 1, peers: new Map([[2, peer]]) }
-  const hex = ['01', u64(1), '0100', u32(2), u64(3), u64(4), u32(5), u32(6), u64(7)].join('')
+  const peer = {
+    generation: 3,
+    seen: { generation: 4, boot: 5, mintingEpoch: 6 },
+    unacknowledged: 7,
+    handled: [{ run: 8, stampMs: 9 }],
+  }
+  const stored = { fenceMs: 1, isolatedFromMs: 10, unfenced: [{ run: 11, stampMs: 12 }], peers: new Map([[2, peer]]) }
+  const hex = [
+    '01',
+    u64(1),
+    u64(10),
+    '01',
+    u32(11),
+    u64(12),
+    '0100',
+    u32(2),
+    u64(3),
+    u64(4),
+    u32(5),
+    u32(6),
+    '0701',
+    u32(8),
+    u64(9),
+  ].join('')
   expect([hexOf(encodeStoredGenerations(stored)), decodeStoredGenerations(Buffer.from(hex, 'hex'))]).toEqual([
     hex,
     stored,
   ])
+})
+
+test('the digest of unfenced writes is fixed', () => {
+  expect(
+    [
+      [],
+      [
+        { run: 1, stampMs: 2 ** 32 + 2 },
+        { run: 4, stampMs: 5 },
+      ],
+    ].map(digestOf),
+  ).toEqual([0, 102])
 })

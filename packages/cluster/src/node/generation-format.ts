@@ -15,6 +15,13 @@ export interface MemberCounters {
   readonly mintingEpoch: number
 }
 
+/** Says that a process has stored writes from this timestamp on, without knowing the fence of some peer. */
+export interface UnfencedWrite {
+  /** The id of the process. See `GenerationMessage.run`. */
+  readonly run: number
+  readonly stampMs: number
+}
+
 export interface GenerationMessage {
   /** The receiver's member number, because its node may have joined again as another member. */
   readonly to: MemberNumber
@@ -29,10 +36,10 @@ export interface GenerationMessage {
   readonly seen: MemberCounters
   /** The highest fence that the sender knows of. See `FenceClock`. */
   readonly fenceMs: number
-  /** The earliest timestamp that the sender has issued without knowing the receiver's fence, or 0 if there is none. */
-  readonly mintedFromMs: number
-  /** The receiver's `mintedFromMs` that the sender has taken into account. */
-  readonly receiverMintedFromMs: number
+  /** The sender's unfenced writes that the receiver has yet to acknowledge. */
+  readonly unfenced: readonly UnfencedWrite[]
+  /** The `digestOf` the receiver's unfenced writes that the sender has last received and taken into account. */
+  readonly unfencedDigest: number
   readonly requestsReply: boolean
   /** Whether the sender has lost power, and the receiver has not been seen to fsync since. */
   readonly hadPowerLoss: boolean
@@ -44,12 +51,17 @@ export interface PeerGenerations {
   generation: number
   /** The highest counters that the peer has sent. */
   seen: MemberCounters
-  /** See `GenerationMessage.mintedFromMs`. */
-  mintedFromMs: number
+  /** How many of this member's latest unfenced writes the peer has yet to acknowledge. */
+  unacknowledged: number
+  /** The peer's latest unfenced writes that this member has taken into account. An old copy may send them again. */
+  handled: readonly UnfencedWrite[]
 }
 
 export interface StoredGenerations {
   readonly fenceMs: number
+  /** See `Handshake.isolatedFromMs`. 0 if there is none. */
+  readonly isolatedFromMs: number
+  readonly unfenced: readonly UnfencedWrite[]
   readonly peers: ReadonlyMap<MemberNumber, PeerGenerations>
 }
 
@@ -62,7 +74,9 @@ export const encodeGeneration = (message: GenerationMessage): Uint8Array =>
     writer.u8(Number(message.requestsReply) | (Number(message.hadPowerLoss) << 1))
     for (const value of [message.to, message.epoch, message.run, message.receiverRun]) writer.u32(value)
     for (const counters of [message.own, message.seen]) writeCounters(writer, counters)
-    for (const ms of [message.fenceMs, message.mintedFromMs, message.receiverMintedFromMs]) writer.u53(ms)
+    writer.u53(message.fenceMs)
+    writeUnfenced(writer, message.unfenced)
+    writer.u32(message.unfencedDigest)
   })
 
 export const decodeGeneration = (body: Uint8Array): GenerationMessage =>
@@ -78,34 +92,58 @@ export const decodeGeneration = (body: Uint8Array): GenerationMessage =>
       own: readCounters(reader),
       seen: readCounters(reader),
       fenceMs: reader.u53(),
-      mintedFromMs: reader.u53(),
-      receiverMintedFromMs: reader.u53(),
+      unfenced: readUnfenced(reader),
+      unfencedDigest: reader.u32(),
     }
   })
 
-export const encodeStoredGenerations = ({ fenceMs, peers }: StoredGenerations): Uint8Array =>
+export const encodeStoredGenerations = ({ fenceMs, isolatedFromMs, unfenced, peers }: StoredGenerations): Uint8Array =>
   written((writer) => {
     writer.u8(version)
     writer.u53(fenceMs)
+    writer.u53(isolatedFromMs)
+    writeUnfenced(writer, unfenced)
     writer.u16(peers.size)
-    for (const [member, { generation, seen, mintedFromMs }] of peers) {
+    for (const [member, { generation, seen, unacknowledged, handled }] of peers) {
       writer.u32(member)
       writer.u53(generation)
       writeCounters(writer, seen)
-      writer.u53(mintedFromMs)
+      writer.u8(unacknowledged)
+      writeUnfenced(writer, handled)
     }
   })
 
 export const decodeStoredGenerations = (bytes: Uint8Array): StoredGenerations =>
   decodeExactly(bytes, (reader) => ({
     fenceMs: reader.u53(),
+    isolatedFromMs: reader.u53(),
+    unfenced: readUnfenced(reader),
     peers: new Map(
       Array.from({ length: reader.u16() }, () => [
         reader.u32(),
-        { generation: reader.u53(), seen: readCounters(reader), mintedFromMs: reader.u53() },
+        {
+          generation: reader.u53(),
+          seen: readCounters(reader),
+          unacknowledged: reader.u8(),
+          handled: readUnfenced(reader),
+        },
       ]),
     ),
   }))
+
+export const digestOf = (writes: readonly UnfencedWrite[]): number =>
+  writes.reduce((digest, { run, stampMs }) => (31 * digest + run + stampMs) % 2 ** 32, 0)
+
+function writeUnfenced(writer: ByteWriter, writes: readonly UnfencedWrite[]): void {
+  writer.u8(writes.length)
+  for (const { run, stampMs } of writes) {
+    writer.u32(run)
+    writer.u53(stampMs)
+  }
+}
+
+const readUnfenced = (reader: ByteReader): UnfencedWrite[] =>
+  Array.from({ length: reader.u8() }, () => ({ run: reader.u32(), stampMs: reader.u53() }))
 
 function writeCounters(writer: ByteWriter, { generation, boot, mintingEpoch }: MemberCounters): void {
   writer.u53(generation)

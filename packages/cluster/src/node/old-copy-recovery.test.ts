@@ -89,7 +89,9 @@ test('an old copy that has started its strong partitions alone stops, and recove
   restore()
   restart(cluster, 1)
   cluster.link = (from, to) => from !== 1 && to !== 1
-  cluster.run(600)
+  cluster.run(4900)
+  expect(cluster.node(1).strong).toBeUndefined()
+  cluster.run(300)
   cluster.link = () => true
   cluster.run(3000, () => cluster.node(1).halted !== undefined)
   expect(cluster.node(1).halted).toBe('old-copy')
@@ -114,7 +116,7 @@ test('the first of two nodes stops on an old copy at each start, because the sec
   expect(halts).toEqual(['old-first', 'old-first'])
   cluster.crash(2)
   restart(cluster, 1)
-  cluster.run(1000)
+  cluster.run(5200)
   expect([cluster.node(1).halted, cluster.node(1).strong === undefined]).toEqual([undefined, false])
 })
 
@@ -169,20 +171,117 @@ test.each([
   },
 )
 
-test('an isolated old copy hands over the writes that it took for a partition that had moved away', () => {
-  const cluster = clusterOf(4)
-  const former = cluster.node(1).topology!.claim[0]![0]!
-  const other = (former % 4) + 1
-  const restore = cluster.snapshot(former)
-  cluster.change(other, { type: 'drain', member: former })
+function isolate(cluster: CoordinatedCluster, ...nodes: number[]): void {
+  cluster.link = (from, to) => nodes.includes(from) === nodes.includes(to)
+}
+
+/** Runs the cluster with all clocks ahead, which leaves the repaired times in the future. */
+function runAhead(cluster: CoordinatedCluster): void {
+  for (const node of [1, 2, 3, 4]) cluster.clockErrorsMs.set(node, hourMs)
+  cluster.run(1500)
+  cluster.clockErrorsMs.clear()
+}
+
+test.each([
+  ['', false, false],
+  [', also if it restarts first', true, false],
+  [', also below a repaired time in the future', true, true],
+])(
+  'an isolated old copy hands over the writes that it took for a partition that had moved away%s',
+  (_, restarts, isAhead) => {
+    const cluster = clusterOf(4)
+    const former = cluster.node(1).topology!.claim[0]![0]!
+    const other = (former % 4) + 1
+    const restore = cluster.snapshot(former)
+    cluster.change(other, { type: 'drain', member: former })
+    cluster.run(3000)
+    if (isAhead) runAhead(cluster)
+    restore()
+    restart(cluster, former)
+    isolate(cluster, former)
+    cluster.put(former, '{b}', 'kept', { level: 'eventual', w: 1 })
+    if (restarts) restart(cluster, former)
+    isolate(cluster)
+    cluster.run(3000)
+    expect([cluster.get(other, '{b}', { level: 'all' }), cluster.store(former).partitions()]).toEqual([['kept'], []])
+  },
+)
+
+test('a write that two isolated old copies stamp below the repaired time of the third is kept if its minter is lost', () => {
+  const cluster = clusterOf(3)
+  const restores = [1, 2].map((node) => cluster.snapshot(node))
+  runAhead(cluster)
+  for (const restore of restores) restore()
+  restart(cluster, 1, 2)
+  isolate(cluster, 1, 2)
+  cluster.put(1, 'k', 'kept', { level: 'eventual', w: 2 })
+  cluster.crash(1)
+  isolate(cluster)
+  cluster.run(15_000)
+  expect([2, 3].map((node) => cluster.get(node, 'k', { level: 'one' }))).toEqual([['kept'], ['kept']])
+})
+
+/** Writes a value that a copy of node 1 has, then deletes it and waits until its tombstone is purged. */
+function purgeAfterSnapshot(cluster: CoordinatedCluster): () => void {
+  const { context } = cluster.put(1, 'k', 'deleted', { level: 'eventual', w: 1 })
+  const restore = cluster.snapshot(1)
+  isolate(cluster)
+  cluster.run(1500)
+  cluster.send(1, { type: 'delete', key: Buffer.from('k'), context })
   cluster.run(3000)
+  expect(cluster.store(2).partitions()).toEqual([])
+  return restore
+}
+
+test('a copy from a time in which its node was cut off brings no deleted value back', () => {
+  const cluster = clusterOf(3)
+  restart(cluster, 1)
+  isolate(cluster, 1)
+  purgeAfterSnapshot(cluster)()
+  restart(cluster, 1)
+  cluster.run(3000)
+  expect(cluster.get(1, 'k', { level: 'all' })).toEqual([])
+})
+
+test.each(['b', 'small'])(
+  'an old copy that returns while the bucket %s gets more replicas brings no deleted value back',
+  (name) => {
+    const cluster = clusterOf(3, { n: name === 'b' ? 2 : 3 })
+    cluster.change(1, createBucket('small', 1, 1))
+    const { claim } = cluster.node(1).topology!
+    const keys = ['a', 'b', 'c', 'd']
+    const old = claim[0]![0]!
+    const contexts = keys.map((key) => cluster.put(1, key, 'deleted', { level: 'all' }).context)
+    const restore = cluster.snapshot(old)
+    for (const [i, key] of keys.entries())
+      cluster.send(1, { type: 'delete', key: Buffer.from(key), context: contexts[i]! })
+    cluster.run(3000)
+    cluster.crash(old)
+    restore()
+    expect(cluster.change((old % 3) + 1, { type: 'alterBucket', name, options: { n: 3, r: 2, w: 2 } }).status).toBe(
+      'ok',
+    )
+    cluster.start(old)
+    cluster.run(5000)
+    expect(keys.flatMap((key) => cluster.get(1, key, { level: 'all' }))).toEqual([])
+  },
+)
+
+test('an isolated old copy with a slow clock reports that its later self may have folded its epoch', () => {
+  const cluster = clusterOf(3)
+  const restore = cluster.snapshot(1)
+  runAhead(cluster)
+  cluster.clockErrorsMs.set(1, hourMs)
+  cluster.put(1, 'k', 'later', { level: 'eventual' })
+  cluster.run(700)
+  cluster.clockErrorsMs.clear()
   restore()
-  restart(cluster, former)
-  cluster.link = (from, to) => from !== former && to !== former
-  cluster.put(former, '{b}', 'kept', { level: 'eventual', w: 1 })
-  cluster.link = () => true
+  restart(cluster, 1)
+  isolate(cluster, 1)
+  cluster.put(1, 'k', 'isolated', { level: 'eventual', w: 1 })
+  isolate(cluster)
   cluster.run(3000)
-  expect([cluster.get(other, '{b}', { level: 'all' }), cluster.store(former).partitions()]).toEqual([['kept'], []])
+  expect(cluster.events.find((event) => event.includes('may-be-lost'))).toMatch(/cut off and its clock was behind/)
 })
 
 test('after all clocks were ahead, new members mint above the fence, tombstones are purged, and values do not expire early', () => {

@@ -5,7 +5,7 @@ import { HintStore } from '../multi-master/replication/hint-store.js'
 import { LocalReplica } from '../multi-master/replication/local-replica.js'
 import { Messenger } from '../multi-master/replication/messenger.js'
 import { MintingEpoch } from '../multi-master/replication/minting-epoch.js'
-import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
+import { alwaysConfirmed, type MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import { Peers } from '../multi-master/replication/peers.js'
 import { RecordLoads } from '../multi-master/replication/record-loads.js'
 import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.js'
@@ -117,7 +117,10 @@ export class ReplicaRig {
     const outbox = new Outbox(header, config.peerBytesMax)
     const loads = new RecordLoads(store)
     const merges = new Map()
-    const handshake = { provenMs: (member: number, ms: number) => (this.oldReleases.has(member) ? undefined : ms) }
+    const handshake = {
+      ...alwaysConfirmed,
+      provenMs: (member: number, ms: number) => (this.oldReleases.has(member) ? undefined : ms),
+    }
     const random = () => 0
     this.deps = { self, config, store, local, loads, clock, outbox, peers, sink, merges, random, handshake, routes }
     this.hints = new HintStore(this.deps)

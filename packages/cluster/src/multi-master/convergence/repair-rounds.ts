@@ -76,6 +76,11 @@ export class RepairRounds {
     this.wakeAtMs = this.#nextReportAtMs = 0
   }
 
+  /** Discards a member's report, which may be from a later state of its disk. */
+  discardReport(member: MemberNumber): void {
+    this.#reports.delete(member)
+  }
+
   onTimer(now: Now): void {
     if (now.monotonicMs < this.wakeAtMs) return
     const { routes, config, random, self } = this.#deps

@@ -7,7 +7,7 @@ import type { HintStore } from '../replication/hint-store.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
-import { gainedPartitions, type RoutingTable } from '../replication/route.js'
+import { gainedBuckets, type RoutingTable } from '../replication/route.js'
 import { DeletedValueRemover } from './deleted-value-remover.js'
 import type { FenceClock } from './fence-clock.js'
 import { HiddenValues } from './hidden-values.js'
@@ -145,18 +145,24 @@ export class Repair implements ColdReceiver {
   }
 
   /**
-   * Withdraws this node's claims to have every write from `stampMs` on, because a member has issued such timestamps
+   * Withdraws this node's claims to have every write from `stampMs` on, because a member has stored such writes
    * without knowing this node's fence. Repair would otherwise take those writes for deleted values.
    *
    * @throws the store's errors
    */
-  onUnfencedWrites(stampMs: number): void {
+  onUnfencedWrites(stampMs: number, member: MemberNumber): void {
     const { local, routes, sink } = this.#deps
     if (stampMs > local.watermarks.fencedMs) return
     const partitions = local.watermarks.repairedMs.filter((ms) => ms >= stampMs).length
     for (const partition of routes.topology.claim.keys()) this.#invalidate(partition)
+    this.#rounds.discardReport(member)
     local.watermarks.withdrawFrom(stampMs)
     if (partitions > 0) sink.event('repaired-time-withdrawn', { partitions, timeMs: stampMs })
+  }
+
+  /** Whether this node may still hold records of partitions that it does not own. */
+  get hasForeignRecords(): boolean {
+    return this.#drop.unchecked.size > 0
   }
 
   #invalidate(partition: number): void {
@@ -197,7 +203,7 @@ export class Repair implements ColdReceiver {
   /** Switches to the topology in `deps.routes`. `before` is the previous one. */
   adopt(before: RoutingTable): void {
     const { routes, self, local } = this.#deps
-    storeErrorOf(() => local.watermarks.forget(gainedPartitions(before, routes, self)))
+    storeErrorOf(() => local.watermarks.forget(gainedBuckets(before, routes, self)))
     this.trees.adopt(routes)
     this.#drop.adopt()
   }

@@ -20,13 +20,15 @@ export function purgedValues(
   wallMs: number,
 ): Sibling[] {
   if (!hasStampUpTo(received, throughMs)) return []
-  const history = own === undefined ? emptyVector : decodeRecord(own).history
-  return decodeRecord(received).siblings.filter(
-    (each) =>
-      each.stampMs <= throughMs &&
-      isVisible(each, Math.min(throughMs, wallMs)) &&
-      !covers(history, each.actor, each.counter),
+  return unseenSiblings(received, own).filter(
+    (each) => each.stampMs <= throughMs && isVisible(each, Math.min(throughMs, wallMs)),
   )
+}
+
+/** Returns the siblings of the record `received` that the history of the record `own` does not cover. */
+export function unseenSiblings(received: Uint8Array, own: Uint8Array | undefined): Sibling[] {
+  const history = own === undefined ? emptyVector : decodeRecord(own).history
+  return decodeRecord(received).siblings.filter(({ actor, counter }) => !covers(history, actor, counter))
 }
 
 /**

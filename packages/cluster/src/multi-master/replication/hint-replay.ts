@@ -82,7 +82,7 @@ export class HintReplay {
   }
 
   #send(hint: Hint, now: Now): void {
-    const { routes, self, local, peers } = this.#deps
+    const { routes, self, local, peers, handshake } = this.#deps
     const { partition, key, record } = hint
     const bucket = routes.bucketByNumber(bucketOfKey(key))
     if (bucket === undefined) {
@@ -94,6 +94,8 @@ export class HintReplay {
     this.#bytesLeft -= fixedBytesMax + key.length + record.length
     if (to === self && local.applyRepair(partition, key, record, bucket) === replyStatus.ok) this.#hints.remove(hint)
     if (to === self || to === undefined || peers.suspicionOf(to) === suspicion.dead) return
+    // A receiver that has not heard of this node's unfenced writes may acknowledge the hint without storing it.
+    if (Number.isFinite(handshake.provenMs(to, Number.POSITIVE_INFINITY))) return
     const deadlineMs = now.monotonicMs + ackTimeoutMs
     const sent = {
       ...hint,

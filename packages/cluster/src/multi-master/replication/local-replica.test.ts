@@ -21,7 +21,7 @@ test.each([
   [old, 'B2 | B2-@10.1', 'B2 | B2-@10.1', 'B2 | B2-@10.1', 'B2 | B2-@10.1'],
   [old, both, both, both, both],
   [fresh, old, both, both, fresh],
-  [fresh, both, both, 'overloaded', 'overloaded'],
+  [fresh, both, both, 'overloaded', fresh],
   [undefined, both, both, 'overloaded', 'overloaded'],
 ])(
   'repaired through 10, %s receives %s: a merge gives %s, a write %s and a repair %s',

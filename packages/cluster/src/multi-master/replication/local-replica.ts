@@ -13,7 +13,7 @@ import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type MintParams, mintRecord } from '../record/mint-record.js'
 import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
-import { purgedValues } from '../record/purged-values.js'
+import { purgedValues, unseenSiblings } from '../record/purged-values.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { siblingCountOf } from '../record/record-format.js'
@@ -144,11 +144,20 @@ export class LocalReplica {
    * one.
    */
   applyRepair(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket): ReplyStatus {
+    const isRepaired = this.isRepaired(partition, record, bucket)
+    const mayBeObsolete = isRepaired || siblingCountOf(record) > 1
     const isObsolete =
-      this.isRepaired(partition, record, bucket) &&
+      mayBeObsolete &&
       this.read(partition, key) !== replyStatus.damaged &&
-      (this.record === undefined || this.#hasPurgedValue(partition, record, bucket))
+      (this.record === undefined ? isRepaired : this.#addsOnlyPurgedValues(partition, record, bucket, isRepaired))
     return isObsolete ? replyStatus.ok : this.applyWrite(partition, key, record, bucket)
+  }
+
+  /** Whether a received record has purged values, and is old or has nothing else that the local `record` has not seen. */
+  #addsOnlyPurgedValues(partition: number, received: Uint8Array, bucket: Bucket, isRepaired: boolean): boolean {
+    const { watermarks } = this
+    const purged = purgedValues(received, this.record, watermarks.repairedMsFor(partition, bucket), watermarks.wallMs)
+    return purged.length > 0 && (isRepaired || purged.length === unseenSiblings(received, this.record).length)
   }
 
   /** Whether a received record has a value that was deleted and purged here. The local record must be in `record`. */

@@ -52,13 +52,15 @@ test('an old copy takes an epoch above those of its later self, from the clock o
 
 test('an epoch in use ends if a peer has seen a higher one, but not the same', () => {
   const epoch = open(new ModelReplicaStore())
-  const epochs = [mint(epoch, 100), ...[100, 101].map((seen) => epoch.onSeenByPeer(seen) ?? mint(epoch))]
-  expect(epochs).toEqual([100, 100, 102])
+  expect([epoch.onSeenByPeer(50), mint(epoch, 100)]).toEqual([false, 100])
+  expect([epoch.onSeenByPeer(100), mint(epoch)]).toEqual([false, 100])
+  expect([epoch.onSeenByPeer(101), epoch.onSeenByPeer(101), mint(epoch)]).toEqual([true, false, 102])
 })
 
 test('the epoch rises before records are discarded and before the counters run out, and restarts the counters', () => {
   const epoch = open(new ModelReplicaStore())
   mint(epoch, 100)
+  epoch.raise()
   epoch.raise()
   expect([epoch.counterFloor, mint(epoch)]).toEqual([0, 101])
   epoch.counterFloor = Math.floor(counterMax / 2)

@@ -50,6 +50,7 @@ export class MintingEpoch {
   #seenByPeers = 0
   /** Whether `firstEpochAfter` must choose an epoch before the next write is assigned a dot. */
   #isStale = true
+  #hasBegun = false
   /**
    * A timestamp after which this node has made no write under any of its earlier actor ids (epochs). The first
    * `mayFold` call under the current actor id sets it.
@@ -92,13 +93,19 @@ export class MintingEpoch {
    * @throws the store's errors, in which case the caller must not discard any records
    */
   raise(): void {
-    this.#begin(this.#epoch + 1)
+    // An epoch without dots can stay. That keeps the epochs from running ahead of the clock.
+    if (this.counterFloor > 0 || !this.#hasBegun) this.#begin(this.#epoch + 1)
   }
 
-  /** Makes later writes use an epoch above one that a peer has seen, unless that is the current one. */
-  onSeenByPeer(epoch: number): void {
+  /**
+   * Makes later writes use an epoch above one that a peer has seen, unless that is the current one. Returns true if
+   * dots of a lower epoch were just assigned, which a record that has folded that epoch takes for overwritten.
+   */
+  onSeenByPeer(epoch: number): boolean {
+    const hasMintedBelow = epoch > this.#epoch && !this.#isStale
     this.#seenByPeers = Math.max(this.#seenByPeers, epoch)
     this.#isStale ||= epoch > this.#epoch
+    return hasMintedBelow
   }
 
   /**
@@ -118,6 +125,7 @@ export class MintingEpoch {
     writeU48(bytes, 4, counterMax)
     this.#store.putMeta(metaName, bytes)
     this.#epoch = epoch
+    this.#hasBegun = true
     this.#earlierEpochsEndMs = undefined
     this.counterFloor = 0
     this.ticket = this.#store.ticket

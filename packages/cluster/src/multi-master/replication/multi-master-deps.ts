@@ -17,12 +17,24 @@ export interface Handshake {
    * repaired times can be false.
    */
   provenMs(member: MemberNumber, repairedMs: number): number | undefined
-  /** The first timestamp that this process has issued, if it had reached no majority of the members by then. */
+  /** The first timestamp of the writes that this node stored before it had reached a majority, until all is handed off. */
   readonly isolatedFromMs?: number | undefined
+  /** A new write with a lower timestamp must go through `beforeWrite`. */
+  readonly unreportedBelowMs: number
+  /**
+   * Records a new write's timestamp for the peers whose fences this node does not know yet. Call it before storing it.
+   *
+   * @throws the store's errors, in which case the write must not be stored
+   */
+  beforeWrite(stampMs: number): void
 }
 
 /** The handshake of a node that runs without `CoordinatedNode`. */
-export const alwaysConfirmed: Handshake = { provenMs: (_, repairedMs) => repairedMs }
+export const alwaysConfirmed: Handshake = {
+  provenMs: (_, repairedMs) => repairedMs,
+  unreportedBelowMs: 0,
+  beforeWrite() {},
+}
 
 /** Dependencies shared by a node's multi-master state machines. Only `MultiMasterNode` changes `routes`. */
 export interface MultiMasterDeps {

@@ -141,11 +141,7 @@ test('watermarks survive a restart, the fence never goes back, and a refused wri
     expect(write).toThrow('full')
   for (const { fencedMs, repairedMs, incomplete } of [marks, new RepairWatermarks(store, 12)])
     expect([fencedMs, [...repairedMs].join(''), incomplete]).toEqual([50, '0101000000000111', new Set([2, 10])])
-  const changes = [3, 2].map((ownersMin) => ({
-    ...defaultBucket,
-    change: { n: 3, r: 2, w: 2, ownersMin, copiesMin: 2 },
-  }))
-  expect([defaultBucket, ...changes].map((bucket) => marks.repairedMsFor(1, bucket))).toEqual([101, 101, 0])
+  expect(marks.repairedMsFor(1, defaultBucket)).toBe(101)
 })
 
 test('a stored key begins with its bucket and its leaf, whatever its length', () => {

@@ -2,7 +2,7 @@ import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { EngineReplicaStore } from '../../store/engine-replica-store.js'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
-import { text } from '../../testing/small-cluster.js'
+import { defaultBucket, siblingsBucket, text } from '../../testing/small-cluster.js'
 import { RepairWatermarks } from './repair-watermarks.js'
 
 test('what was pulled before a report survives a power cut, also while the fence stands still', async () => {
@@ -47,14 +47,21 @@ test('repaired times are withdrawn to below an unfenced write', () => {
   expect(both()).toEqual(Array(2).fill([40, 49, 49]))
 })
 
-test('a repaired time is forgotten at once on a full disk, and stored by the next call', () => {
-  const { store, marks, both } = repairedThrough(40, 50)
+test('a repaired time is forgotten for a gained bucket at once, is stored when the disk has room, and returns with the next round', () => {
+  const { store, marks } = repairedThrough(40, 50)
+  const times = () =>
+    [marks, new RepairWatermarks(store, 2)].map((each) =>
+      [defaultBucket, siblingsBucket].map((bucket) => each.repairedMsFor(1, bucket)).join(),
+    )
   store.full = true
-  expect(() => marks.forget([1])).toThrow('full')
-  expect(both().map((each) => each[1])).toEqual([0, 50])
+  expect(() => marks.forget(new Map([[1, [siblingsBucket.number]]]))).toThrow('full')
+  expect(times()).toEqual(['50,0', '50,50'])
   store.full = false
-  marks.forget([])
-  const { ticket } = store
-  marks.forget([1])
-  expect([both(), store.ticket]).toEqual([Array(2).fill([40, 0]), ticket])
+  marks.forget(new Map())
+  marks.withdrawFrom(46)
+  expect(times()).toEqual(['45,0', '45,0'])
+  marks.forget(new Map([[1, [defaultBucket.number]]]))
+  expect(times()).toEqual(['0,0', '0,0'])
+  marks.markRepaired(1, 60)
+  expect(times()).toEqual(['60,60', '60,60'])
 })

@@ -1,7 +1,7 @@
 import { invariant } from '@caskade/engine/internal'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
-import { readU48, writeU48 } from '../causality/vector-bytes.js'
+import { readU32, readU48, writeU32, writeU48 } from '../causality/vector-bytes.js'
 import { isCollectable } from '../record/collectable.js'
 
 const fenceName = 'fenced'
@@ -33,13 +33,19 @@ export class RepairWatermarks {
   readonly #store: ReplicaStore
   /** Partitions whose stored repaired time `forget` has yet to overwrite. */
   readonly #unstored = new Set<number>()
+  /** For each partition, the buckets whose replica this node has become since the repaired time was set. */
+  readonly #gained = new Map<number, readonly number[]>()
 
   constructor(store: ReplicaStore, partitions: number) {
     this.#store = store
     this.fencedMs = readU48(store.getMeta(fenceName) ?? bytesOf(0), 0)
     this.repairedMs = new Float64Array(partitions)
-    for (const { name, bytes } of store.scanMeta(repairedPrefix, undefined, partitions))
-      this.repairedMs[Number(name.slice(repairedPrefix.length))] = readU48(bytes, 0)
+    for (const { name, bytes } of store.scanMeta(repairedPrefix, undefined, partitions)) {
+      const partition = Number(name.slice(repairedPrefix.length))
+      this.repairedMs[partition] = readU48(bytes, 0)
+      const gained = Array.from({ length: (bytes.length - 6) / 4 }, (_, i) => readU32(bytes, 6 + 4 * i))
+      if (gained.length > 0) this.#gained.set(partition, gained)
+    }
     const legacy = store.scanMeta(legacyPrefix, undefined, partitions)
     this.legacyRepairedMs = legacy.reduce((ms, { bytes }) => Math.max(ms, readU48(bytes, 0)), 0)
     for (const { name } of store.scanMeta(incompletePrefix, undefined, partitions))
@@ -63,6 +69,7 @@ export class RepairWatermarks {
     invariant(throughMs >= beforeMs, 'the repaired time must not go back from %s to %s', beforeMs, throughMs)
     this.#store.putMeta(repairedPrefix + partition, bytesOf(throughMs))
     this.repairedMs[partition] = throughMs
+    this.#gained.delete(partition)
   }
 
   /**
@@ -72,22 +79,23 @@ export class RepairWatermarks {
   withdrawFrom(stampMs: number): void {
     for (const [partition, throughMs] of this.repairedMs.entries()) {
       if (throughMs < stampMs) continue
-      this.#store.putMeta(repairedPrefix + partition, bytesOf(stampMs - 1))
+      this.#store.putMeta(repairedPrefix + partition, bytesOf(stampMs - 1, this.#gained.get(partition)))
       this.repairedMs[partition] = stampMs - 1
     }
   }
 
   /**
-   * Forgets the repaired times of partitions in which this node has become a replica of another bucket, whose records it
-   * may lack. That takes effect even if the store fails, and the next call stores it.
+   * Until the next round, forgets a partition's repaired time for the buckets whose replica this node has become there,
+   * because it may lack their records. That takes effect even if the store fails, and the next call stores it.
    */
-  forget(partitions: readonly number[]): void {
-    for (const partition of partitions.filter((each) => this.repairedMs[each]! > 0)) {
-      this.repairedMs[partition] = 0
+  forget(gained: ReadonlyMap<number, readonly number[]>): void {
+    for (const [partition, buckets] of gained) {
+      if (this.repairedMs[partition] === 0) continue
+      this.#gained.set(partition, [...new Set([...(this.#gained.get(partition) ?? []), ...buckets])])
       this.#unstored.add(partition)
     }
     for (const partition of this.#unstored) {
-      this.#store.putMeta(repairedPrefix + partition, bytesOf(this.repairedMs[partition]!))
+      this.#store.putMeta(repairedPrefix + partition, bytesOf(this.repairedMs[partition]!, this.#gained.get(partition)))
       this.#unstored.delete(partition)
     }
   }
@@ -99,11 +107,11 @@ export class RepairWatermarks {
 
   /**
    * Returns the timestamp up to which all replicas have received every write of this partition and bucket. If a replica
-   * lacks a record that is this old, the record was deleted and purged. Returns 0 while the bucket's `n` is being
-   * changed, because added replicas may lack records that were never deleted.
+   * lacks a record that is this old, the record was deleted and purged. Returns 0 if this node has since become a replica
+   * of the bucket, because it may lack records that were never deleted.
    */
-  repairedMsFor(partition: number, { n, change }: Bucket): number {
-    return change === undefined || change.ownersMin === n ? this.repairedMs[partition]! : 0
+  repairedMsFor(partition: number, { number }: Bucket): number {
+    return this.#gained.size > 0 && this.#gained.get(partition)?.includes(number) ? 0 : this.repairedMs[partition]!
   }
 
   markIncomplete(partition: number): void {
@@ -117,8 +125,9 @@ export class RepairWatermarks {
   }
 }
 
-function bytesOf(ms: number): Uint8Array {
-  const bytes = new Uint8Array(6)
+function bytesOf(ms: number, buckets: readonly number[] = []): Uint8Array {
+  const bytes = new Uint8Array(6 + 4 * buckets.length)
   writeU48(bytes, 0, ms)
+  for (const [i, bucket] of buckets.entries()) writeU32(bytes, 6 + 4 * i, bucket)
   return bytes
 }

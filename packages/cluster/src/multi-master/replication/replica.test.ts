@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Bucket } from '../../port/topology.js'
+import { StoreError } from '../../store/store-error.js'
 import { keyOf, ReplicaRig, statusName } from '../../testing/replica-rig.js'
 import { defaultBucket, siblingsBucket } from '../../testing/small-cluster.js'
 import { recordOf } from '../../testing/test-records.js'
@@ -125,4 +126,24 @@ test('a write for an unknown bucket is answered with behind', () => {
   expect(new Rig().replicate(x, messageOf(requesterKind.minter, { ...defaultBucket, number: 9 }))).toEqual([
     '2 reply 9 behind',
   ])
+})
+
+test.each([
+  [undefined, 'overloaded'],
+  ['C1 | C1=z@30', 'overloaded'],
+  [y, 'ok'],
+])('a hint with a purged value and a newer one is not stored on %s, and is %s', (before, status) => {
+  const rig = new Rig().put(before === undefined ? {} : { k: before })
+  rig.watermarks.repairedMs[0] = 15
+  const stored = rig.get()
+  expect([rig.replicate(both, messageOf(requesterKind.hints)), rig.get()]).toEqual([[`2 reply 9 ${status}`], stored])
+})
+
+test('a write that the handshake cannot record is refused', () => {
+  const rig = new Rig()
+  const beforeWrite = () => {
+    throw new StoreError('CASKADE_DISK_FULL', 'full')
+  }
+  Object.assign(rig.deps.handshake, { unreportedBelowMs: 20, beforeWrite })
+  expect([rig.replicate(x), rig.replicate(y)]).toEqual([['2 reply 9 overloaded'], ['2 reply 9 ok']])
 })

@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
+import { storeErrorOf } from '../../store/store-error.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
 import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
 import { readStampLogical, readStampMs } from '../record/record-format.js'
@@ -81,7 +82,7 @@ export class Replica {
   }
 
   #store(message: KeyMessage, { record, hintFor }: ReplicatedRecord, bucket: Bucket, now: Now): ReplyStatus {
-    const { local, clock } = this.#deps
+    const { local, clock, handshake } = this.#deps
     const { partition, key } = message
     const latest = latestSiblingAt(record)
     const stampMs = readStampMs(record, latest)
@@ -95,6 +96,8 @@ export class Replica {
         ? replyStatus.ok
         : replyStatus.overloaded
     }
+    if (stampMs < handshake.unreportedBelowMs && storeErrorOf(() => handshake.beforeWrite(stampMs)) !== undefined)
+      return replyStatus.overloaded
     if (hintFor !== 0) return this.#hints.add(hintFor, partition, key, record, bucket)
     return local.applyWrite(partition, key, record, bucket)
   }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Bucket, Move, Topology } from '../../port/topology.js'
 import { ReplicaRig, type RigOptions } from '../../testing/replica-rig.js'
 import { defaultBucket, idOf, siblingsBucket } from '../../testing/small-cluster.js'
-import { bitOf, gainedPartitions, type Route } from './route.js'
+import { bitOf, gainedBuckets, type Route } from './route.js'
 
 const claim = [
   [1, 2, 3],
@@ -105,9 +105,10 @@ test.each<[string, Partial<Topology>, number[]]>([
   ['is only being filled', { moves: [{ partition: 0, to: [1, 2, 4], phase: 'readOld' }] }, []],
   ['gets a new bucket', { buckets: [defaultBucket, { ...defaultBucket, number: 5, n: 5 }] }, []],
   ['keeps its place', {}, []],
-])('a member that %s has gained the partitions %j', (_, fields, gained) => {
+])('a member that %s has gained a bucket in the partitions %j', (_, fields, gained) => {
   const rig = new ReplicaRig({ self: 4, claim: [[1, 2, 3, 4, 5]], buckets: [defaultBucket] })
   const before = rig.deps.routes
   rig.adopt({ changedAt: [2], ...fields })
-  expect([4, 1].map((member) => gainedPartitions(before, rig.deps.routes, member))).toEqual([gained, []])
+  const expected = gained.map((partition) => [partition, [defaultBucket.number]])
+  expect([4, 1].map((member) => [...gainedBuckets(before, rig.deps.routes, member)])).toEqual([expected, []])
 })

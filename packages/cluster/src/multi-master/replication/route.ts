@@ -121,17 +121,23 @@ export class RoutingTable {
   }
 }
 
-/** Returns the partitions in which `member` serves the reads of an existing bucket under `after`, but did not before. */
-export function gainedPartitions(before: RoutingTable, after: RoutingTable, member: MemberNumber): number[] {
+/** Returns, by partition, the buckets whose reads the member serves in the topology `after`, but did not `before`. */
+export function gainedBuckets(before: RoutingTable, after: RoutingTable, member: MemberNumber): Map<number, number[]> {
   const serves = (route: Route): boolean => (route.readSets[0]! & bitOf(route, member)) !== 0
-  return [...after.topology.claim.keys()].filter(
-    (partition) =>
-      after.replicaEpochOf(partition) > before.epoch &&
-      before.topology.buckets.some(
-        ({ number, n }) =>
-          serves(after.route(partition, after.bucketByNumber(number)?.n ?? 0)) && !serves(before.route(partition, n)),
-      ),
-  )
+  const gained = new Map<number, number[]>()
+  for (const partition of after.topology.claim.keys()) {
+    if (after.replicaEpochOf(partition) <= before.epoch) continue
+    const buckets = before.topology.buckets.filter(
+      ({ number, n }) =>
+        serves(after.route(partition, after.bucketByNumber(number)?.n ?? 0)) && !serves(before.route(partition, n)),
+    )
+    if (buckets.length > 0)
+      gained.set(
+        partition,
+        buckets.map(({ number }) => number),
+      )
+  }
+  return gained
 }
 
 function routeOf(topology: Topology, partition: number, n: number, change?: Bucket['change']): Route {
