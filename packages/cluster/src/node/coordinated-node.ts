@@ -33,14 +33,13 @@ import { storeErrorCode, storeErrorOf } from '../store/store-error.js'
 import { strongType } from '../strong/commands/command-format.js'
 import { reservedAhead } from '../strong/journal/reserved-times.js'
 import { type StrongOptions, StrongPartitions } from '../strong/partitions/strong-partitions.js'
-import { messageType } from '../wire/message-type.js'
+import { attachGenerations } from './attach-generations.js'
 import { BootNumber } from './boot-number.js'
-import { GenerationExchange } from './generation-exchange.js'
+import type { GenerationExchange } from './generation-exchange.js'
 import { type StoredIdentity, storedIdentity, storeIdentity, storeRivalAddress } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
 import { MultiMasterNode } from './multi-master-node.js'
 import { type OldCopyHalt, OldCopyRecovery } from './old-copy-recovery.js'
-import { partitionsHitByPowerLoss } from './power-loss-policy.js'
 
 export interface CoordinatedNodeConfig {
   readonly node: NodeConfig
@@ -543,51 +542,20 @@ export class CoordinatedNode {
 
   #makeGenerations(node: MultiMasterNode): GenerationExchange {
     const { store, random, config, health, strong } = this.#options
-    const { member: self } = this.#identity
-    const { repair, epoch } = node
-    const onPowerLoss = (members: ReadonlySet<number>): void =>
-      repair.reportLoss(
-        partitionsHitByPowerLoss(node.topology, self, members),
-        'a write quorum of the multi-master replicas has lost power',
-      )
-    const ownPartitions = (): number[] =>
-      node.topology.claim.flatMap((replicas, partition) => (replicas.includes(self) ? partition : []))
-    const hadPowerLoss = store.lostUnsynced && strong?.config.durability === 'process' && strong.storage.hadPowerLoss
-    const generations = new GenerationExchange({
-      self,
+    return attachGenerations(node, {
+      self: this.#identity.member,
       store,
-      topology: () => node.topology,
-      send: node.send,
       random,
       intervalMs: config.node.generationIntervalMs,
       fsync: health?.stateSync ?? { synced: () => store.durableTicket, sync: () => store.ticket },
-      hasRestarted: this.#boot.hasRestarted,
-      hadPowerLoss,
-      counters: () => ({ boot: this.#boot.value, mintingEpoch: epoch.epoch }),
-      fenceMs: (now) => repair.fenceClock.at(now.monotonicMs),
-      onSeen(mintingEpoch, fenceMs, now) {
-        if (epoch.onSeenByPeer(mintingEpoch))
-          repair.reportLoss(
-            ownPartitions(),
-            'an old copy has taken writes while it was cut off and its clock was behind',
-          )
-        repair.fenceClock.raise(fenceMs, now.monotonicMs)
-      },
-      onUnfencedWrites: (stampMs, member) => repair.onUnfencedWrites(stampMs, member),
-      hasForeignRecords: () => repair.hasForeignRecords,
+      boot: this.#boot,
+      hadPowerLoss: store.lostUnsynced && strong?.config.durability === 'process' && strong.storage.hadPowerLoss,
       // Wait for the gossip, which shows whether the original of this disk is still running.
       onOldCopy: (boot, peerEpoch, now) =>
         this.#membership?.hasReceivedState === true &&
         this.#halted === undefined &&
         this.#oldCopy!.onDetected(boot, peerEpoch, now),
-      onPowerLoss,
     })
-    if (hadPowerLoss) onPowerLoss(new Set([self]))
-    repair.fenceClock.raise(generations.storedFenceMs)
-    node.local.beforeFirstWrite = (stampMs) => generations.beforeWrite(stampMs)
-    node.holdRequestsWhile((now) => generations.isChecking(now))
-    node.register([messageType.generation], generations)
-    return generations
   }
 
   #makeOldCopy(node: MultiMasterNode, generations: GenerationExchange): OldCopyRecovery {

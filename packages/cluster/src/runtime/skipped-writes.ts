@@ -54,8 +54,9 @@ export class SkippedWrites {
   }
 
   /** Deletes the copies if every bucket acknowledges a quorum write only when another replica has it too. */
-  dropIfReplicated({ buckets }: Pick<Topology, 'buckets'>): void {
-    if (buckets.every(({ w, change }) => Math.min(w, change?.copiesMin ?? w) > 1))
+  dropIfReplicated({ buckets, claim }: Pick<Topology, 'buckets' | 'claim'>): void {
+    const replicasMin = claim.reduce((count, replicas) => Math.min(count, replicas.length), Number.POSITIVE_INFINITY)
+    if (buckets.every(({ w, change }) => Math.min(w, change?.copiesMin ?? w, replicasMin) > 1))
       rmSync(this.#directory, { recursive: true, force: true })
   }
 }

@@ -160,9 +160,10 @@ test('the writes after a gap in the log are read, and are saved before a recover
   expect((await read({}, killed)).lines).toEqual(['before=before'])
   const kept = new KeptRecords({ directory: data } as Store)
   const bucket = { name: 'b', number: 1, n: 3, r: 2, w: 2, resolution: lww }
-  skipped.dropIfReplicated({ buckets: [bucket, { ...bucket, r: 3, w: 1 }] })
+  skipped.dropIfReplicated({ buckets: [bucket, { ...bucket, r: 3, w: 1 }], claim: [[1, 2, 3]] })
+  skipped.dropIfReplicated({ buckets: [bucket], claim: [[1]] })
   expect(kept.directories).toEqual([join(data, 'lost', 'member-19700101T000000000Z')])
   expect((await read({}, join(kept.directories[0]!, 'cluster', 'node'))).lines).toEqual(intact)
-  skipped.dropIfReplicated({ buckets: [bucket] })
+  skipped.dropIfReplicated({ buckets: [bucket], claim: [[1, 2]] })
   expect(kept.directories).toEqual([])
 })

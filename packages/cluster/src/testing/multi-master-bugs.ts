@@ -62,6 +62,6 @@ export const multiMasterBugs = {
     'highest > 0 ? highest + 1 : seconds > highest &&',
   ),
   'old-copy-unnoticed': inFile('generation-exchange.js')('message.seen.generation > peer.generation', 'false'),
-  'read-keeps-purged-value': inFile('purged-values.js')('if (purged.length === 0)', 'if (true)'),
+  'read-keeps-purged-value': inFile('get-coordinator.js')('if (request.isDisputed)', 'if (false)'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

@@ -179,7 +179,8 @@ test('five nodes go from three replicas to five, one and three under writes, and
   expect(factorOf(a.node)).toBe(5)
   const lowered = await a.run('replicas 1 --wait', { isTerminal: true, answer: 'y' })
   // The remaining replica has the strong records, but need not be the one that has the bucket.
-  const copies = /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*).\nAfterwards/
+  const copies =
+    /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*\nAll copies have about .*).\nAfterwards/
   expect(lowered).toMatchObject({ code: 0, out: expect.stringMatching(copies) })
   await expectReplicas(1, 1)
 
