@@ -76,14 +76,17 @@ test.for(ciCases(silences, 0))(
   },
 )
 
-test.for(seeds)(
-  'a replacing write retries while concurrent writers fill the siblings of its key, seed %i',
-  async (seed) => {
+test.for(seeds.flatMap((seed) => [true, false].map((isOld) => ({ seed, isOld }))))(
+  'concurrent replacing writes to one key all succeed, and need retries only before protocol 9: $isOld, seed $seed',
+  async ({ seed, isOld }) => {
     const { world, use, routers } = await cluster(seed)
     const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
     await use(({ partitions }) => partitions!.bucketChanges.put('m:', settings))
     await world.run(world.nowMs + 500)
     const spies = routers.map(({ partitions }) => vi.spyOn(partitions!.multiMaster, 'submitWrite'))
+    // A node of protocol 8 reads the key, and writes with that context.
+    for (const { partitions } of isOld ? routers : [])
+      vi.spyOn(partitions!.node, 'topology', 'get').mockReturnValue({ ...partitions!.node.topology!, protocol: 8 })
     const writers = 30
     const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
     const errors: unknown[] = []
@@ -94,6 +97,6 @@ test.for(seeds)(
       )
     await world.run(world.nowMs + 10_000, () => errors.length === writers)
     expect(errors).toEqual(Array(writers).fill(undefined))
-    expect(spies.flatMap(({ mock }) => mock.calls).length, 'some writes were refused').toBeGreaterThan(writers)
+    expect(spies.flatMap(({ mock }) => mock.calls).length > writers, 'some writes were refused').toBe(isOld)
   },
 )
