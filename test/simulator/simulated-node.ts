@@ -75,6 +75,8 @@ export class SimulatedNode {
   /** The error of its wall clock in milliseconds. */
   clockErrorMs = 0
   clockErrorMaxMs = 0
+  /** The store of multi-master records that its latest process has opened. */
+  store: ReplicaStore | undefined
   /** What its store has yet to load. */
   warmupBytesLeft = 0
   /** The speed of its monotonic clock. */
@@ -352,6 +354,7 @@ export class SimulatedNode {
   }
 
   #live(store: ReplicaStore, start: number): void {
+    this.store = store
     const { trace, nowMs, after } = this.#around
     if (this.#around.hasHealth)
       this.clock = new ClusterClock({ wallMs: () => this.#wallMs(), monotonicMs: () => this.monotonicMs() })

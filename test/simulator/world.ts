@@ -247,7 +247,7 @@ export class World {
       },
       turned: (node) => {
         this.situations.onTurn(node)
-        const violation = this.#actors.onTurn(node.process)
+        const violation = this.#actors.onTurn(node.process, node.store?.durableTicket ?? 0)
         if (violation !== undefined) this.failures.push(`node ${node.index}: ${violation}`)
       },
       send: (from, to, frame) => this.#send(from, to, frame),
