@@ -275,3 +275,19 @@ test('a power loss counts together with that of a peer, unless the peer has fsyn
   const powered = new Rig()
   expect([powered.hear(2, { hadPowerLoss: true })[0]!.hadPowerLoss, powered.calls]).toEqual([false, []])
 })
+
+test('the wait for a first reply ends with one reply, also without a majority, or after five seconds', () => {
+  const [replied, alone] = [new Rig(), new Rig()] as const
+  replied.topology = createTopology({ nodes, partitions: 1 })
+  for (const rig of [replied, alone]) rig.wake(0)
+  replied.hear(2)
+  const awaits = (rig: Rig, monotonicMs: number) => rig.exchange.awaitsFirstReply({ monotonicMs, wallMs: 0 })
+  expect([awaits(replied, 1), awaits(alone, 4999), awaits(alone, 5000)]).toEqual([false, true, false])
+})
+
+test('the counters of a member that the topology does not have yet are kept', () => {
+  const rig = new Rig()
+  rig.hear(4, { own: counters(5) })
+  rig.wake()
+  expect(new Rig(rig.store).hear(4)[0]!.seen).toEqual(counters(5))
+})

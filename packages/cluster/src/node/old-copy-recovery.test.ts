@@ -305,3 +305,14 @@ test('after all clocks were ahead, new members mint above the fence, tombstones 
     hourMs - 20_000,
   )
 })
+
+test('if most voters are old copies, they vote as soon as all voters have replied', () => {
+  const cluster = clusterOf(3)
+  const restores = [1, 2].map((node) => cluster.snapshot(node))
+  cluster.run(700)
+  for (const restore of restores) restore()
+  restart(cluster, 1, 2)
+  cluster.run(500)
+  expect(eventsOf(cluster, /old-copy/).sort()).toEqual(['1 old-copy-detected', '2 old-copy-detected'])
+  expect(cluster.change(3, createBucket('c')).status).toBe('ok')
+})
