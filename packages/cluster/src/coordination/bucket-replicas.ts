@@ -1,5 +1,12 @@
 import type { MemberNumber } from '../port/identity.js'
-import { type Bucket, type Move, presentMembers, type Quorums, type Topology } from '../port/topology.js'
+import {
+  type Bucket,
+  completeReplicasOf,
+  type Move,
+  presentMembers,
+  type Quorums,
+  type Topology,
+} from '../port/topology.js'
 
 /*
  * What dead or lost members mean for one multi-master bucket. A bucket uses only the first `n` replicas of a partition,
@@ -27,9 +34,6 @@ export const displayNameOf = ({ prefixes }: Topology, { name }: Bucket): string 
 export const quorumsOf = ({ n, r, w }: Quorums): Quorums => ({ n, r, w })
 
 export const sameQuorums = (a: Quorums, b: Quorums): boolean => a.n === b.n && a.r === b.r && a.w === b.w
-
-/** Returns how many of the bucket's replicas are known to have all its records. Those that a change adds may not. */
-export const completeReplicasOf = ({ n, change }: Bucket): number => change?.from?.n ?? change?.ownersMin ?? n
 
 /** Returns those of a partition's replicas that any bucket uses. */
 export const usedReplicas = ({ buckets }: Topology, replicas: Replicas): Replicas =>

@@ -1,7 +1,7 @@
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Topology } from '../port/topology.js'
-import { bucketsInUse, completeReplicasOf } from './bucket-replicas.js'
+import { completeReplicasOf, type Topology } from '../port/topology.js'
+import { bucketsInUse } from './bucket-replicas.js'
 import { pairOf } from './two-nodes.js'
 
 /**

@@ -61,7 +61,8 @@ export interface GenerationDeps {
   readonly hasForeignRecords: () => boolean
   /**
    * Called if a peer has seen a later state of this member, so that this disk is an old copy. `boot` is the highest boot
-   * number that the peer knows, and `epoch` that of its topology. Returns whether that is handled. Otherwise requests wait, and the peer is asked again.
+   * number that the peer knows, and `epoch` that of its topology. Returns whether that is handled. Otherwise requests
+   * wait, and the peer is asked again.
    */
   readonly onOldCopy: (boot: number, epoch: number, now: Now) => boolean
   /** Called with the members, including this one, that have lost power before they could fsync each other's writes. */

@@ -1,4 +1,4 @@
-import { isDeleted } from '../coordination/bucket-replicas.js'
+import { bucketsInUse } from '../coordination/bucket-replicas.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
 
@@ -11,7 +11,7 @@ export function partitionsHitByPowerLoss(
   self: MemberNumber,
   lostPower: ReadonlySet<MemberNumber>,
 ): number[] {
-  const buckets = topology.buckets.filter((bucket) => !isDeleted(topology, bucket))
+  const buckets = bucketsInUse(topology)
   return [...topology.claim.keys()].filter((partition) =>
     buckets.some(({ n, w, change }) => {
       const replicas = topology.claim[partition]!.slice(0, n)

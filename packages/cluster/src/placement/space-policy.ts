@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../port/identity.js'
-import type { Bucket, Topology } from '../port/topology.js'
+import { type Bucket, completeReplicasOf, type Topology } from '../port/topology.js'
 
 /*
  * Decides how much of a disk the copies of partitions may use. All functions are pure. See
@@ -33,8 +33,8 @@ export const copyAllowance = ({ freeBytes, headroomBytes }: DiskSpace, isPaused:
   freeBytes - (isPaused ? 1 : pauseShare) * headroomBytes
 
 /** Returns the replicas that have the bucket's records of a partition. Those that a change of `n` adds may not. */
-export function bucketHolders({ claim }: Topology, { n, change }: Bucket, partition: number): readonly MemberNumber[] {
-  return claim[partition]!.slice(0, change?.from?.n ?? change?.ownersMin ?? n)
+export function bucketHolders({ claim }: Topology, bucket: Bucket, partition: number): readonly MemberNumber[] {
+  return claim[partition]!.slice(0, completeReplicasOf(bucket))
 }
 
 /** Returns how many of a partition's replicas may have the bucket once its change has ended or is taken back. */

@@ -258,6 +258,9 @@ export interface BucketChange extends Quorums {
   readonly from?: Quorums
 }
 
+/** Returns how many of the bucket's replicas are known to have all its records. Those that a change adds may not. */
+export const completeReplicasOf = ({ n, change }: Bucket): number => change?.from?.n ?? change?.ownersMin ?? n
+
 export interface Settings {
   /** Replication factor. A partition has fewer replicas if the cluster has fewer members. */
   readonly replicas: number

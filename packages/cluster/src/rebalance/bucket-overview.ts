@@ -1,14 +1,7 @@
 import { originOf } from '../coordination/bucket-changes.js'
-import {
-  bucketsInUse,
-  completeReplicasOf,
-  displayNameOf,
-  needsGiveUp,
-  quorumsOf,
-  servedBy,
-} from '../coordination/bucket-replicas.js'
+import { bucketsInUse, displayNameOf, needsGiveUp, quorumsOf, servedBy } from '../coordination/bucket-replicas.js'
 import type { MemberNumber } from '../port/identity.js'
-import type { Bucket, Move, Quorums, Topology } from '../port/topology.js'
+import { type Bucket, completeReplicasOf, type Move, type Quorums, type Topology } from '../port/topology.js'
 import { moveBlockers } from './move-blockers.js'
 
 interface BucketAvailability {

@@ -118,7 +118,7 @@ export class LocalReplica {
     const hasDeletedSibling =
       siblingCountOf(record) > 1 &&
       this.#read(partition, key) !== replyStatus.damaged &&
-      this.#hasPurgedValue(partition, record, bucket)
+      this.#purgedCount(partition, record, bucket) > 0
     return hasDeletedSibling ? replyStatus.overloaded : this.mergeAndStore(partition, key, record, bucket)
   }
 
@@ -155,17 +155,14 @@ export class LocalReplica {
 
   /** Whether a received record has purged values, and is old or has nothing else that the local `record` has not seen. */
   #addsOnlyPurgedValues(partition: number, received: Uint8Array, bucket: Bucket, isRepaired: boolean): boolean {
-    const { watermarks } = this
-    const purged = purgedValues(received, this.record, watermarks.repairedMsFor(partition, bucket), watermarks.wallMs)
-    return purged.length > 0 && (isRepaired || purged.length === unseenSiblings(received, this.record).length)
+    const purged = this.#purgedCount(partition, received, bucket)
+    return purged > 0 && (isRepaired || purged === unseenSiblings(received, this.record).length)
   }
 
-  /** Whether a received record has a value that was deleted and purged here. The local record must be in `record`. */
-  #hasPurgedValue(partition: number, received: Uint8Array, bucket: Bucket): boolean {
+  /** Counts the values of a received record that were deleted and purged here. The local record must be in `record`. */
+  #purgedCount(partition: number, received: Uint8Array, bucket: Bucket): number {
     const { watermarks } = this
-    return (
-      purgedValues(received, this.record, watermarks.repairedMsFor(partition, bucket), watermarks.wallMs).length > 0
-    )
+    return purgedValues(received, this.record, watermarks.repairedMsFor(partition, bucket), watermarks.wallMs).length
   }
 
   /** Whether periodic anti-entropy has proved that every replica received all writes in the record. */
