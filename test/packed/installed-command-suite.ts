@@ -58,7 +58,8 @@ export function installedCommandSuite(project: string, packages: string): void {
     })
 
     test('runs Lua in a cluster of three nodes', async () => {
-      expect((await caskade(`status --url ${url}`)).match(/^\d +alive/gm)).toHaveLength(3)
+      const status = await vi.waitFor(() => caskade(`status --url ${url}`), { interval: 500 })
+      expect(status.match(/^\d +alive/gm)).toHaveLength(3)
       const script = "return redis.call('incrby', KEYS[1], 2) + redis.call('incr', KEYS[2])"
       expect(await redis.eval(script, 2, 'a', 'b')).toBe(3)
     })

@@ -202,7 +202,8 @@ test('the commands work', async () => {
   expect(await caskade(`caskades://${resp.address}`, 'export', '--http-tls-port', `${http.port}`)).toContain(
     `${key}:imported`,
   )
-  expect(await caskade(url, 'status')).toMatch(/^TLS +Redis port \d+/m)
+  // The command exits with 1 while the node is not ready, as on a busy machine.
+  expect(await vi.waitFor(() => caskade(url, 'status'), { interval: 500 })).toMatch(/^TLS +Redis port \d+/m)
   const { findings, unchecked } = JSON.parse(await caskade(url, 'doctor', '-o', 'json'))
   expect([unchecked, findings.filter(({ topic }: { topic: string }) => /addresses|tls/.test(topic))]).toEqual([[], []])
   expect(await caskade(url, 'node', 'add', '--wait')).not.toBe('')

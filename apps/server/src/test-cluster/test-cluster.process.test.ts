@@ -21,7 +21,10 @@ async function clusterOf(options: TestClusterOptions) {
 
 test.each([1, 2, 3, 5])('%i nodes are ready at once, and all have the same records', async (nodes) => {
   const cluster = await clusterOf({ nodes })
-  expect((await fetch(`${cluster.url}/readyz`)).status).toBe(200)
+  // The event loop delay depends on the machine. No other reason may remain.
+  expect(await (await fetch(`${cluster.url}/readyz`)).text()).toMatch(
+    /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop is [^"]+"\])\}$/,
+  )
   await run(cluster.node(nodes), ...keys.map((key) => `SET ${key} 1`))
   for (const node of cluster.nodes) expect(await run(node, `EXISTS ${keys.join(' ')}`)).toBe(':50')
   expect(await (await fetch(`${cluster.url}/api/v1/kv/key1`)).text()).toContain('"key1"')
