@@ -565,4 +565,36 @@ describe('a snapshot', () => {
     expect(partitionsIn(script.receive(3, chunkAck(1, 2, 3, 3)))).toEqual(['p18:t1'])
     expect(script.node.held.chunkSlots).toBe(16)
   })
+
+  test.each([
+    [0, [1, 1, 1, 1, 4, 8, 16, 32, 64, 64]],
+    [3, [1, 1, 1, 1, 4, 8, 16, 16]],
+    [15, [1, 1, 1, 1, 4, 4, 4]],
+  ])('that waits for acknowledgements beside %i others has chunks of %j records', (others, sizes) => {
+    const partitions = Array.from({ length: 1 + others }, (_, i) => i + 1)
+    // One record fills a chunk of the initial size. Four such chunks are queued before the size changes.
+    const script = scriptedLeader({ partitions, messageBytes: 128 * 21, scannedPerTurn: 1, keptBytes: 1 << 20 })
+    const resume = resumePoint('', '', 1, '1/1')
+    const reject = (partition: number) => ({ ...appendReject(1, 1, 0, resume), partition })
+    for (const partition of partitions.slice(1)) {
+      script.receive(3, reject(partition))
+      script.receive(3, chunkAck(1, 1, partition - 1, partition))
+    }
+    for (let i = 100; i < 400; i++) script.write(`k${i}`)
+    script.receive(2, appendAck(1, 301))
+    script.receive(3, reject(1))
+    const chunks = sizes.map((_, index) => script.receive(3, chunkAck(1, index + 1, 1 + others))[0]!)
+    expect(chunks.map((chunk) => chunk.match(/k\d+=/g)!.length)).toEqual(sizes)
+  })
+
+  test('ends although each round trip brings ten times the writes that its first chunks hold', () => {
+    const script = scriptedLeader({ messageBytes: 128 * 21, keptBytes: 1 << 20 })
+    script.receive(3, appendReject(1, 1, 0, resumePoint('', '', 1, '1/1')))
+    const chunks = Array.from({ length: 12 }, (_, round) => {
+      script.write(...Array.from({ length: 10 }, (_, i) => `k${100 + 10 * round + i}`))
+      script.receive(2, appendAck(1, 11 + 10 * round))
+      return script.receive(3, chunkAck(1, round + 1)).join()
+    })
+    expect(chunks.filter((chunk) => chunk.includes(' end='))).toHaveLength(1)
+  })
 })

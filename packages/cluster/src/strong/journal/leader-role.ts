@@ -49,6 +49,12 @@ const resendBytesMax = 1024
 const sharesMax = 16
 
 /**
+ * The factor by which the chunks of a snapshot may grow if it is the only one to its node. They then have half of
+ * `messageBytes`. Concurrent snapshots to one node divide this factor among them.
+ */
+const chunkGrowthMax = 64
+
+/**
  * A learner without entries gets a snapshot instead of the journal if more entries than this are committed, because
  * later entries may have overwritten many of the earlier writes.
  */
@@ -641,9 +647,10 @@ export class LeaderRole {
     if (leaderState === undefined || leaderState.term !== term) return
     const progress = leaderState.progressOf(from)
     if (progress?.snapshot?.id !== snapshot) return
-    releaseChunkSlot(progress.window, progress.snapshot)
-    progress.window.chunkAckedAtMs = this.#deps.now.monotonicMs
-    progress.snapshot.onChunkAck(nextChunk)
+    const { window } = progress
+    releaseChunkSlot(window, progress.snapshot)
+    window.chunkAckedAtMs = this.#deps.now.monotonicMs
+    progress.snapshot.onChunkAck(nextChunk, Math.ceil(chunkGrowthMax / (1 + window.sending.size + window.queued.size)))
   }
 
   /**

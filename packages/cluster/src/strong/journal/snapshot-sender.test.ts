@@ -95,6 +95,13 @@ test('at most four chunks are queued, and the scan and the entries wait for them
   expect(drain()).toEqual(['5 resume=(,g,2,3/2) writes=[k3=2] end=3/2'])
 })
 
+test('chunks keep their size while the queue has room', () => {
+  const { sender, scan, drain } = setUp()
+  sender.onChunkAck(1, 8)
+  scan(4)
+  expect(drain().map((text) => /\[(.*)\]/.exec(text)![1])).toEqual(['a=1 b=1', 'c=1 d=1'])
+})
+
 test('a chunk is repeated after the retry period, and only its own acknowledgement advances the snapshot', () => {
   const { sender } = setUp()
   expect([sender.hasUnsentChunk, sender.waitsSinceMs]).toEqual([true, Number.POSITIVE_INFINITY])

@@ -44,7 +44,9 @@ export class SnapshotSender implements PassReader {
   /** `StorePasses.visited` when the scan began. */
   #visitedBefore = Number.POSITIVE_INFINITY
   #sentAtMs = Number.NEGATIVE_INFINITY
-  readonly #chunkBytes: number
+  readonly #chunkBytesMin: number
+  /** Target size of a chunk. It grows while the scan waits for acknowledgements: see `onChunkAck`. */
+  #chunkBytes: number
   /** Target size of the chunk being built. */
   #nextBytes: number
   readonly #builder = new WriteListBuilder()
@@ -85,7 +87,7 @@ export class SnapshotSender implements PassReader {
     this.id = id
     this.from = { number: commit, term: journal.termAt(commit)! }
     this.#addedIndex = this.#resumedFrom?.added ?? commit
-    this.#chunkBytes = chunkBytes
+    this.#chunkBytes = this.#chunkBytesMin = chunkBytes
     // Vary the size of the first chunk. Partitions fill their chunks equally fast, and would otherwise all send at the
     // same moment.
     this.#nextBytes = Math.ceil((chunkBytes * (1 + (id % 61))) / 61)
@@ -187,9 +189,15 @@ export class SnapshotSender implements PassReader {
     return { snapshot: this.id, index: this.#index, from: this.from, ...chunk, end, entries }
   }
 
-  /** Handles the acknowledgement of all chunks before `nextChunk`. The first acknowledgement starts the scan. */
-  onChunkAck(nextChunk: number): void {
+  /**
+   * Handles the acknowledgement of all chunks before `nextChunk`. The first acknowledgement starts the scan.
+   *
+   * A full queue shows that the round trip limits the snapshot, which may then never overtake the partition's writes.
+   * So the chunk size doubles, up to `growthMax` times its initial value.
+   */
+  onChunkAck(nextChunk: number, growthMax = 1): void {
     if (nextChunk !== this.#index + 1) return
+    this.#chunkBytes = Math.min((this.isReady ? 1 : 2) * this.#chunkBytes, growthMax * this.#chunkBytesMin)
     this.#index = nextChunk
     this.#chunks.shift()
     this.waitsSinceMs = Number.POSITIVE_INFINITY
