@@ -25,6 +25,7 @@ test.each([1, 2, 3, 5])('%i nodes are ready at once, and all have the same recor
   expect(await (await fetch(`${cluster.url}/readyz`)).text()).toMatch(
     /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop is [^"]+"\])\}$/,
   )
+  await expect.poll(async () => (await fetch(`${cluster.url}/readyz`)).status).toBe(200)
   await run(cluster.node(nodes), ...keys.map((key) => `SET ${key} 1`))
   for (const node of cluster.nodes) expect(await run(node, `EXISTS ${keys.join(' ')}`)).toBe(':50')
   expect(await (await fetch(`${cluster.url}/api/v1/kv/key1`)).text()).toContain('"key1"')
