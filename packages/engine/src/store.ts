@@ -602,6 +602,11 @@ export interface Store extends AsyncDisposable {
    * needed. Await it between synchronous writes.
    */
   backpressure(): Promise<void> | undefined
+  /**
+   * The delay in milliseconds that writes have accumulated, and that no `backpressure` pause has paid yet. See the
+   * `blocksWriters` option for when it blocks the thread. Absent if the store never throttles.
+   */
+  readonly writeDelayMs?: number
 
   /**
    * Iterates over a consistent snapshot of the records in a key range. An LSM store yields them in key order and reads

@@ -488,6 +488,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.throttle.pause()
   }
 
+  get writeDelayMs(): number {
+    return this.throttle.owedMs
+  }
+
   changes(since: number, options: ChangesOptions = {}): Changes {
     if (this.isClosed) throw closedError()
     return this.feed.changes(since, options)

@@ -57,6 +57,10 @@ export class WriteThrottle {
     this.#dueAt = options.everyBytes
   }
 
+  get owedMs(): number {
+    return this.#owedMs
+  }
+
   isDue(bytesWritten: number): boolean {
     return bytesWritten >= this.#dueAt
   }
