@@ -18,12 +18,13 @@ const garbageBytesMax = 64 << 20
 const { port, done, queue, dedicatedBytes, idleMs } = workerData as ThreadStart
 const isDedicated = dedicatedBytes !== undefined
 
-// Lower the priority of background threads, so that reads and writes on the main thread go first on a busy machine.
+// Lower the priority of a server's background threads, so that reads and writes on the main thread go first on a busy machine.
 // Write throttling keeps these threads from starving. Two kinds of thread keep their priority: online repair, because
 // reads and writes may be waiting for it, and the cache warm-up, because unthrottled reads of a cold store would starve
-// it. Only Linux has per-thread priorities: elsewhere the call would affect the entire process.
-const isBackground = queue !== 'healing' && queue !== 'warmup' && process.platform === 'linux'
-if (isBackground && isDedicated) enableCpuYield()
+// it. A library's threads keep their priority too, because its writers wait for them once garbage builds up. Only Linux
+// has per-thread priorities: elsewhere the call would affect the entire process.
+const isBackground = isDedicated && queue !== 'healing' && queue !== 'warmup' && process.platform === 'linux'
+if (isBackground) enableCpuYield()
 try {
   // Only ever raise the nice value. Lowering it needs a privilege, and a higher inherited value is deliberate.
   if (isBackground && os.getPriority() < niceness) os.setPriority(niceness)

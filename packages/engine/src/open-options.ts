@@ -26,17 +26,24 @@ const ofType = (type: 'boolean' | 'function'): OptionRule => ({
   allows: (value) => typeof value === type,
 })
 
+export const segmentBytesMin: number = 8 << 10
+
 const rules: Record<keyof OpenOptions, OptionRule> = {
   store: oneOf('lsm', 'bitcask'),
   durability: oneOf('os', 'interval', 'sync'),
   // The maximum is Node's timer limit: timers with a longer delay fire immediately.
   syncIntervalMs: wholeNumber('milliseconds', 1, 2 ** 31 - 1),
-  memtableBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
+  memtableBytes: wholeNumber('bytes', segmentBytesMin, segmentBytesMax),
   memtableBytesMax: wholeNumber('bytes', 0, segmentBytesMax),
+  garbageRatio: {
+    expected: 'a number from 0.1 to Infinity',
+    error: RangeError,
+    allows: (value) => typeof value === 'number' && value >= 0.1,
+  },
   segmentGrowth: wholeNumber('times', 2, 1024),
   staggersFlushes: ofType('boolean'),
   changesBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
-  dataFileBytes: wholeNumber('bytes', 8 << 10, segmentBytesMax),
+  dataFileBytes: wholeNumber('bytes', segmentBytesMin, segmentBytesMax),
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   mappedBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),

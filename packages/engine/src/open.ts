@@ -22,7 +22,7 @@ import { readManifest } from './manifest/manifest-log.js'
 import { memberRefusal } from './manifest/member-directory.js'
 import { kindOf } from './manifest/store-directory.js'
 import { mappingFor } from './mapping-policy.js'
-import { checkOpenOptions, checkRecordLogOptions } from './open-options.js'
+import { checkOpenOptions, checkRecordLogOptions, segmentBytesMin } from './open-options.js'
 import { inNextTurn, systemClock } from './real-timers.js'
 import type { RecordLog, RecordLogOptions } from './record-log.js'
 import { StoredRecordLog } from './records/stored-record-log.js'
@@ -120,10 +120,11 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
   if (options.store === 'bitcask') return openBitcask(directory, options, mmap, runners)
   const storage = storageFor(directory, mmap, keys)
   const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
-  const memtableBytes = options.memtableBytes ?? sizeForMemory(lsmDefaults.memtableBytes)
+  const memtableBytes = options.memtableBytes ?? defaultMemtableBytes(options)
   const resolvedOptions = {
     ...lsmDefaults,
     memtableBytes,
+    isSegmentSizeSet: options.memtableBytes !== undefined,
     policy: policyFor(memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
@@ -143,6 +144,10 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
   return LsmStore.open(storage, directory, resolvedOptions, runners)
 }
 
+/** Returns the default `memtableBytes`. A lower `memtableBytesMax` lowers it, except 0, which only disables growth. */
+const defaultMemtableBytes = ({ memtableBytesMax }: OpenOptions): number =>
+  Math.min(sizeForMemory(lsmDefaults.memtableBytes), Math.max(memtableBytesMax || Infinity, segmentBytesMin))
+
 function openBitcask(
   directory: string,
   options: OpenOptions,
@@ -152,6 +157,7 @@ function openBitcask(
   const resolvedOptions = {
     ...bitcaskDefaults,
     dataFileBytes: sizeForMemory(bitcaskDefaults.dataFileBytes),
+    isSegmentSizeSet: options.dataFileBytes !== undefined,
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     clock: options.clock ?? systemClock,
     isServer: isServer(options),

@@ -348,6 +348,11 @@ export interface Store extends AsyncDisposable {
    */
   readonly warmupBytesLeft?: number
   /**
+   * An estimate of the disk space that the live records take, in bytes. An LSM store counts records that are
+   * overwritten or deleted until a compaction has merged them, or all of them above 2 GiB. It is 0 in a `MemoryStore`.
+   */
+  readonly liveBytes: number
+  /**
    * Gives early warning of a full disk to an application that acknowledges writes before applying them, as a replica
    * does. It returns a function to poll. That function returns the disk-full error once free space is below twice the
    * threshold at which the store rejects puts, and otherwise `undefined`. The store's own threshold is unchanged.
@@ -831,14 +836,21 @@ export interface OpenOptions extends LockWaitOptions {
    */
   syncIntervalMs?: number
   /**
+   * How much garbage (overwritten, deleted or expired records) the store may hold per byte of live data, from 0.1.
+   * Files are sized for it, and writers are throttled beyond it. A higher ratio makes overwrites faster and uses more
+   * disk. With `Infinity`, and in stores above 2 GiB, files have their full size. See docs/engine/disk-use.md.
+   * @default 0.7
+   */
+  garbageRatio?: number
+  /**
    * Size of a memtable and its write-ahead log segment in bytes, from 8 KiB to just under 2 GiB. LSM only.
-   * @default 64 MiB, or less under a memory limit below 2 GiB or on a small disk
+   * @default follows the live data and the write rate, from 4 MiB to `memtableBytesMax`
    */
   memtableBytes?: number
   /**
-   * Size in bytes to which the memtable may grow in a large store. It grows in multiples of `memtableBytes`, up to half
-   * the total size of the tables. A larger memtable reduces write amplification, but lengthens the replay after a
-   * crash. LSM only.
+   * Size in bytes to which the memtable may grow in a large store. It grows in multiples of `memtableBytes` or 64 MiB,
+   * up to half the total size of the tables. A larger memtable reduces write amplification, but lengthens the replay
+   * after a crash. LSM only.
    * @default `memtableBytes` if that is given, otherwise the smaller of 256 MiB and 1/32 of the memory limit
    */
   memtableBytesMax?: number
@@ -905,7 +917,8 @@ export interface OpenOptions extends LockWaitOptions {
   blockBytes?: number
   /**
    * Size of a data file in bytes, from 8 KiB to just under 2 GiB. Bitcask only.
-   * @default 128 MiB, or less under a memory limit below 2 GiB or on a small disk
+   * @default follows the live data and the write rate, from 4 to 128 MiB; less under a memory limit below 2 GiB or on a
+   * small disk
    */
   dataFileBytes?: number
   /**

@@ -33,9 +33,15 @@ export interface OpenOptions extends AbstractOpenOptions {
   cacheSize?: number | undefined
   /**
    * Size of a write-ahead log segment, which is also the memtable, in bytes. At least 8 KiB.
-   * @default 16 MiB, or less on a small disk
+   * @default follows the live data and the write rate, from 4 to 16 MiB; less on a small disk
    */
   writeBufferSize?: number | undefined
+  /**
+   * How much garbage (overwritten or deleted entries) the database may hold per byte of live data, from 0.1 to
+   * `Infinity`. A higher ratio makes overwrites faster and uses more disk.
+   * @default 0.7
+   */
+  garbageRatio?: number | undefined
   /**
    * Target size of a block in a table, in bytes. From 64 bytes to 1 MiB.
    * @default 4096
@@ -187,7 +193,7 @@ export interface StartEndOptions<K> {
 }
 
 /**
- * Default log segment size. It is smaller than the engine's default, because programs often have many databases open,
+ * Largest default log segment size. It is smaller than the engine's default, because programs often have many databases open,
  * and each allocates a segment.
  */
 const writeBufferSizeDefault = 16 << 20
@@ -197,12 +203,14 @@ const writeBufferSizeDefault = 16 << 20
  * `writeBufferSize`. The package exports only this function's type, so it cannot be called from outside.
  */
 export function engineOptions(options: OpenOptions): EngineOptions {
-  const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = options
+  const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize, garbageRatio } = options
   const { durability, syncIntervalMs, readOnly, lockWaitMs, bloomBitsPerKey, mmap, encryption, onEvent } = options
   const given = {
     compression: compression === undefined ? undefined : compression ? 'lz4' : 'none',
     cacheBytes: cacheSize,
-    memtableBytes: writeBufferSize ?? writeBufferSizeDefault,
+    memtableBytes: writeBufferSize,
+    memtableBytesMax: writeBufferSize === undefined ? writeBufferSizeDefault : undefined,
+    garbageRatio,
     blockBytes: blockSize,
     tableBytes: maxFileSize,
     durability,

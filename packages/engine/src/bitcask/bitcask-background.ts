@@ -5,12 +5,14 @@ import type { JobRunner } from '../jobs/job-runner.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
 import type { StoreRunners } from '../log/log-store.js'
 import type { ReadWindow } from '../log/segment-reader.js'
+import type { StoreUsage } from '../log/store-sizer.js'
 import { dataPath, hintPath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
 import type { CompactOptions } from '../store.js'
 import type { ActiveFile } from './active-file.js'
 import type { FinalizeJob, MergeJob, MergeOutputFile, MergeResult } from './bitcask-jobs.js'
 import { DataFile } from './data-file.js'
+import { expiredBytesOf, usageOf } from './data-usage.js'
 import type { FileTable } from './file-table.js'
 import type { Keydir } from './keydir/keydir.js'
 import type { KeydirLog } from './keydir-log.js'
@@ -29,7 +31,10 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
   storage: Storage
   window: ReadWindow
   secret: readonly [number, number]
+  /** The policy for overdue and manual merges, which does not depend on the store's size. */
   policy: MergePolicyOptions
+  /** Returns the policy for regular merges. */
+  sizedPolicy: () => MergePolicyOptions
   dataFileBytes: number
   /** Maximum total size of the newest data files that are retained for `changes`, and therefore not merged. */
   changesBytes: number
@@ -64,6 +69,8 @@ interface RunningMerge {
   isCopying: boolean
   /** Whether the merge's result is still wanted. False once the store was cleared, or background work has stopped. */
   isNeeded: boolean
+  /** The merge's output files, while the keydir is being pointed at them. */
+  repointedTo: readonly DataFile[] | undefined
   /** Input files that the keydir no longer references, and that are waiting to be closed. */
   inputsToClose: DataFile[]
   /** Allows the input files to be deleted. Set once the manifest lists the outputs in place of the inputs. */
@@ -118,15 +125,17 @@ export class BitcaskBackground extends BackgroundWork {
     this.wakeAt(this.#nextExpiry(now), now)
     const { allowedCompactions } = this
     if (allowedCompactions === 'none' || this.#merging !== undefined || this.#manualCompactions > 0) return
+    const sized = this.#options.sizedPolicy()
+    const owed = { ...this.#options.policy, smallBytes: sized.smallBytes }
     const chosen =
       allowedCompactions === 'all'
-        ? chooseMerge(this.#candidates(), this.#policy)
-        : chooseOwedMerge(this.#candidates(), this.#policy, this.counters.bytesMerged)
+        ? chooseMerge(this.#candidates(), this.#fitted(sized))
+        : chooseOwedMerge(this.#candidates(), this.#fitted(owed), this.counters.bytesMerged)
     if (chosen.length > 0) this.#beginMerge(chosen, () => {})
   }
 
   protected override get hasManySmallFiles(): boolean {
-    const { smallBytes, smallFiles } = this.#options.policy
+    const { smallBytes, smallFiles } = this.#options.sizedPolicy()
     return this.#candidates().filter(({ bytes }) => bytes < smallBytes).length >= smallFiles
   }
 
@@ -139,11 +148,11 @@ export class BitcaskBackground extends BackgroundWork {
   }
 
   /**
-   * The current merge policy. A merge may copy at most half of the free disk space. On a nearly full disk, files with
+   * Adjusts a policy to the free disk space, of which a merge may copy at most half. On a nearly full disk, files with
    * few dead bytes are merged too.
    */
-  get #policy(): MergePolicyOptions {
-    const { policy, storage, directory, isSpaceShort } = this.#options
+  #fitted(policy: MergePolicyOptions): MergePolicyOptions {
+    const { storage, directory, isSpaceShort } = this.#options
     const copyBytesMax = Math.min(policy.copyBytesMax, storage.space(directory).free / 2)
     return isSpaceShort() ? { ...policy, copyBytesMax, totalDeadRatioMax: 0 } : { ...policy, copyBytesMax }
   }
@@ -167,6 +176,7 @@ export class BitcaskBackground extends BackgroundWork {
 
   override wait(timeoutMs: number): void {
     if (this.#merging?.isCopying === true) this.#merger.wait(timeoutMs)
+    else if (this.#merging === undefined && this.#finalizer.busy) this.#finalizer.wait(timeoutMs)
     this.pump()
   }
 
@@ -189,7 +199,7 @@ export class BitcaskBackground extends BackgroundWork {
         const bytesLeft = candidates.reduce((sum, { bytes }) => sum + bytes, 0)
         totalBytes ||= bytesLeft
         onProgress?.({ doneBytes: totalBytes - bytesLeft, totalBytes })
-        const chosen = firstFitting(candidates, this.#policy.copyBytesMax)
+        const chosen = firstFitting(candidates, this.#fitted(this.#options.policy).copyBytesMax)
         remaining = new Set(candidates.map(({ number }) => number).filter((number) => !chosen.includes(number)))
         if (chosen.length === 0) return
         await new Promise<void>((resolve, reject) => {
@@ -232,6 +242,21 @@ export class BitcaskBackground extends BackgroundWork {
     return { bytes, live }
   }
 
+  /** Whether a running job is behind the writers, so that slowing them lets it catch up. */
+  get isCatchingUp(): boolean {
+    return this.#merging !== undefined || (this.#finalizer.busy && this.#log.sealed.length > 1)
+  }
+
+  get usage(): StoreUsage {
+    const { segments } = this.#live.manifest.state
+    const { changesBytes, clock } = this.#options
+    // Until the keydir points at a merge's outputs, their live bytes are incomplete, so the inputs stand in for them.
+    const outputs = this.#merging?.repointedTo ?? []
+    const inputs = this.#merging?.repointedTo === undefined ? [] : this.#merging.merge.inputs
+    const listed = [...this.#files].filter((file) => segments.has(file.number) && !outputs.includes(file))
+    return usageOf([...listed, ...inputs], changesBytes > 0 ? this.retainedFiles() : [], clock())
+  }
+
   *#finalized(): IterableIterator<DataFile> {
     const { segments } = this.#live.manifest.state
     for (const file of this.#files) if (file.isFinalized && segments.has(file.number)) yield file
@@ -256,14 +281,11 @@ export class BitcaskBackground extends BackgroundWork {
     return [...this.#finalized()]
       .filter((file) => !retained.has(file))
       .sort((a, b) => a.summary.smallestSequence - b.summary.smallestSequence)
-      .map(({ number, summary, liveBytes, pinnedBytes, pinnedBy }) => {
+      .map((file) => {
+        const { number, summary, liveBytes, pinnedBytes, pinnedBy } = file
         const pinned = pinnedBy.some((other) => segments.has(other)) ? pinnedBytes : 0
         const dead = Math.max(summary.bytes - liveBytes - pinned, 0)
-        const { expiringBytes, expiresFrom, expiresBy } = summary
-        // Estimate the expired bytes, assuming that expiry times are spread evenly between the first and the last.
-        const expiredShare = (now - expiresFrom) / Math.max(expiresBy - expiresFrom, 1)
-        const expired = Math.min(Math.max(expiredShare, 0), 1) * Math.min(expiringBytes, liveBytes)
-        const deadBytes = Math.min(dead + expired, summary.bytes)
+        const deadBytes = Math.min(dead + expiredBytesOf(file, now), summary.bytes)
         return { number, bytes: summary.bytes, deadBytes, largestSequence: summary.largestSequence }
       })
   }
@@ -345,7 +367,15 @@ export class BitcaskBackground extends BackgroundWork {
       return
     }
     const merge = new Merge(inputs, this.#keydir)
-    this.#merging = { merge, done, isCopying: false, isNeeded: true, inputsToClose: [], unpin: undefined }
+    this.#merging = {
+      merge,
+      done,
+      isCopying: false,
+      isNeeded: true,
+      repointedTo: undefined,
+      inputsToClose: [],
+      unpin: undefined,
+    }
     this.#stepLater()
   }
 
@@ -367,7 +397,10 @@ export class BitcaskBackground extends BackgroundWork {
     else {
       const next = merging.merge.step()
       if (next === 'copy') this.#copy(merging)
-      else if (next === 'release') merging.inputsToClose = [...merging.merge.inputs]
+      else if (next === 'release') {
+        merging.repointedTo = undefined
+        merging.inputsToClose = [...merging.merge.inputs]
+      }
     }
   }
 
@@ -416,7 +449,8 @@ export class BitcaskBackground extends BackgroundWork {
       // loop for 10 ms.
       const unpin = this.#live.pin()
       try {
-        merge.beginRepointing(result.moved, this.#installOutputs(result, merge.inputs))
+        merging.repointedTo = this.#installOutputs(result, merge.inputs)
+        merge.beginRepointing(result.moved, merging.repointedTo)
         merging.unpin = unpin
       } catch (failure) {
         unpin()

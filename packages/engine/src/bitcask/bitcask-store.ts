@@ -38,6 +38,8 @@ import { kindDelete, kindPut, newBorrowed, RecordView } from '../log/record.js'
 import { framesStart } from '../log/segment-format.js'
 import { ReadWindow } from '../log/segment-reader.js'
 import { readRecord, recordKeyEquals } from '../log/segment-record.js'
+import { segmentGarbageMin } from '../log/sizing-policy.js'
+import { StoreSizer, sizingDefaults } from '../log/store-sizer.js'
 import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
 import { hintPath, keydirPath } from '../manifest/file-names.js'
@@ -76,7 +78,7 @@ import { Keydir } from './keydir/keydir.js'
 import { KeydirLog } from './keydir-log.js'
 import { compareInKeydirOrder, KeydirScan } from './keydir-scan.js'
 import { writeKeydirSnapshot } from './keydir-snapshot.js'
-import { defaultMergePolicy, type MergePolicyOptions, mergeDelayPerMiB } from './merge-policy.js'
+import { defaultMergePolicy, type MergePolicyOptions, mergeDelayPerMiB, sizedMergePolicy } from './merge-policy.js'
 import { ReadView } from './read-view.js'
 import { type RecoveredStore, recover } from './recovery.js'
 
@@ -95,6 +97,7 @@ export interface BitcaskOptions extends LogStoreOptions {
 }
 
 export const bitcaskDefaults = {
+  ...sizingDefaults,
   durability: 'os',
   syncIntervalMs: 1000,
   dataFileBytes: 128 << 20,
@@ -120,6 +123,8 @@ const noBytes = new Uint8Array(0)
 const lookupBatchKeys = 64
 /** Number of keys that `approximateSize` samples. */
 const sampleKeys = 1000
+/** The garbage that one data file may hold, as a fraction of the live data. */
+const liveShare = 1 / 16
 
 /**
  * The Bitcask backend, which `openStore` creates for `store: 'bitcask'`. Records live in append-only data files, and an
@@ -143,6 +148,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   protected readonly log: KeydirLog
   protected readonly background: BitcaskBackground
   protected readonly throttle: WriteThrottle
+  protected readonly sizer: StoreSizer
   protected readonly feed: LogChanges
   readonly #snapshots = new OpenSnapshots<ReadView>((view) => view.release())
   readonly #batchSlots = new Uint16Array(lookupBatchKeys)
@@ -201,6 +207,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       ...options,
       clock: this.clock.now,
       policy,
+      sizedPolicy: () => this.#sized(policy),
       directory,
       storage,
       window,
@@ -211,11 +218,17 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       beforeRetry: () => this.rotateForSpace(),
       onFailure: (error) => this.fail(error),
     })
+    const usage = () => this.background.usage
+    this.sizer = new StoreSizer({ ...options, log: this.log, liveShare, usage, fullBytes: () => dataFileBytes })
     this.feed = bitcaskChanges(storage, manifest.state, files, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(64 << 10, dataFileBytes >>> 3),
       owedPauseMsMax: 4,
-      delayPerMiB: () => mergeDelayPerMiB({ ...this.background.debt, dataFileBytes }),
+      delayPerMiB: () =>
+        Math.max(
+          this.sizer.delayPerMiB(this.background.isCatchingUp),
+          mergeDelayPerMiB({ ...this.background.debt, dataFileBytes }),
+        ),
       wait: (ms) => this.background.wait(ms),
     })
     this.begin(sequence)
@@ -558,7 +571,23 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   /** A merge needs temporary space, because it copies the live records before it deletes its inputs. */
   protected override backgroundBytes(): number {
-    return 2 * this.#options.dataFileBytes
+    const { dataFileBytes, garbageRatio } = this.#options
+    const liveBytes = garbageRatio === Infinity ? Infinity : this.sizer.usage.liveBytes
+    return Math.min(2 * dataFileBytes, Math.ceil(liveBytes) + 2 * segmentGarbageMin)
+  }
+
+  get liveBytes(): number {
+    if (this.isClosed) throw closedError()
+    return Math.round(this.sizer.measure().liveBytes)
+  }
+
+  #sized(policy: MergePolicyOptions): MergePolicyOptions {
+    const { sizer } = this
+    const { liveBytes } = sizer.measure()
+    if (!sizer.isLimiting) return policy
+    const idleFileGarbage = sizer.isResizing ? sizer.idleSegmentGarbage : Infinity
+    const { garbageRatio } = this.#options
+    return sizedMergePolicy(policy, { liveBytes, garbageRatio, fileGarbage: sizer.segmentGarbage, idleFileGarbage })
   }
 
   protected override retain({ data }: ActiveFile): () => void {

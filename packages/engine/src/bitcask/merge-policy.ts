@@ -1,3 +1,4 @@
+import { garbageRatioDefault } from '../log/sizing-policy.js'
 import { tieredCount } from '../log/tiered-policy.js'
 
 /** A finalized data file that can be merged. */
@@ -31,6 +32,31 @@ export const defaultMergePolicy = {
   deadRatioMin: 0.15,
   smallFiles: 8,
 } as const
+
+/** The results of a store's `StoreSizer` that its merges depend on. */
+export interface MergeSizes {
+  liveBytes: number
+  garbageRatio: number
+  /** The garbage that a data file may hold at the current write rate, and while the store is idle. */
+  fileGarbage: number
+  idleFileGarbage: number
+}
+
+/**
+ * Scales a policy down to a store's live data. A merge copies a quarter of it at most, so that its outputs need little
+ * space, and a lower `garbageRatio` starts merges sooner.
+ */
+export function sizedMergePolicy(policy: MergePolicyOptions, sizes: MergeSizes): MergePolicyOptions {
+  const { liveBytes, garbageRatio, fileGarbage, idleFileGarbage } = sizes
+  const scale = Math.min(garbageRatio / garbageRatioDefault, 1)
+  return {
+    ...policy,
+    totalDeadRatioMax: scale * policy.totalDeadRatioMax,
+    deadRatioMin: scale * policy.deadRatioMin,
+    smallBytes: Math.min(policy.smallBytes, idleFileGarbage / 2),
+    copyBytesMax: Math.min(policy.copyBytesMax, Math.max(liveBytes / 4, 2 * fileGarbage)),
+  }
+}
 
 /**
  * Returns the numbers of the files to merge next, or an empty array if no merge is worthwhile.

@@ -70,7 +70,7 @@ test('the writers of a server await the whole pause for disk space, and its thre
   const throttle = new WriteThrottle({
     everyBytes: 1,
     owedPauseMsMax: 10,
-    sharesPauses: true,
+    areWritersAsync: true,
     delayPerMiB: () => 0,
     wait,
   })

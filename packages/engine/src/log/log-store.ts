@@ -39,9 +39,11 @@ import { verifyFile, verifySegment } from './segment-jobs.js'
 import type { SegmentLog } from './segment-log.js'
 import { SegmentPreallocator } from './segment-preallocator.js'
 import type { SegmentWriter } from './segment-writer.js'
+import { isOversized } from './sizing-policy.js'
+import type { SizingOptions, StoreSizer } from './store-sizer.js'
 import type { WriteThrottle } from './write-throttle.js'
 
-export interface LogStoreOptions extends StartOptions {
+export interface LogStoreOptions extends StartOptions, SizingOptions {
   durability: Durability
   syncIntervalMs: number
   readOnly: boolean
@@ -140,6 +142,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected abstract readonly log: SegmentLog<S>
   protected abstract readonly background: Background
   protected abstract readonly throttle: WriteThrottle
+  protected abstract readonly sizer: StoreSizer
   protected abstract readonly feed: LogChanges
   /** The error with which all writes are rejected, or `undefined` while the store is writable. */
   protected readOnlyReason: CaskadeError | undefined
@@ -147,6 +150,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   readonly #options: LogStoreOptions
   readonly #lock: StorageLock
   #isClockBehind = false
+  #isSealingEarly = false
   #groupSync: GroupSync | undefined
   #syncTimer: NodeJS.Timeout | undefined
   #closing: Promise<void> | undefined
@@ -219,7 +223,10 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.#warnIfClockBehind()
       this.#space.retryReserve()
       this.restoreReserve()
-      if (this.readOnlyReason === undefined) this.reclaim()
+      if (this.readOnlyReason !== undefined) return
+      this.sizer.tick()
+      this.reclaim()
+      this.#shrinkLog()
     })
     if (durability !== 'interval') return
     this.#syncTimer = setInterval(() => {
@@ -230,6 +237,29 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   /** Starts the background work that reclaims the space of deleted records. Called every second. */
   protected abstract reclaim(): void
+
+  #sizeSegments(): void {
+    const { sizer, preallocator } = this
+    preallocator.capacityMax = sizer.segmentBytes
+    preallocator.aheadBytesMax = sizer.isResizing ? sizer.segmentGarbage : Infinity
+  }
+
+  /** Gives back the space of log segments that were sized for more data, or for a burst of writes that has ended. */
+  #shrinkLog(): void {
+    const { log, preallocator } = this
+    const { active } = log
+    this.#sizeSegments()
+    if (!this.sizer.isResizing || this.#isSealingEarly || this.isSpaceShort) return
+    preallocator.discardOversized()
+    if (!isOversized(active.end, active.file.allocated, preallocator.capacityMax)) return
+    this.#isSealingEarly = true
+    void preallocator.prepareSmall(active.end).then(() => {
+      this.#isSealingEarly = false
+      if (this.#closing !== undefined || this.readOnlyReason !== undefined || log.active !== active) return
+      // Unlike `rotate`, `makeRoom` also replaces an empty segment.
+      this.live.guard.contain(() => unlessRefused(() => log.makeRoom(0)))
+    })
+  }
 
   /**
    * Reports `clock-behind` once each time the system clock falls behind the latest time that the store has used for
@@ -374,6 +404,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.checkSpace()
     if (this.#space.refusal !== undefined) return
     this.#space.reserve(true)
+    this.#sizeSegments()
     this.preallocator.prepare(log.active.file, log.active.end)
   }
 
@@ -393,11 +424,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   #tryToRotate(): void {
-    try {
-      this.log.rotate()
-    } catch (error) {
-      if (!(error instanceof CaskadeError)) throw error
-    }
+    unlessRefused(() => this.log.rotate())
   }
 
   /**
@@ -568,6 +595,10 @@ export abstract class LogStore<S extends SegmentWriter> {
    * effect.
    */
   protected createSegment(capacityMin: number, make: (number: number, file: S['file'], salt: number) => S): S {
+    if (this.log !== undefined) {
+      this.sizer.onSegment()
+      this.#sizeSegments()
+    }
     return this.preallocator.begin(capacityMin, this.log?.active.end, this.#options.salt, make)
   }
 
@@ -783,6 +814,15 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+}
+
+/** Starts a new log segment with `rotate`. If that fails, as on a full disk, the next write tries again. */
+function unlessRefused(rotate: () => void): void {
+  try {
+    rotate()
+  } catch (error) {
+    if (!(error instanceof CaskadeError)) throw error
   }
 }
 

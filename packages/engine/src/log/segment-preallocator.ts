@@ -51,6 +51,8 @@ export class SegmentPreallocator {
   readonly #directory: string
   /** Maximum capacity of new segments. */
   capacityMax: number
+  /** Maximum disk space that the next segment gets before it is used. */
+  aheadBytesMax = Infinity
   readonly #runner: JobRunner
   readonly #host: PreallocatorHost
   #next: NextSegment | undefined
@@ -58,7 +60,7 @@ export class SegmentPreallocator {
   #usedCount = 0
   /**
    * The value of `capacityMax` when a segment was last shortened by a random amount, to keep replicas from flushing at
-   * the same time. Only one segment is shortened for each value of `capacityMax`.
+   * the same time. Another one is shortened only once `capacityMax` exceeds that value.
    */
   #staggered = 0
   /** The most recent background allocation request: the segment's path, and the requested end offset. */
@@ -85,7 +87,10 @@ export class SegmentPreallocator {
       const nextCapacity = this.#capacityAfter(capacity)
       // Preallocate 1/8 of the next segment's capacity, or half of it if a pre-created segment has been used before. In
       // that case the writer has already filled a segment, and is likely to keep writing.
-      this.#createNext(nextCapacity, nextCapacity >>> (this.#usedCount === 0 ? 3 : 1))
+      this.#createNext(
+        nextCapacity,
+        Math.floor(Math.min(nextCapacity >>> (this.#usedCount === 0 ? 3 : 1), this.aheadBytesMax)),
+      )
     }
   }
 
@@ -105,6 +110,11 @@ export class SegmentPreallocator {
     this.#next = undefined
   }
 
+  /** Deletes the prepared segment if it takes far more space than `aheadBytesMax`. */
+  discardOversized(): void {
+    if ((this.#next?.allocated ?? 0) > 2 * this.aheadBytesMax) this.discardPrepared()
+  }
+
   /**
    * Returns the next log segment's capacity. With the `staggersFlushes` option, one full-size segment is shortened by a
    * random amount. Replicas that get the same writes then fill and flush their segments at different times.
@@ -112,7 +122,7 @@ export class SegmentPreallocator {
   #capacityAfter(usedBytes: number): number {
     const { growth, stagger } = this.#host
     const capacity = segmentCapacity(usedBytes, this.capacityMax, growth)
-    if (stagger === undefined || capacity < this.capacityMax || capacity === this.#staggered) return capacity
+    if (stagger === undefined || capacity < this.capacityMax || capacity <= this.#staggered) return capacity
     this.#staggered = capacity
     return capacity - staggerBytes * Math.floor((0.75 * capacity * stagger()) / staggerBytes)
   }

@@ -66,12 +66,11 @@ test('small writes pause briefly, large ones longer, and none once background wo
   expect(throttle.pause()).toBeUndefined()
 })
 
-test('with shared pauses, all writers await the same one', async () => {
+test('all writers await the same pause', async () => {
   const wait = () => expect.unreachable()
   const throttle = new WriteThrottle({
     everyBytes: 1,
     owedPauseMsMax: 1000,
-    sharesPauses: true,
     delayPerMiB: () => 2,
     wait,
   })

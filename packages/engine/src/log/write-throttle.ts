@@ -10,21 +10,23 @@ const pauseMsMax = 25
  */
 const pauseBytes = 64 << 10
 /**
- * Maximum length of the pause that all writers share when disk space is low. The limit is high because many concurrent
+ * Maximum length of the pause that all writers share. The limit is high because many concurrent
  * writers add a lot of data between two pauses, so short pauses would not slow them enough.
  */
-const spacePauseMsMax = 2000
+const sharedPauseMsMax = 2000
+/** Writers that await their pauses are blocked only once this much delay has accumulated. */
+const asyncOwedMsMax = 1000
 
 export interface ThrottleOptions {
   /** Number of written bytes between throttling checks. */
   everyBytes: number
   /**
    * Once the accumulated write delay reaches this many milliseconds, `throttle` blocks the thread. That slows down
-   * writers that never await `pause`.
+   * writers that never await `pause`. The limit rises to a second once `pause` has been called.
    */
   owedPauseMsMax: number
-  /** Whether all writers await the same pause. Otherwise one writer takes the pause while the others continue. */
-  sharesPauses?: boolean
+  /** Whether all writers are known to await `pause`. Low disk space then never blocks the thread. */
+  areWritersAsync?: boolean
   /** Returns the write delay in milliseconds per MiB, which is 0 while background work keeps up. */
   delayPerMiB: () => number
   /** Blocks the thread for `ms`, or until background work makes progress. */
@@ -35,17 +37,18 @@ export interface ThrottleOptions {
  * Slows writers to the rate that background work can sustain. Each backend owns one, and `LogStore` calls it before and
  * after writes.
  *
- * Written bytes accumulate a delay. Asynchronous writers pay it by awaiting `pause`. If it grows to `owedPauseMsMax`,
- * as with synchronous writers, `throttle` blocks the thread instead.
+ * Written bytes accumulate a delay. Asynchronous writers pay it by awaiting `pause`, which all of them share. If it
+ * keeps growing, as with synchronous writers, `throttle` blocks the thread instead.
  */
 export class WriteThrottle {
   readonly #options: ThrottleOptions
   #dueAt: number
   #countedTo = 0
   #owedMs = 0
+  #owedMsMax: number
   /**
-   * Write delay that has accumulated because disk space is low. Used only with `sharesPauses`. Writers await this delay
-   * asynchronously. It never blocks the thread, which must keep evicting keys and serving reads.
+   * Write delay that has accumulated because disk space is low. Used only with `areWritersAsync`. Writers await this
+   * delay. It never blocks the thread, which must keep evicting keys and serving reads.
    */
   #spaceOwedMs = 0
   #sharedPause: Promise<void> | undefined
@@ -55,6 +58,7 @@ export class WriteThrottle {
   constructor(options: ThrottleOptions) {
     this.#options = options
     this.#dueAt = options.everyBytes
+    this.#owedMsMax = options.areWritersAsync === true ? asyncOwedMsMax : options.owedPauseMsMax
   }
 
   get owedMs(): number {
@@ -71,25 +75,26 @@ export class WriteThrottle {
    * `spaceDelayPerMiB`.
    */
   throttle(bytesWritten: number, spaceDelay = 0): void {
-    const { everyBytes, owedPauseMsMax, delayPerMiB, wait, sharesPauses } = this.#options
+    const { everyBytes, delayPerMiB, wait, areWritersAsync } = this.#options
     const bytes = bytesWritten - this.#countedTo
     this.#countedTo = bytesWritten
-    const delay = sharesPauses === true ? delayPerMiB() : Math.max(delayPerMiB(), spaceDelay)
+    const delay = areWritersAsync === true ? delayPerMiB() : Math.max(delayPerMiB(), spaceDelay)
     const spaceOwedMs = this.#spaceOwedMs + spaceDelay * (bytes / (1 << 20))
-    this.#spaceOwedMs = sharesPauses === true && spaceDelay > 0 ? Math.min(spaceOwedMs, spacePauseMsMax) : 0
+    this.#spaceOwedMs = areWritersAsync === true && spaceDelay > 0 ? Math.min(spaceOwedMs, sharedPauseMsMax) : 0
     this.#owedMs = delay === 0 ? 0 : this.#owedMs + delay * (bytes / (1 << 20))
     const lateBytes = bytesWritten - this.#dueAt
-    if (this.#owedMs >= owedPauseMsMax) wait(this.#consumePause(Math.max(1, lateBytes / pauseBytes)))
-    this.#dueAt = bytesWritten + (this.#owedMs >= owedPauseMsMax ? 1 : everyBytes)
+    if (this.#owedMs >= this.#owedMsMax) wait(this.#consumePause(Math.max(1, lateBytes / pauseBytes)))
+    this.#dueAt = bytesWritten + (this.#owedMs >= this.#owedMsMax ? 1 : everyBytes)
   }
 
   /** Returns a pause for the writer to await, or `undefined` if no delay has accumulated. */
   pause(): Promise<void> | undefined {
+    this.#owedMsMax = asyncOwedMsMax
     if (this.#sharedPause !== undefined || this.#owedMs + this.#spaceOwedMs < owedPauseMsMin) return this.#sharedPause
-    const pause = sleep(this.#consumePause(1, this.#spaceOwedMs))
+    // Many writers add more delay between two pauses than a short pause pays. Pay what could soon block the thread.
+    const pauseMsMin = Math.max(this.#spaceOwedMs, Math.min(this.#owedMs - asyncOwedMsMax / 4, sharedPauseMsMax))
     this.#spaceOwedMs = 0
-    if (this.#options.sharesPauses !== true) return pause
-    this.#sharedPause = pause.then(() => {
+    this.#sharedPause = sleep(this.#consumePause(1, pauseMsMin)).then(() => {
       this.#sharedPause = undefined
     })
     return this.#sharedPause

@@ -330,6 +330,11 @@ export class LsmBackground extends BackgroundWork {
     return this.#running
   }
 
+  /** Whether a running job is behind the writers, so that slowing them lets it catch up. */
+  get isCatchingUp(): boolean {
+    return this.#compacting || (this.#flusher.busy && this.#log.sealed.length > 1)
+  }
+
   get independentRanges(): KeyInterval[] {
     return independentRanges(this.#levels, this.#options.policy())
   }
@@ -562,7 +567,8 @@ export class LsmBackground extends BackgroundWork {
     }
     const { free } = this.#options.storage.space(this.#options.directory)
     if (free > 2 * this.#diskFullInputBytes) this.#diskFullInputBytes = 0
-    const subcompactions = splitCompaction(inputs, outputLevel, this.#outputBytesMax)
+    const { subcompactionBytesMax = Infinity } = this.#options.policy()
+    const subcompactions = splitCompaction(inputs, outputLevel, Math.min(this.#outputBytesMax, subcompactionBytesMax))
     this.#running = { span: inputs.map(spanOf).reduce(union), outputLevel }
     const end = (failure: unknown) => {
       this.#running = undefined

@@ -31,6 +31,8 @@ import {
   sequenceJumpInputs,
 } from '../log/log-store.js'
 import { kindDelete, kindPut } from '../log/record.js'
+import { segmentGarbageMin } from '../log/sizing-policy.js'
+import { type StoreSizer, sizingDefaults } from '../log/store-sizer.js'
 import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
@@ -60,7 +62,6 @@ import type {
 import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
 import { LsmCensus } from './census/lsm-census.js'
 import { defaultPolicy } from './compaction/compaction-policy.js'
-import { sizesFor } from './compaction/growth-policy.js'
 import { owesFlushes } from './compaction/owed-policy.js'
 import type { PolicyOptions } from './compaction/policy-tables.js'
 import type { SpannedTable } from './compaction/table-span.js'
@@ -76,6 +77,7 @@ import { LsmLoader } from './lsm-loader.js'
 import { lsmPlainWrites } from './lsm-plain-writes.js'
 import { LsmQueryStep } from './lsm-query-step.js'
 import { LsmReads } from './lsm-reads.js'
+import { LsmSizes } from './lsm-sizes.js'
 import { lsmStats } from './lsm-stats.js'
 import { Memtable } from './memtable/memtable.js'
 import type { PooledCells } from './memtable/memtable-index.js'
@@ -122,6 +124,7 @@ export interface LsmOptions extends LogStoreOptions {
 }
 
 export const lsmDefaults = {
+  ...sizingDefaults,
   durability: 'os',
   syncIntervalMs: 1000,
   memtableBytes: 64 << 20,
@@ -168,6 +171,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   protected readonly throttle: WriteThrottle
   protected readonly feed: LogChanges
   protected override readonly warmup: Warmup
+  readonly #sizes: LsmSizes
+  protected readonly sizer: StoreSizer
   readonly #reads: LsmReads
   #queryStep: LsmQueryStep | undefined
   readonly #censuses: Partial<Record<CensusScope, LsmCensus>> = {}
@@ -196,7 +201,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     super(storage, directory, options, lock, manifest, runners, options.memtableBytes, clockFile)
     this.#options = options
     const host = {
-      create: (capacityMin: number) => this.#createMemtable(capacityMin, this.log.active.keys, this.log.pooledCells),
+      create: (capacityMin: number) => {
+        this.#sizes.liveData.dropDead()
+        return this.#createMemtable(capacityMin, this.log.active.keys, this.log.pooledCells)
+      },
       discard: (memtable: Memtable) => {
         memtable.release()
         this.dropUnused(memtable)
@@ -211,6 +219,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       const emptyRanges = new EmptyRanges(options.emptyKeysMin)
       this.log = new MemtableLog(host, active, memtables, sequence, this.#snapshots, emptyRanges)
       this.log.sequenceFloor = sequenceFloor
+      this.#sizes = new LsmSizes(this.log, versionSet, this.clock.now, options)
+      this.sizer = this.#sizes.sizer
     } catch (error) {
       for (const memtable of memtables) memtable.release()
       versionSet?.close()
@@ -277,14 +287,17 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.feed = lsmChanges(storage, directory, manifest.state, this.log)
     this.throttle = new WriteThrottle({
       everyBytes: Math.min(throttleBytesMax, options.memtableBytes >>> 3),
-      owedPauseMsMax: options.blocksWriters === false ? 1000 : 10,
-      sharesPauses: options.blocksWriters === false,
+      owedPauseMsMax: 10,
+      areWritersAsync: options.blocksWriters === false,
       delayPerMiB: () =>
-        delayPerMiB({
-          memtables: this.log.sealed.length,
-          level0Tables: this.#versionSet.version.tablesByLevel[0]!.length,
-          isCompacting: this.background.runningCompaction !== undefined,
-        }),
+        Math.max(
+          this.sizer.delayPerMiB(this.background.isCatchingUp),
+          delayPerMiB({
+            memtables: this.log.sealed.length,
+            level0Tables: this.#versionSet.version.tablesByLevel[0]!.length,
+            isCompacting: this.background.runningCompaction !== undefined,
+          }),
+        ),
       wait: (ms) => this.background.wait(ms),
     })
     // A read-only store has nothing to sync.
@@ -635,15 +648,17 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   /**
    * Returns the temporary disk space that background work may need. A flush writes its table before the segment is
-   * deleted, and a compaction writes its outputs before the inputs are deleted.
+   * deleted, and a compaction writes its outputs before the inputs are deleted. Those outputs are no larger than the
+   * store.
    */
   protected override backgroundBytes(): number {
     const memtableBytes = [...this.log.sealed, this.log.active].reduce((sum, { end }) => sum + end, 0)
-    return memtableBytes + 2 * this.#options.tableBytes
+    const storeBytes = this.#options.garbageRatio === Infinity ? Infinity : memtableBytes + this.#versionSet.bytes
+    return memtableBytes + Math.min(2 * this.#options.tableBytes, storeBytes + segmentGarbageMin)
   }
 
   get marginBytes(): number {
-    return 2 * Math.max(this.backgroundBytes(), 2 * (this.#sizes.memtableBytes + this.#options.tableBytes))
+    return 2 * Math.max(this.backgroundBytes(), 2 * (this.#sizes.full.memtableBytes + this.#options.tableBytes))
   }
 
   /**
@@ -670,13 +685,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return () => this.live.guard.contain(() => memtable.release())
   }
 
-  get #sizes(): ReturnType<typeof sizesFor> {
-    return sizesFor(this.#versionSet.bytes, this.#options)
+  get liveBytes(): number {
+    if (this.isClosed) throw closedError()
+    this.#sizes.liveData.dropDead()
+    return this.#sizes.liveData.liveBytesOnDisk
   }
 
   /** Creates a memtable whose index is sized for `keysExpected`, the number of keys in the previous memtable. */
   #createMemtable(capacityMin: number, keysExpected: number, pooled?: PooledCells): Memtable {
-    this.preallocator.capacityMax = this.#sizes.memtableBytes
     return this.createSegment(capacityMin, (number, file, salt) =>
       Memtable.create(number, file, salt, keysExpected, pooled),
     )
@@ -692,6 +708,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   }
 
   protected override reclaim(): void {
+    this.#sizes.liveData.dropDead()
+    if (this.#sizes.policy.isLevel0Due === true) this.background.schedule()
     this.reclaimer.tick()
   }
 

@@ -31,6 +31,14 @@ const writesPerSort = recordsPerSort / 2
  */
 const putsPerAttempt = 64
 
+export interface WriteSampler {
+  /**
+   * Learns of a put or delete before it is written. `writtenTo` is the log's `bytesWritten` after that write. Returns
+   * the `bytesWritten` at which it wants the next sample.
+   */
+  sample(hash: number, key: Uint8Array, kind: number, expiresAt: number, writtenTo: number): number
+}
+
 /**
  * The write-ahead log of an LSM store, whose segments are also its memtables: one active memtable, and sealed ones that
  * are waiting to be flushed. `LsmStore` appends to it, `LsmReads` searches it, and `LsmBackground` drops the flushed
@@ -62,6 +70,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
   /** Writes help to sort the memtables in advance of scans until the store's sequence number passes this value. */
   #sortUntilSequence = 0
   #entrySortRequests = 0
+  sampler: WriteSampler | undefined
+  #nextSampleBytes = 0
 
   constructor(
     host: SegmentChainHost<Memtable>,
@@ -105,6 +115,8 @@ export class MemtableLog extends SegmentLog<Memtable> {
     if (this.sequence >= this.#nextSortSequence) this.#sortForScans()
     if (this.active.indexEntries.unsorted >= writesPerSort) this.#sortIndexEntries()
     if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
+    if (this.bytesWritten + bytes >= this.#nextSampleBytes)
+      this.#sample(hash, keySource.subarray(keyStart, keyEnd), kind, expiresAt, bytes)
     const sequence = this.nextSequence
     this.active.put(
       hash,
@@ -126,6 +138,10 @@ export class MemtableLog extends SegmentLog<Memtable> {
     else this.lastDeletion = sequence
     if (this.onWrite !== undefined) this.notifyWrite()
     return sequence
+  }
+
+  #sample(hash: number, key: Uint8Array, kind: number, expiresAt: number, bytes: number): void {
+    this.#nextSampleBytes = this.sampler?.sample(hash, key, kind, expiresAt, this.bytesWritten + bytes) ?? Infinity
   }
 
   /**

@@ -508,6 +508,10 @@ export class MemoryBackend implements Store {
     this.#admitMaintenance('raiseFormat')
   }
 
+  get liveBytes(): number {
+    return 0
+  }
+
   stats(): StoreStats {
     return {
       sequence: this.#sequence,

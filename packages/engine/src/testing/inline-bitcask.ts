@@ -17,6 +17,7 @@ export function openInlineBitcask(
     policy: { smallFiles: 4 },
     snapshotKeysMin: 0,
     clock: () => 0,
+    monotonicMs: () => 0,
     salt: () => salt++,
     onEvent: () => {},
     later: later ?? queueMicrotask,

@@ -22,6 +22,7 @@ export function openInline(
     emptyKeysMin: 2,
     policy: { level0Tables: 2, baseBytes: 32 << 10, growth: 4 },
     clock: () => 0,
+    monotonicMs: () => 0,
     salt: () => salt++,
     onEvent: () => {},
     wakeLater: () => () => {},

@@ -4,6 +4,7 @@ import {
   type CompactionChoice,
   hasDeletions,
   type Levels,
+  level0ScoreOf,
   type PolicyOptions,
   type PolicyTable,
   runBytesOf,
@@ -76,8 +77,7 @@ export const compactionDebt = (levels: Levels, options: PolicyOptions): number =
 /** Computes `compactionDebt` from the already known size of each level. */
 export function debtOfSizes(levels: Levels, bytes: readonly number[], options: PolicyOptions): number {
   const [runs, last] = [bytes.slice(1, -1).reduce((sum, each) => sum + each, 0), bytes.at(-1)!]
-  const level0 =
-    levels[0]!.length < options.level0Tables || isLevel0TooSmall(levels, runs + last, options) ? 0 : bytes[0]!
+  const level0 = level0ScoreOf(levels, options) < 1 || isLevel0TooSmall(levels, runs + last, options) ? 0 : bytes[0]!
   return level0 + Math.max(bytes[1]!, Math.ceil(runs - runShareFor(last, options) * last))
 }
 
@@ -144,7 +144,7 @@ function chooseForDebt(
   const slices = slicesOf(levels)
   const sliceBytes = sliceBytesOf(levels, options)
   const share = runShareMax(levels, options)
-  const level0Score = levels[0]!.length / options.level0Tables
+  const level0Score = level0ScoreOf(levels, options)
   const runsScore = runBytesOf(levels) / runBytesMax(levels, options) || 0
   const level0 = () =>
     level0Score >= 1 ? chooseLevel0(levels, quarantined, options, splitKeysOf(slices, sliceBytes)) : undefined

@@ -36,7 +36,8 @@ export const owedBytesMax: number = 256 << 20
  * Whether a table is smaller than half a memtable (`baseBytes` is normally four memtables). A writer at full speed
  * produces tables of about a full memtable's size.
  */
-const isSmall = ({ fileBytes }: PolicyTable, { baseBytes }: PolicyOptions): boolean => fileBytes < baseBytes / 8
+const isSmall = ({ fileBytes }: PolicyTable, { baseBytes, memtableBytes = Infinity }: PolicyOptions): boolean =>
+  fileBytes < Math.min(baseBytes / 4, memtableBytes) / 2
 
 const countSmall = (level0: readonly PolicyTable[], options: PolicyOptions): number =>
   level0.filter((table) => isSmall(table, options)).length

@@ -21,6 +21,12 @@ export type Levels = readonly (readonly PolicyTable[])[]
 export interface PolicyOptions {
   /** Number of level 0 tables that triggers a compaction. */
   level0Tables: number
+  /** Whether level 0 holds so much garbage that it is compacted however few tables it has. */
+  isLevel0Due?: boolean
+  /** Size of a full memtable, if that may be less than a quarter of `baseBytes`. */
+  memtableBytes?: number | undefined
+  /** A merge into existing tables is split into subcompactions of this many input bytes. */
+  subcompactionBytesMax?: number
   /**
    * While the last level is at most this size, level 0 is merged directly into it. A larger last level has sorted runs
    * above it.
@@ -59,6 +65,10 @@ export interface CompactionChoice {
   /** Keys at which the output is split into separate tables. See `CompactJob.splitKeys`. */
   splitKeys?: readonly Uint8Array[]
 }
+
+/** Returns how urgent a compaction of level 0 is. It is due from 1. */
+export const level0ScoreOf = (levels: Levels, { level0Tables, isLevel0Due }: PolicyOptions): number =>
+  Math.max(levels[0]!.length / level0Tables, isLevel0Due === true ? 1 : 0)
 
 export const bytesOf = (tables: readonly PolicyTable[]): number =>
   tables.reduce((sum, table) => sum + table.fileBytes, 0)
