@@ -1,5 +1,6 @@
 import { isDate } from 'node:util/types'
 import {
+  EventTurn,
   followHistory,
   kindOf,
   type ListedRecord,
@@ -33,6 +34,8 @@ export function changeStream<K extends Key>(
   const prefix = encodeKey(options.prefix ?? '')
   return {
     async *[Symbol.asyncIterator]() {
+      // The reader has its own count, so that it keeps up with any number of writers.
+      const turn = new EventTurn()
       for await (const events of followHistory(history, {
         since,
         prefix,
@@ -43,6 +46,7 @@ export function changeStream<K extends Key>(
         for (const event of events) {
           signal?.throwIfAborted()
           yield changeOf(event, decoder)
+          await turn.spend(1)
         }
     },
   }

@@ -6,7 +6,7 @@ import {
   type StoreIndexes,
   sleep,
 } from '@caskade/engine'
-import { type DatabaseEnv, explainQuery, queryDirectly } from '@caskade/engine/internal'
+import { type DatabaseEnv, explainQuery, queryDirectly, yieldIfDue } from '@caskade/engine/internal'
 import { checkOptions } from './call-options.js'
 import type { Entry, IndexOptions, Key, QueryOptions, QueryResults } from './database.js'
 import { QuerySink } from './query-sink.js'
@@ -77,6 +77,11 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     return { entries, cursor: () => page.cursor }
   }
 
+  /** Counts the records that an embedded database has read, because it may have read them without yielding. */
+  #yieldIfDue<R>(result: R, records: number): R | Promise<R> {
+    return this.#env === undefined ? result : yieldIfDue(result, records)
+  }
+
   /** Returns the query for the next page, or `undefined` if the results or the limit are exhausted. */
   #nextQuery(query: IndexQuery, page: ResultPage<unknown>): IndexQuery | undefined {
     const limit = (query.limit ?? Number.POSITIVE_INFINITY) - page.entries.length
@@ -88,6 +93,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
   async *[Symbol.asyncIterator](): AsyncGenerator<Entry<T, K>, undefined> {
     for (let query: IndexQuery | undefined = this.#query; query !== undefined; ) {
       const { entries, cursor } = await this.#indexes.query(this.#name, query)
+      await this.#yieldIfDue(undefined, entries.length)
       for (const record of entries) yield this.#decoder.entry(record, this.#encodings) as Entry<T, K>
       query = this.#nextQuery(query, { entries, cursor: () => cursor })
     }
@@ -100,7 +106,8 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
       const next = this.#nextQuery(query, page)
       if (entries === undefined) entries = page.entries
       else entries.push(...page.entries)
-      if (next === undefined) return resultOf(entries, page)
+      if (next === undefined) return this.#yieldIfDue(resultOf(entries, page), page.entries.length)
+      await this.#yieldIfDue(undefined, page.entries.length)
       query = next
     }
   }
@@ -113,7 +120,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
     return this.#readAll((entries) => entries)
   }
 
-  explain(): Promise<string | undefined> {
-    return explainQuery(this.#indexes, this.#name, this.#query)
+  async explain(): Promise<string | undefined> {
+    return this.#yieldIfDue(await explainQuery(this.#indexes, this.#name, this.#query), 1)
   }
 }

@@ -19,7 +19,7 @@ import {
   versionOf,
   withMembers,
 } from '@caskade/engine'
-import { Collector, envOf, prefetchAt } from '@caskade/engine/internal'
+import { Collector, envOf, prefetchAt, threadTurn, yieldIfDue } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
@@ -73,7 +73,6 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #store: Store
   readonly #clock: () => number
   readonly #decoder: RecordDecoder<K>
-  readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
   /**
    * Deletes the B-tree pages that deleted Redis collections leave behind. Only a server creates collections, so for
@@ -113,7 +112,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
-    return this.#yieldIfDue(this.getSync<T>(key, options), 1)
+    return yieldIfDue(this.getSync<T>(key, options), 1)
   }
 
   async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
@@ -122,17 +121,17 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       prefetchAt(this.#store, keys, i)
       return this.getSync<T>(key, options)
     })
-    return this.#yieldIfDue(values, keys.length)
+    return yieldIfDue(values, keys.length)
   }
 
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
     const stored = this.#entry(encodeKey(key))
-    return this.#yieldIfDue((stored && this.#decoder.entry(stored, options)) as T, 1)
+    return yieldIfDue((stored && this.#decoder.entry(stored, options)) as T, 1)
   }
 
   async has(key: Key): Promise<boolean> {
-    return this.#yieldIfDue(this.#borrow(key, true) !== undefined, 1)
+    return yieldIfDue(this.#borrow(key, true) !== undefined, 1)
   }
 
   #entry(key: Uint8Array): StoredEntry | undefined {
@@ -152,12 +151,6 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     }
     const bytes = encodeKey(key)
     return borrowPlain(this.#store, bytes, 0, bytes.length, isPlain)
-  }
-
-  /** Returns `result`, but periodically yields to the event loop first, so that timers and sockets are not starved. */
-  #yieldIfDue<T>(result: T, operations: number): T | Promise<T> {
-    const turn = this.#turn.spend(operations)
-    return turn === undefined ? result : resolveAfter([turn], result)
   }
 
   // Writes, which are applied synchronously and acknowledged afterwards.
@@ -189,7 +182,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     checkExpire(ttl, options)
     const record = this.#store.getEntry(encodeKey(key))
     if (record === undefined || (options?.ifVersion ?? record.version) !== record.version)
-      return this.#yieldIfDue(undefined, 1)
+      return yieldIfDue(undefined, 1)
     const written = { expiresAt: this.#expiryAfter(ttl ?? undefined), tag: record.tag, writtenAt: this.#clock() }
     return this.#acknowledge(this.#store.putSync(record.key, record.value, written), 1)
   }
@@ -197,7 +190,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   async batch(operations: readonly BatchOperation<V>[], none?: never): Promise<boolean> {
     checkBatch(operations, none)
     if (!operations.every((operation) => this.#conditionHolds(operation.key, operation)))
-      return this.#yieldIfDue(false, operations.length)
+      return yieldIfDue(false, operations.length)
     this.#store.atomic(() => {
       for (const operation of operations) {
         if (operation.type === 'del') this.delSync(operation.key)
@@ -223,7 +216,10 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       let value: T
       if (isThenable(changed)) {
         value = (await changed) as T
-        if (this.#version(key) !== version) continue
+        if (this.#version(key) !== version) {
+          await threadTurn.spend(1)
+          continue
+        }
       } else value = changed as T
       this.#write(key, value, options?.ttl === undefined ? expiresAt : this.#expiryAfter(options.ttl))
       return this.#acknowledge(value, 1)
@@ -233,7 +229,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
     return runTransaction(
       {
-        read: async (key) => this.#yieldIfDue(this.#entry(key), 1),
+        read: async (key) => yieldIfDue(this.#entry(key), 1),
         entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
@@ -244,8 +240,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
 
   async #commit(reads: readonly TransactionKey[], writes: readonly TransactionKey[]): Promise<boolean> {
     const isSame = ({ key, record }: TransactionKey) => this.#version(key) === (record?.version ?? 0)
-    if (!reads.every(isSame)) return this.#yieldIfDue(false, reads.length)
-    if (writes.length === 0) return this.#yieldIfDue(true, reads.length)
+    if (!reads.every(isSame)) return yieldIfDue(false, reads.length)
+    if (writes.length === 0) return yieldIfDue(true, reads.length)
     this.#store.atomic(() => {
       const writtenAt = this.#clock()
       for (const { key, record } of writes) {
@@ -260,6 +256,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     const store = this.#store
     for (const part of rangesSparingPages(store, encodeRange(clearedRange(range)))) await store.deleteRange(part)
     this.#collector?.wake()
+    await threadTurn.spend(1)
   }
 
   async atomic<T>(apply: () => T): Promise<T> {
@@ -296,8 +293,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   #acknowledge<T>(result: T, operations: number): T | Promise<T> {
     const durable = this.#store.durable()
     const pause = this.#store.backpressure()
-    const turn = this.#turn.spend(operations)
-    return (durable ?? pause ?? turn) === undefined ? result : resolveAfter([durable, pause, turn], result)
+    if ((durable ?? pause) === undefined) return yieldIfDue(result, operations)
+    return resolveAfter([durable, pause, threadTurn.spend(operations)], result)
   }
 
   // Range scans and change streams.
@@ -333,7 +330,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     // Apply the limit in `StoreResults`, not in the store's scan, because the internal records that `StoreResults`
     // skips must not count towards it.
     const options = { ...encodeRange(range), reverse, limit: limit > 0 ? Number.POSITIVE_INFINITY : limit, keysOnly }
-    return new StoreResults(() => this.#store.borrowRange(options), limit, toResult, this.#turn)
+    return new StoreResults(() => this.#store.borrowRange(options), limit, toResult)
   }
 
   watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
@@ -347,21 +344,26 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   async *#changes(stored: AsyncIterable<VersionedChange>): AsyncGenerator<Change<unknown, K>, undefined> {
-    for await (const change of stored) yield this.#decoder.change(change)
+    // The reader has its own count, so that it keeps up with any number of writers.
+    const turn = new EventTurn()
+    for await (const change of stored) {
+      yield this.#decoder.change(change)
+      await turn.spend(1)
+    }
   }
 
   // Calls that manage and query secondary indexes.
 
   createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
-    return createIndex(this.#indexes, name, options as IndexOptions)
+    return counted(createIndex(this.#indexes, name, options as IndexOptions))
   }
 
   dropIndex(name: string): Promise<boolean> {
-    return this.#indexes.drop(name)
+    return counted(this.#indexes.drop(name))
   }
 
   indexes(): Promise<IndexState[]> {
-    return this.#indexes.list()
+    return counted(this.#indexes.list())
   }
 
   query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
@@ -375,7 +377,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   // Calls that configure the change history, copy the database and close it.
 
   history(options?: HistoryOptions | boolean): Promise<HistoryState> {
-    return changeHistory(this.rawHistory, options)
+    return counted(changeHistory(this.rawHistory, options))
   }
 
   /** The underlying store, through which `@caskade/backup` reaches the raw records of all Redis databases. */
@@ -400,6 +402,9 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return this.close()
   }
 }
+
+/** Counts a call as one operation, because its promise may resolve without a turn of the event loop. */
+const counted = <T>(call: Promise<T>): Promise<T> => call.then((result) => yieldIfDue(result, 1))
 
 /**
  * Resolves to `result` after all `waits`. Inlining this closure would make the callers allocate a context on every

@@ -1,13 +1,5 @@
-import {
-  type BorrowedEntry,
-  databaseOfKey,
-  type Entry,
-  type EventTurn,
-  hiddenSpaceOf,
-  type Store,
-  scanSteps,
-} from '@caskade/engine'
-import { inTurns, listPage, realRuntime, recordIs, tagIs } from '@caskade/engine/internal'
+import { type BorrowedEntry, databaseOfKey, type Entry, hiddenSpaceOf, type Store, scanSteps } from '@caskade/engine'
+import { inTurns, listPage, realRuntime, recordIs, tagIs, threadTurn, yieldIfDue } from '@caskade/engine/internal'
 import type { EmbeddedResults } from './database.js'
 
 const pause: unique symbol = Symbol('pause')
@@ -56,13 +48,11 @@ export class StoreResults<T> implements EmbeddedResults<T> {
   readonly #scan: () => BorrowedScan
   readonly #limit: number
   readonly #toResult: (entry: BorrowedEntry) => T
-  readonly #turn: EventTurn
 
-  constructor(scan: () => BorrowedScan, limit: number, toResult: (entry: BorrowedEntry) => T, turn: EventTurn) {
+  constructor(scan: () => BorrowedScan, limit: number, toResult: (entry: BorrowedEntry) => T) {
     this.#scan = scan
     this.#limit = limit
     this.#toResult = toResult
-    this.#turn = turn
   }
 
   [Symbol.iterator](): Generator<T, undefined> {
@@ -71,20 +61,22 @@ export class StoreResults<T> implements EmbeddedResults<T> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, undefined> {
     for (const result of this.#results(true)) {
-      if (result !== pause) yield result
-      const turn = this.#turn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
+      // Count before yielding, because the caller may leave the loop at its first result.
+      const turn = threadTurn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
       if (turn !== undefined) await turn
+      if (result !== pause) yield result
     }
+    await threadTurn.spend(1)
   }
 
   async toArray(): Promise<T[]> {
     const results: T[] = []
     for (const result of this.#results(true)) {
       if (result !== pause) results.push(result)
-      const turn = this.#turn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
+      const turn = threadTurn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
       if (turn !== undefined) await turn
     }
-    return results
+    return yieldIfDue(results, 1)
   }
 
   /**

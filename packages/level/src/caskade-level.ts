@@ -3,7 +3,6 @@ import {
   borrowPlain,
   destroyStore,
   type EncryptionOptions,
-  EventTurn,
   encryptStore,
   expiryAfter,
   isOfCollection,
@@ -17,7 +16,7 @@ import {
   withMembers,
   withoutHead,
 } from '@caskade/engine'
-import { kindOf, prefetchAt } from '@caskade/engine/internal'
+import { kindOf, prefetchAt, threadTurn, yieldIfDue } from '@caskade/engine/internal'
 import {
   type AbstractChainedBatch,
   type AbstractIterator,
@@ -254,7 +253,6 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   VDefault
 > {
   readonly #location: string
-  readonly #turn = new EventTurn()
   readonly #scratch = new Utf8Scratch()
   /** In-flight writes, clears and compactions, which `close()` waits for. */
   readonly #pending = new Set<Promise<unknown>>()
@@ -367,7 +365,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _get(key: Encoded, options: ReadContext): MaybePromise<Encoded | undefined> {
-    return this.#yieldIfDue(this._getSync(key, options), 1)
+    return yieldIfDue(this._getSync(key, options), 1)
   }
 
   protected _getSync(key: Encoded, { valueEncoding, snapshot }: ReadContext): Encoded | undefined {
@@ -398,11 +396,11 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       prefetchAt(this.#store, keys, i)
       return read(key)
     })
-    return this.#yieldIfDue(results, keys.length)
+    return yieldIfDue(results, keys.length)
   }
 
   protected _has(key: Encoded, options: ReadContext): MaybePromise<boolean> {
-    return this.#yieldIfDue(this.#hasSync(key, options), 1)
+    return yieldIfDue(this.#hasSync(key, options), 1)
   }
 
   protected _hasMany(keys: Encoded[], options: ReadContext): MaybePromise<boolean[]> {
@@ -427,21 +425,16 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     return borrowPlain(this.#store, bytes, 0, bytes.length)
   }
 
-  #yieldIfDue<T>(result: T, operations: number): MaybePromise<T> {
-    const turn = this.#turn.spend(operations)
-    return turn === undefined ? result : turn.then(() => result)
-  }
-
   protected _iterator(options: ReaderOptions) {
-    return new EntryIterator<this, KDefault, VDefault>(this, this.#store, this.#turn, options)
+    return new EntryIterator<this, KDefault, VDefault>(this, this.#store, options)
   }
 
   protected _keys(options: ReaderOptions) {
-    return new KeyIterator<this, KDefault>(this, this.#store, this.#turn, options)
+    return new KeyIterator<this, KDefault>(this, this.#store, options)
   }
 
   protected _values(options: ReaderOptions) {
-    return new ValueIterator<this, KDefault, VDefault>(this, this.#store, this.#turn, options)
+    return new ValueIterator<this, KDefault, VDefault>(this, this.#store, options)
   }
 
   protected _snapshot(options: object): AbstractSnapshot {
@@ -497,11 +490,11 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   /** Waits for durability, for the store's backpressure, and periodically for an event loop turn. */
   #acknowledge({ sync }: WriteOptions, operations = 1): MaybePromise<void> {
     const store = this.#store
-    const waits = [sync ? store.sync() : store.durable(), store.backpressure(), this.#turn.spend(operations)].filter(
-      (wait) => wait !== undefined,
-    )
-    if (waits.length === 0) return undefined
-    return this.#track(Promise.all(waits).then(() => {}, rethrow))
+    const durable = sync ? store.sync() : store.durable()
+    const pause = store.backpressure()
+    const turn = threadTurn.spend(operations)
+    if ((durable ?? pause ?? turn) === undefined) return undefined
+    return this.#track(Promise.all([durable, pause, turn]).then(() => {}, rethrow))
   }
 
   /** Makes `close()` wait for `promise`. */
@@ -529,14 +522,15 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     const range = storedRange(bounds)
     if (limit < 0 && snapshot === undefined) {
       for (const part of rangesSparingPages(store, range)) await store.deleteRange(part)
-      return
+      return threadTurn.spend(1)
     }
     const readView = snapshot && { snapshot: snapshot.snapshot }
     let keys: Uint8Array[] = []
     const remove = async () => {
       store.writeSync(keys.map((key) => ({ type: 'delete', key })))
+      const count = keys.length
       keys = []
-      await this.#acknowledge({}, keysPerClear)
+      await this.#acknowledge({}, count)
     }
     let left = limit
     for (const { key, tag } of store.scan({ ...range, ...readView, reverse, keysOnly: true })) {
@@ -545,7 +539,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       keys.push(key)
       if (keys.length === keysPerClear) await remove()
     }
-    if (keys.length > 0) await remove()
+    await (keys.length > 0 ? remove() : threadTurn.spend(1))
   }
 
   /** Resolves to the approximate size on disk of the keys in `[start, end)`, in bytes. */
@@ -558,7 +552,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     if (args.length < 2) throw new TypeError("The arguments 'start' and 'end' are required")
     if (this.status === 'opening') return this.deferAsync(() => this.approximateSize(...(args as [KDefault, KDefault])))
     const { start, end } = this.#startEnd('approximateSize', ...args)
-    return this.#store.approximateSize({ gte: start, lt: end })
+    return yieldIfDue(this.#store.approximateSize({ gte: start, lt: end }), 1)
   }
 
   /**

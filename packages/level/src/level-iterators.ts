@@ -1,4 +1,4 @@
-import type { EventTurn, Store } from '@caskade/engine'
+import type { Store } from '@caskade/engine'
 import {
   AbstractIterator,
   type AbstractIteratorOptions,
@@ -15,9 +15,9 @@ type Entry = [Encoded | undefined, Encoded | undefined]
 export class EntryIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, K, V> {
   readonly #reader: RangeReader<Entry>
 
-  constructor(db: TDatabase, store: Store, turn: EventTurn, options: ReaderOptions) {
+  constructor(db: TDatabase, store: Store, options: ReaderOptions) {
     super(db, options as unknown as AbstractIteratorOptions<K, V>)
-    this.#reader = new RangeReader(store, turn, options, (key, value): Entry => [key, value])
+    this.#reader = new RangeReader(store, options, (key, value): Entry => [key, value])
   }
 
   protected async _next(): Promise<Entry | undefined> {
@@ -44,9 +44,9 @@ export class EntryIterator<TDatabase, K, V> extends AbstractIterator<TDatabase, 
 export class KeyIterator<TDatabase, K> extends AbstractKeyIterator<TDatabase, K> {
   readonly #reader: RangeReader<Encoded>
 
-  constructor(db: TDatabase, store: Store, turn: EventTurn, options: ReaderOptions) {
+  constructor(db: TDatabase, store: Store, options: ReaderOptions) {
     super(db, options as unknown as AbstractKeyIteratorOptions<K>)
-    this.#reader = new RangeReader(store, turn, { ...options, keys: true, values: false }, (key) => key!)
+    this.#reader = new RangeReader(store, { ...options, keys: true, values: false }, (key) => key!)
   }
 
   protected async _next(): Promise<Encoded | undefined> {
@@ -73,9 +73,9 @@ export class KeyIterator<TDatabase, K> extends AbstractKeyIterator<TDatabase, K>
 export class ValueIterator<TDatabase, K, V> extends AbstractValueIterator<TDatabase, K, V> {
   readonly #reader: RangeReader<Encoded>
 
-  constructor(db: TDatabase, store: Store, turn: EventTurn, options: ReaderOptions) {
+  constructor(db: TDatabase, store: Store, options: ReaderOptions) {
     super(db, options as unknown as AbstractValueIteratorOptions<K, V>)
-    this.#reader = new RangeReader(store, turn, { ...options, keys: false, values: true }, (_key, value) => value!)
+    this.#reader = new RangeReader(store, { ...options, keys: false, values: true }, (_key, value) => value!)
   }
 
   protected async _next(): Promise<Encoded | undefined> {

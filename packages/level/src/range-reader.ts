@@ -1,14 +1,5 @@
-import {
-  type Entry,
-  type EventTurn,
-  type KeyRange,
-  type Scan,
-  type Snapshot,
-  type Store,
-  textOf,
-  withoutHead,
-} from '@caskade/engine'
-import { kindOf } from '@caskade/engine/internal'
+import { type Entry, type KeyRange, type Scan, type Snapshot, type Store, textOf, withoutHead } from '@caskade/engine'
+import { kindOf, threadTurn } from '@caskade/engine/internal'
 import { LevelError, toLevelError } from './level-error.js'
 import { type Encoded, encodedKey, type LevelRange, rangeFrom, storedRange } from './level-range.js'
 import type { LevelSnapshot } from './level-snapshot.js'
@@ -51,7 +42,6 @@ function inFormat(bytes: Uint8Array, format: Format): Encoded {
  */
 export class RangeReader<Item> {
   readonly #store: Store
-  readonly #turn: EventTurn
   readonly #options: ReaderOptions
   readonly #toItem: (key: Encoded | undefined, value: Encoded | undefined) => Item
   readonly #range: KeyRange
@@ -63,12 +53,10 @@ export class RangeReader<Item> {
 
   constructor(
     store: Store,
-    turn: EventTurn,
     options: ReaderOptions,
     toItem: (key: Encoded | undefined, value: Encoded | undefined) => Item,
   ) {
     this.#store = store
-    this.#turn = turn
     this.#options = options
     this.#toItem = toItem
     this.#keys = options.keys !== false
@@ -80,12 +68,12 @@ export class RangeReader<Item> {
   }
 
   next(): Item | undefined | Promise<Item | undefined> {
-    const turn = this.#turn.spend(1)
+    const turn = threadTurn.spend(1)
     return this.#isImmediate(turn) ? this.#readOne() : this.#readAsync(turn, () => this.#readOne())
   }
 
   nextv(size: number): Item[] | Promise<Item[]> {
-    const turn = this.#turn.spend(Math.min(size, entriesPerPage))
+    const turn = threadTurn.spend(Math.min(size, entriesPerPage))
     const page = () => this.#readPage(size, this.#highWaterMarkBytes)
     return this.#isImmediate(turn) ? page() : this.#readAsync(turn, page)
   }
@@ -95,7 +83,7 @@ export class RangeReader<Item> {
     const items: Item[] = []
     for (;;) {
       const size = Math.min(entriesPerPage, limit - items.length)
-      const page = await this.#readAsync(this.#turn.spend(size), () => this.#readPage(size, Number.POSITIVE_INFINITY))
+      const page = await this.#readAsync(threadTurn.spend(size), () => this.#readPage(size, Number.POSITIVE_INFINITY))
       for (const item of page) items.push(item)
       if (page.length < entriesPerPage) return items
     }
@@ -111,7 +99,7 @@ export class RangeReader<Item> {
    */
   async #readAsync<T>(turn: Promise<void> | undefined, read: () => T): Promise<T> {
     await turn
-    while (!this.#options.signal?.aborted && !this.#prepareStep()) await this.#turn.spend(Number.POSITIVE_INFINITY)
+    while (!this.#options.signal?.aborted && !this.#prepareStep()) await threadTurn.spend(Number.POSITIVE_INFINITY)
     if (this.#options.signal?.aborted) throw abortError(this.#options.signal.reason)
     return read()
   }

@@ -5,6 +5,7 @@
  */
 export { Keydir } from '../bitcask/keydir/keydir.js'
 export { takeBrokenInvariants } from './broken-invariants.js'
+export { callsPerTurnMax } from './calls-per-turn.js'
 export { canMount } from './can-mount.js'
 export { holdWarmup } from './held-warmup.js'
 export { openInlineBitcask } from './inline-bitcask.js'

@@ -1,0 +1,95 @@
+import { callsPerTurnMax } from '@caskade/engine/testing'
+import { expect, onTestFinished, test } from 'vitest'
+import { type EmbeddedDatabase, open } from './index.js'
+import { KeyvCaskade } from './keyv.js'
+import caskadeDriver from './unstorage.js'
+
+type Call = (db: EmbeddedDatabase, i: number) => Promise<unknown>
+
+async function memoryDatabase(): Promise<EmbeddedDatabase> {
+  const db = await open(':memory:')
+  onTestFinished(() => db.close())
+  await db.put('key', { n: 1 })
+  return db
+}
+
+async function first(results: AsyncIterable<unknown>): Promise<unknown> {
+  for await (const result of results) return result
+  return undefined
+}
+
+const calls: Record<string, Call> = {
+  get: (db) => db.get('key'),
+  getEntry: (db) => db.getEntry('key'),
+  has: (db) => db.has('key'),
+  'getMany of no keys': (db) => db.getMany([]),
+  put: (db, i) => db.put('key', i),
+  'a refused put': (db, i) => db.put('key', i, { ifNotExists: true }),
+  del: (db) => db.del('absent'),
+  expire: (db) => db.expire('absent', 1000),
+  batch: (db, i) => db.batch([{ type: 'put', key: 'key', value: i }]),
+  update: (db, i) => db.update('key', () => i),
+  atomic: (db) => db.atomic(() => db.getSync('key')),
+  'an empty transaction': (db) => db.transaction(() => {}),
+  clear: (db) => db.clear({ prefix: 'absent' }),
+  'an empty toArray': (db) => db.keys({ prefix: 'absent' }).toArray(),
+  'an empty for await': (db) => first(db.keys({ prefix: 'absent' })),
+  'a for await that is left at once': (db) => first(db.entries()),
+  indexes: (db) => db.indexes(),
+  history: (db) => db.history(),
+}
+
+test.for(Object.entries(calls))('100 callers of %s yield after about 1,000 calls', async ([, call]) => {
+  const db = await memoryDatabase()
+  expect(await callsPerTurnMax(100, 2500, (i) => call(db, i))).toBeLessThanOrEqual(1200)
+})
+
+test('100 callers of queries yield after about 1,000 calls', async () => {
+  const db = await memoryDatabase()
+  await db.createIndex('n', { paths: ['n'] })
+  const query = () => db.query('n', { eq: [1] })
+  for (const call of [() => query().toArray(), () => query().page(), () => first(query()), () => query().explain()])
+    expect(await callsPerTurnMax(100, 1500, call)).toBeLessThanOrEqual(1200)
+})
+
+test('callers of several databases and of the adapters share one count', async () => {
+  const all = await Promise.all(Array.from({ length: 5 }, memoryDatabase))
+  const keyv = new KeyvCaskade(all[0]!)
+  const driver = caskadeDriver({ database: all[1]! })
+  const turns = (call: (i: number) => Promise<unknown>) => callsPerTurnMax(100, 2500, call)
+  expect(await turns((i) => all[i % 5]!.get('key'))).toBeLessThanOrEqual(1200)
+  expect(await turns((i) => (i % 2 ? keyv.set('a', i) : driver.getKeys('absent')))).toBeLessThanOrEqual(1200)
+})
+
+test('the retries of concurrent updates count as operations', async () => {
+  const db = await memoryDatabase()
+  let attempts = 0
+  const increment = async (count = 0) => {
+    attempts++
+    return count + 1
+  }
+  const inFirstTurn = new Promise((resolve) => setImmediate(() => resolve(attempts)))
+  await Promise.all(Array.from({ length: 100 }, () => db.update<number>('count', increment)))
+  expect(await inFirstTurn).toBeLessThanOrEqual(1200)
+  expect(await db.get('count')).toBe(100)
+})
+
+test('calls that wait for a turn have already taken effect, in their order', async () => {
+  const db = await memoryDatabase()
+  const reads = Array.from({ length: 1500 }, (_, i) => {
+    void db.put('key', i)
+    return db.get('key')
+  })
+  expect(await Promise.all(reads)).toEqual(reads.map((_, i) => i))
+})
+
+test('a reader of old changes yields to the event loop', async () => {
+  const db = await memoryDatabase()
+  await db.history(true)
+  const changes = db.watch({ since: 'snapshot' })[Symbol.asyncIterator]()
+  await changes.next()
+  await changes.next()
+  for (let i = 0; i < 2500; i++) db.putSync('key', i)
+  expect(await callsPerTurnMax(1, 2500, () => changes.next())).toBeLessThanOrEqual(1200)
+  await changes.return?.()
+})
