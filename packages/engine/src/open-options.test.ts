@@ -15,6 +15,9 @@ test.each([
   ['memtableBytes', 100, RangeError, /bytes from 8192.*not 100/],
   ['memtableBytes', 2 ** 40, RangeError, /not 1099511627776/],
   ['memtableBytes', 1e5 + 0.5, RangeError, /not 100000.5/],
+  ['garbageRatio', 0, RangeError, /number from 0.1 to Infinity, not 0/],
+  ['garbageRatio', Number.NaN, RangeError, /not NaN/],
+  ['garbageRatio', '1', TypeError, /not "1"/],
   ['cacheBytes', -1, RangeError, /not -1/],
   ['cacheBytes', Number.NaN, RangeError, /not NaN/],
   ['bloomBitsPerKey', 1000, RangeError, /bits from 0 to 64, not 1000/],
@@ -56,4 +59,21 @@ test.each([
 ])('the option %s may come from another realm', (name, value) => {
   expect(() => checkOpenOptions('never-created', { [name]: value })).not.toThrow()
   for (const wrong of [null, 1]) expect(() => checkOpenOptions('never-created', { [name]: wrong })).toThrow(TypeError)
+})
+
+test.each([
+  [{}, 0],
+  [{ memtableBytesMax: 0 }, 0],
+  [{ memtableBytesMax: 64 << 10 }, 4],
+  [{ memtableBytes: 128 << 10, memtableBytesMax: 64 << 10 }, 2],
+])('with %o, 260 KiB of writes fill %i memtables', async (options, flushes) => {
+  const directory = mkdtempSync(join(tmpdir(), 'caskade-options-'))
+  try {
+    await using store = await openStore(directory, options)
+    for (let i = 0; i < 260; i++) await store.put(Buffer.from(`${i}`), Buffer.alloc(1000))
+    const { details } = store.stats()
+    expect(details['lsm.flushes']! + details['lsm.memtables']! - 1).toBe(flushes)
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
 })

@@ -38,7 +38,6 @@ import { kindDelete, kindPut, newBorrowed, RecordView } from '../log/record.js'
 import { framesStart } from '../log/segment-format.js'
 import { ReadWindow } from '../log/segment-reader.js'
 import { readRecord, recordKeyEquals } from '../log/segment-record.js'
-import { segmentGarbageMin } from '../log/sizing-policy.js'
 import { StoreSizer, sizingDefaults } from '../log/store-sizer.js'
 import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
@@ -571,7 +570,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   /** A merge needs temporary space, because it copies the live records before it deletes its inputs. */
   protected override backgroundBytes(): number {
-    const { dataFileBytes, garbageRatio } = this.#options
+    const { dataFileBytes, garbageRatio, segmentGarbageMin } = this.#options
     const liveBytes = garbageRatio === Infinity ? Infinity : this.sizer.usage.liveBytes
     return Math.min(2 * dataFileBytes, Math.ceil(liveBytes) + 2 * segmentGarbageMin)
   }

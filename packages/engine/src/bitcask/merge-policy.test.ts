@@ -8,6 +8,7 @@ import {
   firstFitting,
   type MergeCandidate,
   mergeDelayPerMiB,
+  sizedMergePolicy,
 } from './merge-policy.js'
 
 const options = { ...defaultMergePolicy, smallBytes: 100, copyBytesMax: 4000 }
@@ -115,4 +116,16 @@ test('dead records in the files that are retained for changes do not throttle wr
     await store.flush()
     expect(store.backpressure()).toBeUndefined()
   }
+})
+
+test.each([
+  { liveBytes: 5, fileGarbage: 4, garbageRatio: 0.7, expected: [2, 8, 0.35, 0.15] },
+  { liveBytes: 320, fileGarbage: 20, garbageRatio: 0.35, expected: [10, 80, 0.212, 0.075] },
+  { liveBytes: 4000, fileGarbage: 128, garbageRatio: 3, expected: [16, 512, 0.698, 0.15] },
+])('the policy follows $liveBytes live bytes and a ratio of $garbageRatio', ({ expected, ...sizes }) => {
+  const full = { ...defaultMergePolicy, smallBytes: 16, copyBytesMax: 512 }
+  const sized = sizedMergePolicy(full, { ...sizes, idleFileGarbage: sizes.fileGarbage })
+  expect([sized.smallBytes, sized.copyBytesMax, sized.totalDeadRatioMax, sized.deadRatioMin]).toEqual(
+    expected.map((each) => expect.closeTo(each, 3)),
+  )
 })

@@ -1,4 +1,4 @@
-import { garbageRatioDefault } from '../log/sizing-policy.js'
+import { defaultSizingLimits } from '../log/sizing-policy.js'
 import { tieredCount } from '../log/tiered-policy.js'
 
 /** A finalized data file that can be merged. */
@@ -44,15 +44,16 @@ export interface MergeSizes {
 
 /**
  * Scales a policy down to a store's live data. A merge copies a quarter of it at most, so that its outputs need little
- * space, and a lower `garbageRatio` starts merges sooner.
+ * space, and the garbage that triggers merges is in proportion to `garbageRatio`.
  */
 export function sizedMergePolicy(policy: MergePolicyOptions, sizes: MergeSizes): MergePolicyOptions {
   const { liveBytes, garbageRatio, fileGarbage, idleFileGarbage } = sizes
-  const scale = Math.min(garbageRatio / garbageRatioDefault, 1)
+  const scale = garbageRatio / defaultSizingLimits.garbageRatio
+  const deadPerLive = (scale * policy.totalDeadRatioMax) / Math.max(1 - policy.totalDeadRatioMax, 0)
   return {
     ...policy,
-    totalDeadRatioMax: scale * policy.totalDeadRatioMax,
-    deadRatioMin: scale * policy.deadRatioMin,
+    totalDeadRatioMax: 1 - 1 / (1 + deadPerLive),
+    deadRatioMin: Math.min(scale, 1) * policy.deadRatioMin,
     smallBytes: Math.min(policy.smallBytes, idleFileGarbage / 2),
     copyBytesMax: Math.min(policy.copyBytesMax, Math.max(liveBytes / 4, 2 * fileGarbage)),
   }

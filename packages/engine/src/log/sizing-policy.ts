@@ -3,47 +3,56 @@
  * deleted or expired, but still on disk. See docs/engine/disk-use.md.
  */
 
-export const garbageRatioDefault = 0.7
+export interface SizingLimits {
+  /** See `OpenOptions.garbageRatio`. */
+  garbageRatio: number
+  /** The garbage that a segment may hold in any store. The other absolute limits are multiples of it. */
+  segmentGarbageMin: number
+}
+
+export const defaultSizingLimits = { garbageRatio: 0.7, segmentGarbageMin: 4 << 20 } as const satisfies SizingLimits
 /** A store with this much live data uses full-size files, and only its other throttles limit its garbage. */
 export const largeStoreBytes: number = 2 ** 31
-export const segmentGarbageMin: number = 4 << 20
 
 /** Flushes and merges cost CPU time for each record, so each write counts as this many bytes more. */
 const bytesPerWrite = 400
-/** Large values gain nothing from a longer segment than this, however fast they are written. */
-const rateBytesMax = 16 << 20
-/** Segment sizes are multiples of a huge page. */
-const stepBytes = 2 << 20
 /** Four segments trigger a compaction, and the fifth fills while it runs. */
 const allowedSegments = 5
-const allowedBytesMin = 48 << 20
 const [delayMsMin, delayMsMax] = [4, 1000]
 
-/** Returns the bytes of garbage that a segment must be able to hold, for a second's `bytes` and `writes`. */
-export const rateBytesOf = (bytes: number, writes: number): number =>
-  Math.min(bytes, rateBytesMax) + bytesPerWrite * writes
-
 /**
- * Returns how much garbage one segment may hold. At the default `garbageRatio`, that is `liveShare` of the live data, or
- * `rateBytes` if that is more.
+ * Returns the garbage that a segment must be able to hold for a second's `bytes` and `writes`. The bytes count only up
+ * to a limit, because large values gain nothing from longer segments.
  */
-export const segmentGarbageFor = (liveBytes: number, liveShare: number, garbageRatio: number, rateBytes = 0): number =>
-  Math.max((liveBytes * liveShare * garbageRatio) / garbageRatioDefault, rateBytes, segmentGarbageMin)
+export const rateBytesOf = (bytes: number, writes: number, { segmentGarbageMin }: SizingLimits): number =>
+  Math.min(bytes, 4 * segmentGarbageMin) + bytesPerWrite * writes
+
+/** Whether a store with this result of `rateBytesOf` counts as idle. */
+export const isIdleRate = (rateBytes: number, { segmentGarbageMin }: SizingLimits): boolean =>
+  rateBytes < segmentGarbageMin / 16
+
+/** Returns the garbage that a segment of an idle store may hold: `liveShare` of its live data at the default ratio. */
+export function segmentGarbageFor(liveBytes: number, liveShare: number, limits: SizingLimits): number {
+  const scale = limits.garbageRatio / defaultSizingLimits.garbageRatio
+  return Math.max(scale * liveShare * liveBytes, limits.segmentGarbageMin)
+}
 
 /**
  * Returns the size of a segment that holds `garbageBytes` of garbage, if `growthShare` of the written bytes are new
- * data. A load makes no garbage, so it gets segments of `bytesMax`.
+ * data. It is infinite for a load, which makes no garbage. With the default limits, it is a multiple of a huge page.
  */
-export const segmentBytesFor = (garbageBytes: number, growthShare: number, bytesMax: number): number =>
-  Math.min(bytesMax, stepBytes * Math.floor(garbageBytes / (1 - growthShare) / stepBytes))
+export function segmentBytesFor(garbageBytes: number, growthShare: number, limits: SizingLimits): number {
+  const stepBytes = limits.segmentGarbageMin / 2
+  return stepBytes * Math.floor(garbageBytes / (1 - growthShare) / stepBytes)
+}
 
 /** Whether the active segment is so much larger than `segmentBytes` that it should be sealed before it is full. */
 export const isOversized = (usedBytes: number, allocatedBytes: number, segmentBytes: number): boolean =>
   usedBytes > 1.25 * segmentBytes || allocatedBytes > 2 * segmentBytes
 
 /** Returns the garbage above which writers are throttled. */
-export const allowedGarbageFor = (liveBytes: number, garbageRatio: number, segmentGarbage: number): number =>
-  Math.max(garbageRatio * liveBytes, allowedSegments * segmentGarbage, allowedBytesMin)
+export const allowedGarbageFor = (liveBytes: number, segmentGarbage: number, limits: SizingLimits): number =>
+  Math.max(limits.garbageRatio * liveBytes, allowedSegments * segmentGarbage, 12 * limits.segmentGarbageMin)
 
 /**
  * Returns the write delay in milliseconds per MiB. It doubles with each sixteenth by which the garbage exceeds

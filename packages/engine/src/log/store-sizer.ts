@@ -1,9 +1,11 @@
 import { invariant } from '../invariant.js'
 import {
   allowedGarbageFor,
+  defaultSizingLimits,
   garbageDelayPerMiB,
-  garbageRatioDefault,
+  isIdleRate,
   rateBytesOf,
+  type SizingLimits,
   segmentBytesFor,
   segmentGarbageFor,
 } from './sizing-policy.js'
@@ -19,9 +21,7 @@ export interface StoreUsage {
   readonly isLarge: boolean
 }
 
-export interface SizingOptions {
-  /** See `OpenOptions.garbageRatio`. */
-  garbageRatio: number
+export interface SizingOptions extends SizingLimits {
   /** Whether the user has set the size of a segment, which must then be used as it is. */
   isSegmentSizeSet: boolean
   /** Returns milliseconds since any fixed moment. */
@@ -29,7 +29,7 @@ export interface SizingOptions {
 }
 
 export const sizingDefaults = {
-  garbageRatio: garbageRatioDefault,
+  ...defaultSizingLimits,
   isSegmentSizeSet: true,
   monotonicMs: (): number => performance.now(),
 } as const satisfies SizingOptions
@@ -86,15 +86,14 @@ export class StoreSizer {
     return !this.#deps.isSegmentSizeSet && this.isLimiting
   }
 
-  /** Whether nothing has been written for at least a second. */
+  /** Whether little or nothing has been written for at least a second. */
   get isIdle(): boolean {
-    return this.#rateBytes === 0
+    return isIdleRate(this.#rateBytes, this.#deps)
   }
 
   /** The garbage that a segment of this store may hold while it is idle. Valid only if `isLimiting`. */
   get idleSegmentGarbage(): number {
-    const { liveShare, garbageRatio } = this.#deps
-    return segmentGarbageFor(this.usage.liveBytes, liveShare, garbageRatio)
+    return segmentGarbageFor(this.usage.liveBytes, this.#deps.liveShare, this.#deps)
   }
 
   /** The garbage that a segment may hold at the current write rate. */
@@ -108,8 +107,8 @@ export class StoreSizer {
 
   /** The size of new segments. */
   get segmentBytes(): number {
-    const fullBytes = this.#deps.fullBytes()
-    return this.isResizing ? segmentBytesFor(this.#wantedGarbage, this.#growthShare, fullBytes) : fullBytes
+    const bytes = this.isResizing ? segmentBytesFor(this.#wantedGarbage, this.#growthShare, this.#deps) : Infinity
+    return Math.min(bytes, this.#deps.fullBytes())
   }
 
   /** Call it whenever the log starts a new segment. */
@@ -146,7 +145,7 @@ export class StoreSizer {
     const bytes = bytesWritten - this.#second.bytes
     invariant(bytes >= 0, 'the bytes that a log has written must not fall, but fell by %s', -bytes)
     const writes = Math.min(Math.max(sequence - this.#second.sequence, 0), bytes / recordBytesMin)
-    return rateBytesOf(bytes / seconds, writes / seconds)
+    return rateBytesOf(bytes / seconds, writes / seconds, this.#deps)
   }
 
   /**
@@ -154,14 +153,14 @@ export class StoreSizer {
    * (`isJobRunning`), because waiting would gain nothing.
    */
   delayPerMiB(isJobRunning: boolean): number {
-    const { garbageRatio, fullBytes, monotonicMs } = this.#deps
+    const { fullBytes, monotonicMs } = this.#deps
     if (monotonicMs() - this.#second.atMs > untickedMsMax) this.tick()
     const { liveBytes, garbageBytes } = this.measure()
     if (!this.isLimiting) {
       this.#allowedBytes = Infinity
       return 0
     }
-    const wanted = allowedGarbageFor(liveBytes, garbageRatio, Math.min(this.#wantedGarbage, 2 * fullBytes()))
+    const wanted = allowedGarbageFor(liveBytes, Math.min(this.#wantedGarbage, 2 * fullBytes()), this.#deps)
     // The limit falls only as fast as the garbage does, so a slow writer does not pay for an earlier burst.
     this.#allowedBytes = Math.max(wanted, Math.min(this.#allowedBytes, garbageBytes + wanted / 4))
     return isJobRunning ? garbageDelayPerMiB(garbageBytes, this.#allowedBytes) : 0

@@ -81,3 +81,29 @@ test('all writers await the same pause', async () => {
   await pause
   expect(throttle.pause()).toBeUndefined()
 })
+
+test('writers that await their pauses are not blocked, and a pause pays what exceeds a quarter of a second', async () => {
+  const throttle = throttleOf(
+    () => 280,
+    () => expect.unreachable('the thread was blocked'),
+  )
+  expect(throttle.pause()).toBeUndefined()
+  throttle.throttle(1 << 20)
+  await throttle.pause()
+  expect(throttle.pauses.totalMs).toBe(30)
+  await throttle.pause()
+  expect(throttle.pauses.totalMs).toBe(55)
+})
+
+test('writers that ask for a pause but do not await it are blocked after a second of delay', () => {
+  const waits: number[] = []
+  const throttle = throttleOf(
+    () => 500,
+    (ms) => waits.push(ms),
+  )
+  throttle.pause()
+  throttle.throttle(1 << 20)
+  expect(waits).toEqual([])
+  throttle.throttle(2 << 20)
+  expect(waits).toHaveLength(1)
+})

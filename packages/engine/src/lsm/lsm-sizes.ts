@@ -18,7 +18,7 @@ export class LsmSizes {
   constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number, options: GrowthOptions & SizingOptions) {
     this.#versionSet = versionSet
     this.#options = options
-    this.liveData = new LiveData(log, versionSet, clock)
+    this.liveData = new LiveData(log, versionSet, clock, options.segmentGarbageMin)
     log.sampler = this.liveData
     const usage = () => this.liveData.usage
     this.sizer = new StoreSizer({ ...options, log, liveShare, usage, fullBytes: () => this.full.memtableBytes })

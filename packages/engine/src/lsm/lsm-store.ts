@@ -31,7 +31,6 @@ import {
   sequenceJumpInputs,
 } from '../log/log-store.js'
 import { kindDelete, kindPut } from '../log/record.js'
-import { segmentGarbageMin } from '../log/sizing-policy.js'
 import { type StoreSizer, sizingDefaults } from '../log/store-sizer.js'
 import { WriteThrottle } from '../log/write-throttle.js'
 import { abortable } from '../long-operations.js'
@@ -265,6 +264,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       sampler: this.runners.builder,
       freeBytes: () => (this.hasMargin ? storage.space(directory).free : Number.POSITIVE_INFINITY),
       isSpaceShort: () => this.isSpaceShort,
+      isIdleAfterWrites: () => this.sizer.isLimiting && this.sizer.isIdle && this.log.bytesWritten > 0,
       clock: this.clock.now,
       background: this.background,
       skipped,
@@ -653,8 +653,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
    */
   protected override backgroundBytes(): number {
     const memtableBytes = [...this.log.sealed, this.log.active].reduce((sum, { end }) => sum + end, 0)
-    const storeBytes = this.#options.garbageRatio === Infinity ? Infinity : memtableBytes + this.#versionSet.bytes
-    return memtableBytes + Math.min(2 * this.#options.tableBytes, storeBytes + segmentGarbageMin)
+    const { garbageRatio, segmentGarbageMin, tableBytes } = this.#options
+    const storeBytes = garbageRatio === Infinity ? Infinity : memtableBytes + this.#versionSet.bytes
+    return memtableBytes + Math.min(2 * tableBytes, storeBytes + segmentGarbageMin)
   }
 
   get marginBytes(): number {

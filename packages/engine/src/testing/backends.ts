@@ -10,6 +10,8 @@ export interface BackendOptions {
   durability?: Durability
   /** Size of a log segment, in bytes. */
   segmentBytes?: number
+  /** With this option, `segmentBytes` is only the full size, and segments follow the live data down to this size. */
+  segmentGarbageMin?: number
   changesBytes?: number
   /** Size of the block cache. Bitcask has none. */
   cacheBytes?: number
@@ -34,12 +36,14 @@ export interface Backend {
   ): Promise<Store>
 }
 
+const sizing = ({ segmentGarbageMin }: BackendOptions) => ({ isSegmentSizeSet: segmentGarbageMin === undefined })
+
 export const lsm: Backend = {
   name: 'lsm',
   open: (storage, { segmentBytes, ...options } = {}, later, directory) =>
     openInline(
       storage,
-      { ...options, ...(segmentBytes !== undefined && { memtableBytes: segmentBytes }) },
+      { ...options, ...sizing(options), ...(segmentBytes !== undefined && { memtableBytes: segmentBytes }) },
       later,
       directory,
     ),
@@ -59,7 +63,7 @@ export const bitcask: Backend = {
     inKeyOrder(
       await openInlineBitcask(
         storage,
-        { ...options, ...(segmentBytes !== undefined && { dataFileBytes: segmentBytes }) },
+        { ...options, ...sizing(options), ...(segmentBytes !== undefined && { dataFileBytes: segmentBytes }) },
         later,
         directory,
       ),

@@ -14,6 +14,8 @@ import { SeededRandom } from './seeded-random.js'
 
 /** Small segments, so that the store also flushes and compacts in the background. */
 const small: BackendOptions = { segmentBytes: 12 << 10, changesBytes: 40 << 10, retryMs: 1 }
+/** Segments that follow the live data, which the store also seals early and compacts when it is idle. */
+const sized: BackendOptions = { ...small, segmentBytes: 64 << 10, segmentGarbageMin: 8 << 10 }
 
 /** A crash is simulated only after every `everyCall`-th storage call. */
 const everyCall = rounds(1, 10)
@@ -21,6 +23,7 @@ const everyCall = rounds(1, 10)
 interface Subject {
   backend: Backend
   durability: Durability
+  options: BackendOptions
   /**
    * Cache that avoids recovering identical disks twice. The key is a hash of the store's files. The value lists every n
    * for which the recovered content equals the expected content after the workload's first n operations.
@@ -49,7 +52,7 @@ type OnCrash = (crash: Crash) => Promise<void>
 async function crashEverywhere(
   workload: readonly WorkloadStep[],
   mapped: boolean,
-  { backend, durability }: Subject,
+  { backend, durability, options }: Subject,
   onCrash: OnCrash,
   shouldCrash = () => true,
 ): Promise<number> {
@@ -119,16 +122,17 @@ async function crashEverywhere(
     }
     storage.totalBytes = storage.openFilesMax = Infinity
   }
-  let store = await backend.open(storage, { ...small, durability }, later)
+  let store = await backend.open(storage, { ...options, durability }, later)
   for (const { run, syncs, acknowledged } of workload) {
     started++
     await runWithShortages(run)
     finished = started
     if (syncs || (acknowledged && durability === 'sync')) syncedSteps = started
+    if (options === sized && started % 8 < 2) storage.passSecond()
     await checkCrashes()
     if (started % 70 === 0) {
       await store.close()
-      store = await backend.open(storage, { ...small, durability }, later)
+      store = await backend.open(storage, { ...options, durability }, later)
     }
   }
   await store.close()
@@ -181,7 +185,7 @@ function expectNoPlainText(disk: PowerCutStorage): void {
 async function recoverAndCheck(
   { disk, label, stepsMin, stepsMax }: Crash,
   stepsTo: ReadonlyMap<string, number[]>,
-  { backend, durability, recovered }: Subject,
+  { backend, durability, options, recovered }: Subject,
 ): Promise<void> {
   try {
     // Recover identical disks only once: more than half of the crashes leave the same files as another crash.
@@ -189,7 +193,7 @@ async function recoverAndCheck(
     let steps = recovered.get(hash)
     if (steps === undefined) {
       if (backend.cipher !== undefined) expectNoPlainText(disk)
-      const store = await backend.open(disk, { ...small, durability })
+      const store = await backend.open(disk, { ...options, durability })
       steps = stepsTo.get(storeState(store))
       assert(steps, 'no number of steps leads to this content')
       expectChangesWithoutGap(store)
@@ -208,11 +212,16 @@ async function recoverAndCheck(
   }
 }
 
-const everyCase: { name: string; backend: Backend; mapped: boolean; durability: Durability }[] = backends.flatMap(
-  (backend) =>
-    [true, false].flatMap((mapped) =>
-      (['os', 'sync'] as Durability[]).map((durability) => ({ name: backend.name, backend, mapped, durability })),
-    ),
+const everyCase: ({ name: string; mapped: boolean } & Omit<Subject, 'recovered'>)[] = backends.flatMap((backend) =>
+  [true, false].flatMap((mapped) =>
+    (['os', 'sync'] as Durability[]).map((durability) => ({
+      name: backend.name,
+      backend,
+      mapped,
+      durability,
+      options: small,
+    })),
+  ),
 )
 /**
  * Short test runs (`CASKADE_TEST_SHORT`) use only four of the eight cases. These still cover every pair of values of
@@ -224,8 +233,10 @@ const cases = everyCase.filter((_, i) => rounds(1, 0) === 1 || [0, 3, 5, 6].incl
 for (const [i, durability] of (['os', 'sync'] as const).entries())
   for (const mapped of rounds(1, 0) === 1 ? [true, false] : [i === 0]) {
     const backend = encryptedLsm(mapped ? 'koffi' : 'node:crypto')
-    cases.push({ name: `lsm encrypted by ${backend.cipher}`, backend, mapped, durability })
+    cases.push({ name: `lsm encrypted by ${backend.cipher}`, backend, mapped, durability, options: small })
   }
+for (const backend of backends)
+  cases.push({ name: `${backend.name} sized by its data`, backend, mapped: true, durability: 'sync', options: sized })
 
 test.each(backends)('a small store that was cleared stays empty after a power cut: $name', async ({ open }) => {
   const disk = new PowerCutStorage({ mapped: true })
@@ -239,8 +250,8 @@ test.each(backends)('a small store that was cleared stays empty after a power cu
 const workload = crashWorkload(90)
 const { stepsTo } = workloadStates(workload)
 
-describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend, mapped, durability }) => {
-  const subject = { backend, durability, recovered: new Map() }
+describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend, mapped, durability, options }) => {
+  const subject = { backend, durability, options, recovered: new Map() }
   test('a crash after any storage call loses only writes that were not durable', async () => {
     const calls = await crashEverywhere(workload, mapped, subject, (crash) => recoverAndCheck(crash, stepsTo, subject))
     expect(calls).toBeGreaterThan(400)
@@ -272,7 +283,7 @@ describe.each(cases)('$name, mapped $mapped, durability $durability', ({ backend
             label: `${after}, power cut with ${p}`,
           })
         }
-        const store = await backend.open(disk, { ...small, durability })
+        const store = await backend.open(disk, { ...options, durability })
         // Find after how many workload operations the store should have the recovered content. One such number must lie
         // between `stepsMin` and `stepsMax`.
         const steps = stepsTo.get(storeState(store))!

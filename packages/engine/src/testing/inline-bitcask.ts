@@ -1,5 +1,6 @@
 import { type BitcaskOptions, BitcaskStore, bitcaskDefaults } from '../bitcask/bitcask-store.js'
 import type { Storage } from '../io/storage.js'
+import type { StoreRunners } from '../log/log-store.js'
 import { inlineRunners } from './inline-jobs.js'
 import { storeDirectory } from './inline-store.js'
 
@@ -9,6 +10,7 @@ export function openInlineBitcask(
   options: Partial<BitcaskOptions> = {},
   later?: (run: () => void) => void,
   directory = storeDirectory,
+  runners: StoreRunners = inlineRunners(storage, later),
 ): Promise<BitcaskStore> {
   let salt = 1
   const resolvedOptions: BitcaskOptions = {
@@ -25,5 +27,5 @@ export function openInlineBitcask(
     startDelayMs: 0,
     ...options,
   }
-  return BitcaskStore.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
+  return BitcaskStore.open(storage, directory, resolvedOptions, runners)
 }

@@ -1,5 +1,6 @@
 import { ManifestCatalog } from '../database/manifest-catalog.js'
 import type { Storage } from '../io/storage.js'
+import type { StoreRunners } from '../log/log-store.js'
 import { type LsmOptions, LsmStore, lsmDefaults } from '../lsm/lsm-store.js'
 import type { OpenOptions, StoreEvent } from '../store.js'
 import { inlineRunners } from './inline-jobs.js'
@@ -13,6 +14,7 @@ export function openInline(
   options: Partial<LsmOptions> & Pick<OpenOptions, 'runtime'> = {},
   later?: (run: () => void) => void,
   directory = storeDirectory,
+  runners: StoreRunners = inlineRunners(storage, later),
 ): Promise<LsmStore> {
   let salt = 1
   const resolvedOptions: LsmOptions = {
@@ -30,7 +32,7 @@ export function openInline(
     addFeatures: (host) => new ManifestCatalog(host, options.runtime),
     ...options,
   }
-  return LsmStore.open(storage, directory, resolvedOptions, inlineRunners(storage, later))
+  return LsmStore.open(storage, directory, resolvedOptions, runners)
 }
 
 /** A disk in memory with one store on it. */

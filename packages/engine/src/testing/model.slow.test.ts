@@ -65,6 +65,23 @@ async function compare(
   await subject.store.close()
 }
 
+const sized = { isSegmentSizeSet: false, segmentGarbageMin: 8 << 10 }
+/** Stores whose segments follow their live data. */
+const sizedStores = [lsm({ ...sized, memtableBytes: 64 << 10 }), bitcask({ ...sized, dataFileBytes: 64 << 10 })]
+
+test.each(sizedStores)('random operations have the same results with pauses between them: $name', async (subject) => {
+  await fc.assert(
+    fc.asyncProperty(fc.array(operation, { minLength: 200, maxLength: 300, size: 'max' }), async (operations) => {
+      const { run, disk } = await subjectRun(subject)
+      await compare(operations, modelRun(subject), run, async (i) => {
+        if (i % 10 < 2) disk.passSecond()
+      })
+      expect(disk.openFiles, 'files left open').toBe(0)
+    }),
+    { numRuns: rounds(40, 3), ...seed },
+  )
+})
+
 const scarce = [true, false].flatMap((mapped) => [lsm({ retryMs }, mapped), bitcask({ retryMs }, mapped)])
 
 test.each(scarce)(

@@ -30,7 +30,6 @@ interface TableTotals {
 }
 
 const samplesPerMemtable = 64
-const sampleBytesMin = 64 << 10
 
 const sumOf = <T>(items: readonly T[], bytesOf: (item: T) => number): number =>
   items.reduce((sum, item) => sum + bytesOf(item), 0)
@@ -48,6 +47,7 @@ export class LiveData implements WriteSampler {
   readonly #log: MemtableLog
   readonly #versionSet: VersionSet
   readonly #clock: () => number
+  readonly #memtableBytesMin: number
   /** Writes up to this sequence were made before the store was opened. */
   readonly #openedSequence: number
   readonly #record = new RecordView()
@@ -58,10 +58,11 @@ export class LiveData implements WriteSampler {
   #checkedDeletion = 0
   #cached: { version: Version; totals: TableTotals } | undefined
 
-  constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number) {
+  constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number, memtableBytesMin: number) {
     this.#log = log
     this.#versionSet = versionSet
     this.#clock = clock
+    this.#memtableBytesMin = memtableBytesMin
     this.#openedSequence = log.sequence
   }
 
@@ -76,7 +77,7 @@ export class LiveData implements WriteSampler {
     }
     // Vary the distance, or a periodic pattern of writes would always be sampled at the same place.
     const jitter = 0.5 + (Math.imul(sequence, 0x9e3779b1) >>> 0) / 2 ** 32
-    return writtenTo + Math.ceil(jitter * Math.max(active.file.capacity / samplesPerMemtable, sampleBytesMin))
+    return writtenTo + Math.ceil((jitter * Math.max(active.file.capacity, this.#memtableBytesMin)) / samplesPerMemtable)
   }
 
   #isNew(hash: number, key: Uint8Array): boolean {

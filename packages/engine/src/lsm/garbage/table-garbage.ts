@@ -29,6 +29,8 @@ export interface TableGarbageDeps {
    */
   readonly softDeletes?: boolean
   readonly isSpaceShort: () => boolean
+  /** Whether the store has become idle after writes, and its live data limits its garbage. */
+  readonly isIdleAfterWrites: () => boolean
 }
 
 /**
@@ -36,11 +38,13 @@ export interface TableGarbageDeps {
  * deletions because they, too, add too few bytes to trigger regular compactions.
  *
  * With `softDeletes`, the application deletes by writing its own tombstone records. Those are hardly smaller than small
- * values, so the factor is lower. If the disk is also nearly full, any overwrite with a smaller record counts.
+ * values, so the factor is lower. If the disk is also nearly full, any overwrite with a smaller record counts. An
+ * idle store has time to count all but those of about the same size.
  */
-function shrinkFactorFor({ softDeletes, isSpaceShort }: TableGarbageDeps): number {
-  if (softDeletes !== true) return 16
-  return isSpaceShort() ? 1 : 4
+function shrinkFactorFor({ softDeletes, isSpaceShort, isIdleAfterWrites }: TableGarbageDeps): number {
+  if (softDeletes === true && isSpaceShort()) return 1
+  if (isIdleAfterWrites()) return 1.25
+  return softDeletes === true ? 4 : 16
 }
 
 interface TableSamples {
@@ -84,13 +88,13 @@ export class TableGarbage {
 
   /**
    * Whether looking up the sampled records again could find new garbage. In a store with no deletions and no expired
-   * records, it is true only if `softDeletes` is set.
+   * records, it is true only if `softDeletes` is set or the store is idle.
    */
   get isCheckDue(): boolean {
     const { log, versionSet, clock } = this.#deps
     const now = clock()
     if (this.#state === this.#checkedState && now < this.#nextExpiry) return false
-    if (this.#deps.softDeletes === true) return true
+    if (this.#deps.softDeletes === true || this.#deps.isIdleAfterWrites()) return true
     const hasGarbage = (table: TableMeta): boolean =>
       hasDeletions(table) || (table.soonestExpiry !== 0 && table.soonestExpiry <= now)
     const { largestSequence, metasByLevel } = versionSet.version
@@ -102,8 +106,8 @@ export class TableGarbage {
    * garbage.
    */
   get #state(): string {
-    const { log, versionSet, snapshots } = this.#deps
-    return `${log.sequence} ${versionSet.bytes} ${snapshots.oldest} ${snapshots.distinct.length}`
+    const { log, versionSet, snapshots, isIdleAfterWrites } = this.#deps
+    return `${log.sequence} ${versionSet.bytes} ${snapshots.oldest} ${snapshots.distinct.length} ${isIdleAfterWrites()}`
   }
 
   /**
