@@ -101,7 +101,7 @@ test('writers that ask for a pause but do not await it are blocked after a secon
     () => 500,
     (ms) => waits.push(ms),
   )
-  throttle.pause()
+  void throttle.pause()
   throttle.throttle(1 << 20)
   expect(waits).toEqual([])
   throttle.throttle(2 << 20)
