@@ -27,6 +27,8 @@ export class Descriptor {
   #syncing: Promise<void> = Promise.resolve()
   /** Number of asynchronous syncs and reads in flight. */
   #pending = 0
+  /** The calls of `syncLater` among `#pending`. */
+  #syncsPending = 0
 
   /** Opens a file with open(2) `flags`, without following a symbolic link. A new file gets mode 0600. */
   constructor(operation: string, path: string, flags: number) {
@@ -130,10 +132,12 @@ export class Descriptor {
   syncLater(): Promise<void> {
     if (!this.#open) return Promise.reject(this.#closedError('sync'))
     this.#pending++
-    const done = this.#syncing.then(() => this.#syncOnce())
+    // Without an earlier fsync to wait for, begin at once, so that the disk works while the caller goes on.
+    const done = this.#syncsPending++ === 0 ? this.#syncOnce() : this.#syncing.then(() => this.#syncOnce())
     this.#syncing = done
       .catch(() => {})
       .finally(() => {
+        this.#syncsPending--
         this.#callEnded()
       })
     return done

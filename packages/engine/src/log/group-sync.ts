@@ -69,6 +69,9 @@ export class GroupSync {
 /**
  * Fsyncs the committed data in these segments, oldest first, so that a power loss can lose only a suffix of the log.
  * `retain` keeps a segment's file open until the function that it returns is called.
+ *
+ * It also checks that the files still exist, because fsync succeeds on a deleted file. That check must follow the
+ * writes, but not their fsync, so it runs while the thread pool waits for the disk.
  */
 export async function syncSegments<S extends SegmentWriter>(
   live: LiveFiles,
@@ -81,14 +84,20 @@ export async function syncSegments<S extends SegmentWriter>(
     // Fsync the manifest first. Records that have moved from the log to a new file are durable only once the manifest
     // edit that lists that file is.
     await live.sync()
+    let isChecked = false
     for (const segment of unsynced) {
       const { committedEnd } = segment
       if (segment.syncedEnd >= committedEnd) continue
-      await segment.file.syncLater()
+      const synced = segment.file.syncLater()
+      try {
+        isChecked = segment === unsynced.at(-1)
+        if (isChecked) live.manifest.checkLog()
+      } finally {
+        await synced
+      }
       if (segment.syncedEnd < committedEnd) segment.markSynced(committedEnd)
     }
-    // Check that the files still exist, because fsync also succeeds on a deleted file.
-    live.manifest.checkLog()
+    if (!isChecked) live.manifest.checkLog()
   } finally {
     for (const release of releases) release()
   }
