@@ -3,6 +3,7 @@ import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { lazyImport } from '@caskade/engine/internal'
 import { ClusterView } from './admin/cluster-view.js'
+import { DiskUsage } from './admin/compaction/disk-usage.js'
 import { ManualCompaction } from './admin/compaction/manual-compaction.js'
 import { LiveView } from './admin/live/live-view.js'
 import { RecentWarnings } from './admin/live/recent-warnings.js'
@@ -273,10 +274,12 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
     })
     let ports: Awaited<ReturnType<typeof openPorts>> | undefined
+    const disks = { usage: new DiskUsage(directory, store, partitions), compaction: new ManualCompaction(router) }
     const resp = new RespServer({
       store,
       router,
       backups,
+      disks,
       clock: config.clock,
       ...(config.password === undefined ? {} : { password: config.password }),
       users: { hasOwnSecret: requiresClusterSecret(config), unlocksDefault: config.unlockDefaultUser, log },
@@ -358,7 +361,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       probes: nodeProbes(reported),
       cluster,
       scrub,
-      compaction: new ManualCompaction(store, partitions, env.tasks),
+      compaction: disks.compaction,
+      diskUsage: disks.usage,
       members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
       giveUpCoordinator:
         partitions && new GiveUpCoordinator(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),

@@ -29,6 +29,8 @@ const optionNames = {
   entries: [...scan, 'encoding'],
   scan: [...scan, 'encoding'],
   watch: ['prefix', 'signal', 'since'],
+  diskUsage: [],
+  compact: ['signal'],
 }
 
 const operationNames = {

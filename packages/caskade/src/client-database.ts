@@ -8,6 +8,7 @@ import {
   checkCallOptions,
   connect,
   type Operation,
+  type ServerDiskUsage,
   Session,
   type StoredRecord,
 } from '@caskade/client'
@@ -19,6 +20,7 @@ import type {
   AsBytes,
   BatchOperation,
   Change,
+  CompactOptions,
   Condition,
   Entry,
   HistoryOptions,
@@ -331,6 +333,18 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
 
   get #indexes(): StoreIndexes {
     return this.#client.indexes(this.#call)
+  }
+
+  // Calls that measure and free disk space.
+
+  async diskUsage(none?: never): Promise<ServerDiskUsage> {
+    checkOptions('diskUsage', none)
+    return this.#client.diskUsage(this.#call)
+  }
+
+  async compact(options?: CompactOptions): Promise<void> {
+    checkOptions('compact', options)
+    await this.#client.compact({ ...this.#call, signal: options?.signal ?? this.#call.signal })
   }
 
   close(): Promise<void> {

@@ -347,6 +347,29 @@ export interface IndexState {
   hint?: string
 }
 
+/** The result of `Database.diskUsage`. */
+export interface DiskUsage {
+  /**
+   * Disk space of the database's directory in bytes, as `du` shows it: the allocated blocks of all files, including the
+   * log, preallocated space, and files that await their deletion. 0 for a database in memory.
+   */
+  diskBytes: number
+  /**
+   * An estimate of the part of `diskBytes` that current records take, after compression, and with their indexes and
+   * history. Overwritten, deleted and expired records can count until a compaction finds them.
+   */
+  liveBytes: number
+}
+
+/** Options of `Database.compact`. */
+export interface CompactOptions {
+  /**
+   * Cancels the call, which then throws the signal's reason. A server finishes the compaction of its current node.
+   * @default none, or the `signal` of a remote database
+   */
+  signal?: AbortSignal | undefined
+}
+
 /**
  * The handle through which the callback of `Database.transaction` reads and writes.
  *
@@ -709,6 +732,42 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * ```
    */
   query<T extends V = V>(index: string, options?: QueryOptions): QueryResults<Entry<T, K>>
+
+  /**
+   * Measures the disk space that the database uses, and estimates how much of it is live data. In a cluster, both
+   * figures are sums over all nodes, so a record counts once for each replica.
+   * @throws `CASKADE_IO` if the directory cannot be read.
+   * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if a node is unreachable, or the database is closed.
+   * @throws `CASKADE_FORBIDDEN` if a server's user may not run `INFO`.
+   * @throws `CASKADE_UPGRADE_NEEDED` if a node runs release 0.4.0 or an earlier one.
+   * @example
+   * ```ts
+   * const { diskBytes, liveBytes } = await db.diskUsage()
+   * console.log(`${diskBytes} bytes on disk, of which about ${liveBytes} are live`)
+   * ```
+   */
+  diskUsage(): Promise<DiskUsage>
+  /**
+   * Rewrites all files without the records that were overwritten, deleted or expired before the call, and resolves once
+   * the old files are deleted. Reads and writes continue meanwhile. Background compactions already keep the disk usage
+   * in proportion to the live data, so call this only to free space at once, as after a large deletion.
+   *
+   * A cluster compacts one node at a time, and `timeoutMs` does not limit the total time. If a node fails, the others
+   * are still compacted, and the error names the node.
+   * @throws `TypeError` if an option is invalid.
+   * @throws `CASKADE_DISK_FULL` or `CASKADE_CORRUPTION` if the new files have no room, or the old ones are corrupt.
+   * @throws `CASKADE_READ_ONLY`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is read-only, a node is
+   * unreachable, or the database is closed.
+   * @throws `CASKADE_FORBIDDEN` if a server's user may not run `CASKADE.COMPACT`.
+   * @throws `CASKADE_UPGRADE_NEEDED` if the server runs release 0.4.0 or an earlier one.
+   * @example
+   * ```ts
+   * await db.clear({ prefix: 'import:' })
+   * await db.compact()
+   * console.log(await db.diskUsage())
+   * ```
+   */
+  compact(options?: CompactOptions): Promise<void>
 
   /**
    * Closes the database and ends its change streams. An embedded database releases its directory lock, and a remote one

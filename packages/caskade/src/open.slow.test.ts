@@ -1,11 +1,12 @@
+import { randomBytes } from 'node:crypto'
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openStore, valueTag } from '@caskade/engine'
+import { newEncryptionKey, openStore, valueTag } from '@caskade/engine'
 import { afterAll, expect, expectTypeOf, test } from 'vitest'
 import type { Entry } from './database.js'
 import { open } from './open.js'
-import { databaseSuite, historySuite, indexSuite } from './testing/database-suite.js'
+import { databaseSuite, diskSuite, historySuite, indexSuite } from './testing/database-suite.js'
 
 const directory = mkdtempSync(join(tmpdir(), 'caskade-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
@@ -18,6 +19,54 @@ historySuite('a directory', () => open(newPath()))
 historySuite(':memory:', () => open(':memory:'))
 indexSuite('a directory', () => open(newPath()))
 indexSuite(':memory:', () => open(':memory:'))
+
+for (const [name, options] of Object.entries({
+  'an LSM store': {},
+  'a Bitcask store': { store: 'bitcask' as const },
+  'an encrypted store': { encryption: { keys: [newEncryptionKey()] } },
+})) {
+  const at = newPath()
+  diskSuite(name, () => open(at, options), { directories: [at], hasIndexes: !('store' in options) })
+}
+
+test('a database in memory uses no disk space', async () => {
+  await using db = await open(':memory:')
+  await db.put('key', 'value')
+  expect(await db.diskUsage()).toEqual({ diskBytes: 0, liveBytes: 0 })
+})
+
+test.each(['lsm', 'bitcask'] as const)(
+  'a read-only database tells its disk usage, and refuses to compact: %s',
+  async (store) => {
+    const at = newPath()
+    {
+      await using db = await open(at, { store })
+      for (let i = 0; i < 100; i++) await db.put(`key${i}`, randomBytes(10_000))
+    }
+    await using db = await open(at, { store, readOnly: true })
+    const usage = await db.diskUsage()
+    // The directory also has the reserve for a full disk.
+    expect([usage.diskBytes / 1e6, usage.liveBytes / 1e6]).toEqual([expect.closeTo(2, 0), expect.closeTo(1, 1)])
+    await expect(db.compact()).rejects.toMatchObject({ code: 'CASKADE_READ_ONLY' })
+    expect(await db.diskUsage()).toEqual(usage)
+  },
+)
+
+test.each(['lsm', 'bitcask'] as const)(
+  '`close` and a signal end a running compaction, which loses nothing: %s',
+  async (store) => {
+    const at = newPath()
+    const db = await open(at, { store })
+    await db.put('key', 'value')
+    const controller = new AbortController()
+    const aborted = db.compact({ signal: controller.signal })
+    controller.abort('enough')
+    await expect(aborted).rejects.toBe('enough')
+    await Promise.all([expect(db.compact()).rejects.toMatchObject({ code: 'CASKADE_CLOSED' }), db.close()])
+    await using reopened = await open(at, { store })
+    expect(await reopened.get('key')).toBe('value')
+  },
+)
 
 test('records are there when a directory is opened again, and in a backup', async () => {
   const at = newPath()

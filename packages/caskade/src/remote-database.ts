@@ -1,4 +1,4 @@
-import type { CallOptions, ClientOptions } from '@caskade/client'
+import type { CallOptions, ClientOptions, ServerDiskUsage } from '@caskade/client'
 import type { Database, Key } from './database.js'
 import type { Encodings } from './record-codec.js'
 
@@ -51,6 +51,21 @@ export interface RemoteDatabase<V = unknown, K extends Key = string> extends Dat
    * ```
    */
   session(token?: string): RemoteSession<V, K>
+  /**
+   * Measures the data directories of all nodes, including journals and multi-master buckets, and estimates how much of
+   * that is live data. The totals count a record once for each replica, and `nodes` has the figures of each node.
+   * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if a node is unreachable, or the database is closed.
+   * @throws `CASKADE_FORBIDDEN` if the user may not run `INFO`.
+   * @throws `CASKADE_UPGRADE_NEEDED` if a node runs release 0.4.0 or an earlier one.
+   * @example
+   * ```ts
+   * import { open } from 'caskade'
+   *
+   * await using remote = await open('caskade://127.0.0.1:7379')
+   * for (const { node, diskBytes } of (await remote.diskUsage()).nodes) console.log(node, diskBytes)
+   * ```
+   */
+  diskUsage(): Promise<ServerDiskUsage>
 }
 
 /** A remote database handle with read-your-writes and monotonic reads, as `RemoteDatabase.session` returns it. */

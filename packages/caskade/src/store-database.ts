@@ -2,6 +2,7 @@ import {
   type BorrowedEntry,
   type BorrowedRecord,
   borrowPlain,
+  CaskadeError,
   EventTurn,
   type EvictionSettings,
   expiryAfter,
@@ -19,7 +20,15 @@ import {
   versionOf,
   withMembers,
 } from '@caskade/engine'
-import { Collector, envOf, prefetchAt, threadTurn, yieldIfDue } from '@caskade/engine/internal'
+import {
+  allocatedBytes,
+  Collector,
+  deleteOrphans,
+  envOf,
+  prefetchAt,
+  threadTurn,
+  yieldIfDue,
+} from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
 import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
@@ -27,7 +36,9 @@ import type {
   AsBytes,
   BatchOperation,
   Change,
+  CompactOptions,
   Condition,
+  DiskUsage,
   EmbeddedDatabase,
   EmbeddedResults,
   Entry,
@@ -80,6 +91,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
    */
   readonly #collector: Collector | undefined
   readonly #finishEviction: (() => Promise<void>) | undefined
+  #isClosed = false
 
   constructor(
     store: Store,
@@ -374,6 +386,35 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return indexesOf(this.#store)
   }
 
+  // Calls that measure and free disk space.
+
+  async diskUsage(none?: never): Promise<DiskUsage> {
+    checkOptions('diskUsage', none)
+    this.#checkOpen()
+    const { directory, liveBytes } = this.#store
+    const diskBytes = directory === ':memory:' ? 0 : await allocatedBytes(directory)
+    return { diskBytes, liveBytes: Math.min(Math.round(liveBytes), diskBytes) }
+  }
+
+  async compact(options?: CompactOptions): Promise<void> {
+    checkOptions('compact', options)
+    this.#checkOpen()
+    const signal = options?.signal
+    signal?.throwIfAborted()
+    try {
+      await deleteOrphans(envOf(this.#store), this.#collector, signal)
+      await this.#store.compactRange({ signal })
+    } catch (error) {
+      signal?.throwIfAborted()
+      this.#checkOpen()
+      throw error
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw new CaskadeError('CASKADE_CLOSED', 'the database is closed')
+  }
+
   // Calls that configure the change history, copy the database and close it.
 
   history(options?: HistoryOptions | boolean): Promise<HistoryState> {
@@ -394,6 +435,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 
   close(): Promise<void> {
+    this.#isClosed = true
     this.#collector?.stop()
     return this.#finishEviction?.().then(() => this.#store.close()) ?? this.#store.close()
   }

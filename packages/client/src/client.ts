@@ -16,6 +16,7 @@ import {
 } from '@caskade/engine'
 import { ClusterClears } from './cluster-clears.js'
 import { ClusterMap } from './cluster-map.js'
+import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-calls.js'
 import { closed, hasCode } from './errors.js'
 import { HistoryRequests } from './history.js'
 import { indexRequests } from './indexes.js'
@@ -400,6 +401,42 @@ export class Client implements AsyncDisposable {
   indexes(call: CallOptions = {}): StoreIndexes {
     checkCall(call)
     return indexRequests((args) => this.#request(args, 'read', call))
+  }
+
+  /**
+   * Measures the data directory of every node, as `du` does, and estimates how much of it is live data.
+   * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_UPGRADE_NEEDED` if a node runs release 0.4.0 or an earlier one.
+   * @example
+   * ```ts
+   * const { diskBytes, liveBytes, nodes } = await client.diskUsage()
+   * console.log(diskBytes, liveBytes, nodes.length)
+   * ```
+   */
+  async diskUsage(call: CallOptions = {}): Promise<ServerDiskUsage> {
+    checkCall(call)
+    return requestDiskUsage((args) => this.#request(args, 'read', call))
+  }
+
+  /**
+   * Rewrites the files of every node without overwritten, deleted and expired records, one node at a time. `timeoutMs`
+   * applies to each request for the progress, not to the compaction. If a node fails, the others are still compacted,
+   * and the error names the node.
+   * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`, or restarts during its compaction.
+   * @throws `CASKADE_DISK_FULL`, `CASKADE_READ_ONLY` or `CASKADE_CORRUPTION` if a node cannot rewrite its files.
+   * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
+   * @throws `CASKADE_UPGRADE_NEEDED` if the server runs release 0.4.0 or an earlier one.
+   * @example
+   * ```ts
+   * await client.compact({ signal: AbortSignal.timeout(3_600_000) })
+   * console.log(await client.diskUsage())
+   * ```
+   */
+  async compact(call: CallOptions = {}): Promise<void> {
+    checkCall(call)
+    const slot = anySlot()
+    await compactNodes((args) => this.#request(args, 'read', call, slot))
   }
 
   /**

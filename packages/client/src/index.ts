@@ -1,5 +1,6 @@
 export { CaskadeError, type ErrorCode, valueTag } from '@caskade/engine'
 export { Client, connect } from './client.js'
+export type { NodeDiskUsage, ServerDiskUsage } from './disk-calls.js'
 export {
   type CallOptions,
   type ClientOptions,

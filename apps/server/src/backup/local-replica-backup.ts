@@ -1,7 +1,6 @@
-import type { Topology } from '@caskade/cluster'
 import type { AbortOptions } from '@caskade/engine'
-import { encodeReads } from '../keyspace/forwarded-command-format.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { partitionsHeld, waitForLocalReplicas } from '../routing/local-replicas.js'
 import type { Router } from '../routing/router.js'
 
 /*
@@ -9,15 +8,10 @@ import type { Router } from '../routing/router.js'
  * member's store, so that member must hold every partition.
  */
 
-const pollMs = 10
-
-export const countPartitionsHeld = ({ rows }: Topology, member: number): number =>
-  rows.filter((each) => each.every(({ owners }) => owners.includes(member))).length
-
 /** Throws a `RequestError` unless this member is a replica of every partition. */
 export function checkHoldsAllPartitions({ partitions }: Router): void {
   const { topology, member } = partitions!.node
-  const heldCount = countPartitionsHeld(topology!, member)
+  const heldCount = partitionsHeld(topology!, member).length
   if (heldCount < partitions!.count)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',
@@ -32,23 +26,10 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
  */
 export async function catchUpWithLeaders(router: Router, { signal }: AbortOptions): Promise<void> {
   checkHoldsAllPartitions(router)
-  const partitions = router.partitions!
-  const emptyRead = encodeReads([], 0)
-  const responses = await Promise.all(
-    Array.from({ length: partitions.count }, (_, partition) => partitions.execute(partition, emptyRead, false)),
-  )
-  const isBehind = ({ version }: { version: number }, partition: number) =>
-    (router.strong!.readLocalReplica(partition, 0, () => true)?.version ?? -1) < version
-  for (
-    const deadlineMs = partitions.runtime.nowMs() + partitions.requestTimeoutMs;
-    responses.some(isBehind);
-    await partitions.runtime.sleep(pollMs)
-  ) {
-    signal?.throwIfAborted()
-    if (partitions.runtime.nowMs() > deadlineMs)
-      throw new RequestError(
-        'CASKADE_UNAVAILABLE',
-        `this node lacks writes of ${responses.filter(isBehind).length} partitions, so no backup was made: try again, or ask another node`,
-      )
-  }
+  const behindCount = await waitForLocalReplicas(router, router.partitions!.requestTimeoutMs, signal)
+  if (behindCount > 0)
+    throw new RequestError(
+      'CASKADE_UNAVAILABLE',
+      `this node lacks writes of ${behindCount} partitions, so no backup was made: try again, or ask another node`,
+    )
 }

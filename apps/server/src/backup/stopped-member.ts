@@ -1,6 +1,6 @@
 import { presentMembers, readStoredMember } from '@caskade/cluster'
 import type { EncryptionOptions } from '@caskade/engine'
-import { countPartitionsHeld } from './local-replica-backup.js'
+import { partitionsHeld } from '../routing/local-replicas.js'
 
 /** Describes what a copy of a stopped member's records is missing, as clauses for a message to the user. */
 export interface MemberGaps {
@@ -18,7 +18,7 @@ export async function examineMember(directory: string, encryption?: EncryptionOp
   if (stored === undefined) return { missingKeys: ['it cannot tell which partitions it has'], caveats: [] }
   const { topology, member } = stored
   const [missingKeys, caveats]: [string[], string[]] = [[], []]
-  const heldCount = countPartitionsHeld(topology, member)
+  const heldCount = partitionsHeld(topology, member).length
   if (heldCount < topology.partitions)
     missingKeys.push(`it has only ${heldCount} of the ${topology.partitions} partitions`)
   for (const { prefix, multiMaster } of topology.prefixes ?? [])

@@ -1,5 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { CompactionResponse } from '../admin/compaction/compaction-schema.js'
+import { CompactionResponse, DiskUsageResponse } from '../admin/compaction/compaction-schema.js'
+import type { DiskUsage } from '../admin/compaction/disk-usage.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
@@ -12,15 +13,36 @@ const NodeQuery = Type.Object(
   { additionalProperties: false },
 )
 
+const OptionalNodeQuery = Type.Object(
+  { node: Type.Optional(Type.Integer({ minimum: 1, description: 'Measure only the node with this number.' })) },
+  { additionalProperties: false },
+)
+
 /** Returns the required parameter `node`. The query validator treats every parameter as optional. */
 function nodeOf({ node }: { node?: number }): number {
   if (node === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'give the number of a node: ?node=…')
   return node
 }
 
-/** Registers the routes that `caskade compact` uses. */
-export function compactionRoutes(compaction: Pick<ManualCompaction, 'request'>): FastifyPluginAsyncTypebox {
+/** Registers the route for the disk usage, and those that `caskade compact` uses. */
+export function compactionRoutes(
+  compaction: Pick<ManualCompaction, 'request'>,
+  diskUsage: Pick<DiskUsage, 'measure'>,
+): FastifyPluginAsyncTypebox {
   return async (app) => {
+    app.get(
+      '/api/v1/cluster/disk-usage',
+      {
+        schema: {
+          summary: 'The disk space and the live data of all nodes',
+          description: 'A record counts once for each replica. It fails if one of the nodes does not answer.',
+          querystring: OptionalNodeQuery,
+          response: responseSchemas(DiskUsageResponse, [400, 409, 503]),
+        },
+      },
+      ({ query }) => diskUsage.measure(query.node),
+    )
+
     app.post(
       path,
       {

@@ -577,6 +577,7 @@ describe('operations', () => {
       '/api/v1/cluster/changes',
       '/api/v1/cluster/check',
       '/api/v1/cluster/compaction',
+      '/api/v1/cluster/disk-usage',
       '/api/v1/cluster/give-up',
       '/api/v1/cluster/join',
       '/api/v1/cluster/maintenance',

@@ -3,6 +3,7 @@ import { lazyImport } from '@caskade/engine/internal'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
+import type { DiskUsage } from '../admin/compaction/disk-usage.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import type { GiveUpCoordinator } from '../admin/members/give-up-coordinator.js'
 import type { Members } from '../admin/members/members.js'
@@ -64,6 +65,7 @@ export interface HttpServerOptions extends PageOptions, CheckOptions {
   members: Members
   scrub: Pick<Scrub, 'request' | 'report'>
   compaction: Pick<ManualCompaction, 'request'>
+  diskUsage: Pick<DiskUsage, 'measure'>
   giveUpCoordinator?: GiveUpCoordinator | undefined
   limits?: Partial<HttpLimits>
   connectionBudget: ConnectionBudget
@@ -216,7 +218,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     giveUpRoute(options.giveUpCoordinator),
     upgradeRoutes(options.members.upgrade),
     scrubRoutes(options.scrub),
-    compactionRoutes(options.compaction),
+    compactionRoutes(options.compaction, options.diskUsage),
   ]
   for (const plugin of documented) await app.register(plugin)
   await app.register(pageRoutes(options))

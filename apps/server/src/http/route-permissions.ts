@@ -81,6 +81,7 @@ export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'GET /api/v1/cluster/replicas': infoAccess,
   'GET /api/v1/cluster/check': infoAccess,
   'GET /api/v1/cluster/compaction': infoAccess,
+  'GET /api/v1/cluster/disk-usage': infoAccess,
   'GET /api/v1/cluster/upgrade': infoAccess,
   'POST /api/v1/cluster/changes': adminAccess,
   'POST /api/v1/cluster/maintenance': adminAccess,

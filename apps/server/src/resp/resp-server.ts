@@ -67,6 +67,8 @@ export interface RespServerOptions {
   router?: Router
   /** The store's backup manager, shared with the other interfaces that start backups. */
   backups?: Backups
+  /** Serves CASKADE.DISKUSAGE and CASKADE.COMPACT, which fail without it. */
+  disks?: RespNode['disks']
   /** Returns the Unix time in milliseconds, and must be the store's clock. Defaults to the runtime's wall clock. */
   clock?: () => number
   /**
@@ -167,6 +169,7 @@ export class RespServer {
       partitionCount: forCommands.partitionCount,
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
+      disks: options.disks,
       pubsub: new PubSub(partitions),
       monitors: new Monitors(),
       sentinel: new Sentinel(options.sentinelName ?? 'mymaster', {

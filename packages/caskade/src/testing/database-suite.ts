@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { BatchOperation, Database, Key } from '../database.js'
 
+export { diskSuite } from './disk-suite.js'
 export { historySuite } from './history-suite.js'
 export { indexSuite } from './index-suite.js'
 
@@ -600,6 +601,27 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       })
     })
 
+    test('`compact` keeps the records and their versions, and `diskUsage` counts live data as a part of the disk', async () => {
+      await db.batch([put('a', 1), put('b', 2), put('c', 3)])
+      await db.put('a', 4, { ttl: 600_000 })
+      await db.del('b')
+      const before = await db.scan().toArray()
+      expect(await Promise.all([db.compact(), db.compact({ signal: undefined })])).toEqual([undefined, undefined])
+      expect(await db.scan().toArray()).toEqual(before)
+      const { diskBytes, liveBytes } = await db.diskUsage()
+      expect([diskBytes, liveBytes].filter(Number.isSafeInteger)).toHaveLength(2)
+      expect(liveBytes).toBeLessThanOrEqual(diskBytes)
+    })
+
+    test('`compact` throws the reason of its signal, and both calls reject unknown options', async () => {
+      const reason = new Error('enough')
+      await expect(db.compact({ signal: AbortSignal.abort(reason) })).rejects.toBe(reason)
+      for (const options of [{ prefix: 'a' }, { signal: 1 }, 'a', null]) {
+        await expect(db.compact(options as never)).rejects.toThrow(TypeError)
+        await expect(Reflect.apply(db.diskUsage, db, [options])).rejects.toThrow(TypeError)
+      }
+    })
+
     test('after `close`, calls are refused and watching ends', async () => {
       const other = await open()
       const seen = (async () => {
@@ -612,6 +634,8 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       await expect(other.get('a')).rejects.toMatchObject(closed)
       await expect(other.put('a', 1)).rejects.toMatchObject(closed)
       await expect(other.keys().toArray()).rejects.toMatchObject(closed)
+      await expect(other.diskUsage()).rejects.toMatchObject(closed)
+      await expect(other.compact()).rejects.toMatchObject(closed)
     })
   })
 }

@@ -185,6 +185,8 @@ export const gates = {
     protocol: 10,
     text: 'Deleted multi-master records are collected even after a clock has left timestamps in the future.',
   },
+  /** Every member answers the `disk-usage` request. Older releases send an empty response. */
+  diskUsage: { protocol: 10 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -1,9 +1,11 @@
-import type { Store } from '@caskade/engine'
-import type { TaskRound, Tasks } from '@caskade/engine/internal'
+import type { CaskadeError } from '@caskade/engine'
+import { deleteOrphans, type TaskRound } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/partitions.js'
+import { waitForLocalReplicas } from '../../routing/local-replicas.js'
+import type { Router } from '../../routing/router.js'
 import { compactStores } from './compact-stores.js'
 import type { CompactionReport } from './compaction-schema.js'
+import { checkNodeNumber, nodeNumbers, ownNumber } from './node-numbers.js'
 
 interface CompactionPeerRequest {
   readonly about: 'compaction'
@@ -15,19 +17,24 @@ interface CompactionPeerResponse {
 }
 
 const peerTimeoutMs = 5000
+/** How long a compaction waits for the node's replicas to apply the latest writes. */
+const catchUpMsMax = 5000
 
 /** Runs the compaction that an operator requests for this node, and forwards requests for other nodes. */
 export class ManualCompaction {
-  readonly #store: Store
-  readonly #partitions: Partitions | undefined
-  readonly #tasks: Tasks
+  readonly #router: Router
   #report: CompactionReport | undefined
 
-  constructor(store: Store, partitions: Partitions | undefined, tasks: Tasks) {
-    this.#store = store
-    this.#partitions = partitions
-    this.#tasks = tasks
-    partitions?.requestHandlers.set('compaction', (request: CompactionPeerRequest) => this.#handleRequest(request))
+  constructor(router: Router) {
+    this.#router = router
+    router.partitions?.requestHandlers.set('compaction', (request: CompactionPeerRequest) =>
+      this.#handleRequest(request),
+    )
+  }
+
+  /** The numbers of the nodes that can be named in `request`. */
+  get nodes(): number[] {
+    return nodeNumbers(this.#router.partitions)
   }
 
   /**
@@ -44,21 +51,19 @@ export class ManualCompaction {
   }
 
   async #callNode(node: number, request: CompactionPeerRequest): Promise<CompactionPeerResponse | undefined> {
-    const cluster = this.#partitions
-    const members = cluster?.node.topology?.members
-    if (node === (members === undefined ? 1 : cluster!.node.member)) return this.#handleRequest(request)
-    if (members?.some(({ number, state }) => number === node && state !== 'removed') !== true)
-      throw new RequestError('CASKADE_BAD_REQUEST', `there is no node ${node}`)
+    const cluster = this.#router.partitions
+    checkNodeNumber(cluster, node)
+    if (node === ownNumber(cluster)) return this.#handleRequest(request)
     return cluster!.livingOthers.includes(node) ? cluster!.callNode(node, request, peerTimeoutMs) : undefined
   }
 
   #handleRequest({ begins }: CompactionPeerRequest): CompactionPeerResponse {
     if (begins && this.#report?.state !== 'running') {
       this.#report = { state: 'running', doneBytes: 0, totalBytes: 0, diskBytesBefore: 0 }
-      this.#tasks
+      this.#router.env.tasks
         .runOnce('compaction', 'full', (round) => this.#run(round))
-        .catch(({ message }: Error) => {
-          this.#report = { ...this.#report!, state: 'failed', failure: message }
+        .catch(({ message, code }: CaskadeError) => {
+          this.#report = { ...this.#report!, state: 'failed', failure: message, failureCode: code }
         })
     }
     return { report: this.#report }
@@ -71,6 +76,16 @@ export class ManualCompaction {
       round.done = report.doneBytes
       round.total = report.totalBytes
     }
-    this.#report = await compactStores(this.#partitions?.node.files?.stores ?? [this.#store], onProgress, round.signal)
+    // A failure of the first step must not prevent the compaction, which may be the way out of a full disk.
+    await this.#applyDeletions(round.signal).catch(() => {})
+    const { partitions, store } = this.#router
+    this.#report = await compactStores(partitions?.node.files?.stores ?? [store], onProgress, round.signal)
+  }
+
+  /** Brings recent deletions into the store, which a follower or a background task would otherwise apply too late. */
+  async #applyDeletions(signal: AbortSignal): Promise<void> {
+    const { partitions, env, garbage } = this.#router
+    if (partitions?.isClustered !== true) await deleteOrphans(env, garbage, signal)
+    else if (!partitions.isCutOff) await waitForLocalReplicas(this.#router, catchUpMsMax, signal)
   }
 }

@@ -32,6 +32,7 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly store: Store
   readonly partitions: Partitions | undefined
   readonly backups: Backups
+  readonly disks: DiskAdmin | undefined
   readonly pubsub: PubSub
   readonly monitors: Monitors
   readonly sentinel: Sentinel
@@ -57,6 +58,12 @@ export interface RespNode extends CommandHost, ClientMemory {
   slotMap(isTls: boolean): SlotMap
   /** The DBSIZE count in progress for each database, and the sessions that wait for it. */
   readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
+}
+
+/** Measures and compacts the nodes' directories. Implemented in admin/compaction. */
+export interface DiskAdmin {
+  readonly usage: { measure(node?: number): Promise<object> }
+  readonly compaction: { readonly nodes: number[]; request(node: number, begins: boolean): Promise<object> }
 }
 
 /** The node's blocked clients. Implemented by execution/blocking/waiters.ts. */

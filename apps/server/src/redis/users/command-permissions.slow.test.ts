@@ -56,6 +56,7 @@ test('every command that reads or writes without naming its keys is tested, or s
     // CASKADE.CHANGES is tested in users.slow.test.ts.
     'caskade.changes',
     'caskade.history|status',
+    'caskade.diskusage',
   ])
   expect(commands.filter(({ needsPermission }) => !needsPermission).map(({ name }) => name)).toEqual([
     'quit',

@@ -82,6 +82,12 @@ export class Collector {
     this.#task.stop()
   }
 
+  /** Does the work of the background task at once and at full speed. */
+  collectNow(signal?: AbortSignal): Promise<void> {
+    if (this.#env.store.isFormatRaised === false) return Promise.resolve()
+    return this.#env.tasks.runOnce(name, 'full', (round) => this.#collectLocal(round), signal)
+  }
+
   /** Removes the orphaned pages of the entire database, including partitions that other nodes lead. */
   collectEverywhere(): Promise<void> {
     return this.#env.tasks.runOnce(name, 'full', async (round) => {

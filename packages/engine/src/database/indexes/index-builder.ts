@@ -84,13 +84,12 @@ export class IndexBuilder {
   #next(): ((round: TaskRound) => Promise<void>) | undefined {
     const { catalog } = this.#source
     if (catalog?.indexCount === undefined) return undefined
-    const numbers = (catalog.indexes ?? []).map(({ number }) => number).sort((a, b) => a - b)
     const index = catalog.indexes?.find(({ building }) => building !== undefined)
     if (index !== undefined) return (round) => this.#build(index, round)
-    const state = `${catalog.indexCount} ${numbers}`
+    const state = `${catalog.indexCount} ${numbersOf(catalog)}`
     if (state === this.#swept) return undefined
     return async (round) => {
-      await this.#sweep(catalog, numbers, round)
+      await deleteDroppedEntries(this.#source, catalog, round)
       this.#swept = state
     }
   }
@@ -148,20 +147,25 @@ export class IndexBuilder {
         yield { count: keys.length, last }
       }
   }
+}
 
-  /**
-   * Deletes the entries of dropped indexes. `numbers` are the ids of the indexes that still exist. Ids that have not
-   * been assigned yet, according to `indexCount`, are skipped, so that an index that is created concurrently keeps its
-   * entries.
-   */
-  async #sweep({ indexCount }: Catalog, numbers: readonly number[], round: TaskRound): Promise<void> {
-    await this.#source.announce()
-    let gte: Uint8Array = bytesOf(indexPrefix(0))
-    for (const number of [...numbers, (indexCount! + 1) * numbersPerCount]) {
-      const lt = bytesOf(indexPrefix(number))
-      await this.#source.remove({ gte, lt }, round)
-      gte = prefixSuccessor(lt)!
-    }
+const numbersOf = ({ indexes = [] }: Catalog): number[] => indexes.map(({ number }) => number).sort((a, b) => a - b)
+
+/**
+ * Deletes the entries of the indexes that `catalog` no longer lists. Ids that have not been assigned yet, according to
+ * `indexCount`, are skipped, so that an index that is created concurrently keeps its entries.
+ */
+export async function deleteDroppedEntries(
+  source: IndexSource | DatabaseEnv,
+  catalog: Catalog,
+  round: TaskRound,
+): Promise<void> {
+  await source.announce()
+  let gte: Uint8Array = bytesOf(indexPrefix(0))
+  for (const number of [...numbersOf(catalog), (catalog.indexCount! + 1) * numbersPerCount]) {
+    const lt = bytesOf(indexPrefix(number))
+    await source.remove({ gte, lt }, round)
+    gte = prefixSuccessor(lt)!
   }
 }
 

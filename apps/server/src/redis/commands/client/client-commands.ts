@@ -1,9 +1,10 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { keyPermission, keysOfIndex, keysUnder, readsAllKeys, writesAllKeys } from '../../acl-checks.js'
+import { keyPermission, keysOfIndex, keysUnder, needsCommand, readsAllKeys, writesAllKeys } from '../../acl-checks.js'
 import { helpReply } from '../../command-replies.js'
 import type { AsyncHandler, Session } from '../../sessions/session.js'
 import type { CommandSpec, SessionCommandSpec } from '../command-spec.js'
 import { backupAclChecks, clearAclChecks, historyOnAclChecks, scanAclChecks, writeAclChecks } from './command-acl.js'
+import { compact, diskUsage } from './disk-commands.js'
 import { backup, dump, load } from './dump-commands.js'
 import { hello } from './hello.js'
 import { history } from './history-commands.js'
@@ -137,6 +138,17 @@ export const clientCommands: readonly CommandSpec[] = [
       aclChecks: (args) => [keysUnder(args.view(3))],
       pollsChanges: true,
     },
+  ]),
+  {
+    ...baseSpec('diskusage', -1, 'readonly skip_slowlog', 'Get the disk space and the live data of the nodes'),
+    complexity: 'O(N) where N is the number of files.',
+    aclChecks: () => [needsCommand('info')],
+    runAsync: diskUsage,
+  },
+  containerCommand('compact', 'Rewrite the files of a node without overwritten, deleted and expired records', compact, [
+    subcommand('nodes', 2, 'admin', 'List the numbers of the nodes'),
+    { ...subcommand('start', 3, 'admin', 'Start the compaction of a node'), actsAs: ['config|set'], isAudited: true },
+    subcommand('status', 3, 'admin', 'Get the progress or the result of the last compaction of a node'),
   ]),
   {
     ...baseSpec('dump', -2, 'admin readonly skip_slowlog', 'Get the next records of all databases, for a backup'),

@@ -1,0 +1,41 @@
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { allocatedBytes } from './allocated-bytes.js'
+
+function newDirectory(): string {
+  const directory = fs.mkdtempSync(join(tmpdir(), 'caskade-allocated-'))
+  onTestFinished(() => fs.rmSync(directory, { recursive: true, force: true }))
+  return directory
+}
+
+test('allocatedBytes agrees with du about sparse files, subdirectories, hard links and symbolic links', async () => {
+  const [directory, outside] = [newDirectory(), newDirectory()]
+  const at = (name: string): string => join(directory, name)
+  fs.mkdirSync(at('a/b'), { recursive: true })
+  for (const path of [at('table'), at('a/b/table'), at('sparse'), join(outside, 'table')])
+    fs.writeFileSync(path, randomBytes(100_000))
+  fs.truncateSync(at('sparse'), 50e6)
+  fs.linkSync(at('table'), at('a/linked'))
+  fs.linkSync(at('a/b/table'), join(outside, 'linked'))
+  fs.symlinkSync(outside, at('outside'))
+  fs.symlinkSync(directory, join(outside, 'store'))
+  const kibibytes = Number.parseInt(execFileSync('du', ['-sk', directory], { encoding: 'utf8' }), 10)
+  expect(Math.ceil((await allocatedBytes(directory)) / 1024)).toBe(kibibytes)
+  expect(await allocatedBytes(join(outside, 'store'))).toBe(await allocatedBytes(directory))
+})
+
+test('allocatedBytes leaves out files that are removed meanwhile, and fails for a missing directory', async () => {
+  const directory = newDirectory()
+  const paths = Array.from({ length: 50 }, (_, i) => join(directory, String(i)))
+  for (const path of paths) fs.writeFileSync(path, 'bytes')
+  const before = await allocatedBytes(directory)
+  const during = allocatedBytes(directory)
+  await fs.promises.stat(directory).then(() => fs.promises.readdir(directory))
+  for (const path of paths) fs.rmSync(path)
+  expect(await during).toBeLessThan(before)
+  await expect(allocatedBytes(join(directory, 'missing'))).rejects.toMatchObject({ code: 'CASKADE_IO' })
+})
