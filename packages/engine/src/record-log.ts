@@ -167,6 +167,16 @@ export interface RecordLog extends AsyncDisposable {
    */
   rotate(): void
   /**
+   * Limits new segments to `segmentBytes`, or to the option of that name if it is smaller. Call it periodically, with no
+   * uncommitted records: an active segment of more than twice that size is then replaced as soon as a smaller one is
+   * ready, so that `dropBefore` can delete it.
+   *
+   * @throws `RangeError` if `segmentBytes` is below 8 KiB.
+   */
+  resize(segmentBytes: number): void
+  /** Returns the disk space that `dropBefore(place)` would free, in bytes. */
+  bytesBefore(place: number): number
+  /**
    * Permanently raises the directory's format to `version`, by default 2. Releases that support only lower formats then
    * refuse to open it. Await it before you append records that those releases would misread.
    */

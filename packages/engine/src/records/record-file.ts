@@ -20,6 +20,8 @@ export const segmentNumberEnd = 2 ** 24
 export class RecordFile extends SegmentReader {
   /** Offsets of the records that have just been verified. A microtask clears the set. */
   readonly verifiedInTurn = new Set<number>()
+  /** The disk space that was allocated when this process last wrote to the segment, or 0 if it never did. */
+  allocatedBytes = 0
   /** Log position that corresponds to file offset 0. */
   #base = firstPosition(this.number)
 

@@ -8,6 +8,7 @@ import type { Storage, StorageLock, Witness } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
 import { guardedRunner } from '../jobs/guarded-runner.js'
 import type { JobRunner } from '../jobs/job-runner.js'
+import { allocationBytesMin } from '../log/allocation-policy.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { DiskSpace, fileBytesFor } from '../log/disk-space.js'
 import { GroupSync, syncSegments } from '../log/group-sync.js'
@@ -98,6 +99,10 @@ export class StoredRecordLog implements RecordLog {
   /** Shared memory cell that holds the end position of the last commit. */
   #witness: Witness | undefined
   #prepareAt = 0
+  /** An upper bound on the capacity of the prepared next segment. */
+  #preparedBytesMax: number
+  /** The oversized active segment that `resize` is about to replace, and whether its successor has been created. */
+  #shrinking: { readonly segment: RecordSegment; isReady: boolean } | undefined
   /** Dropped segments that are still mapped. Each one's `unpin` allows its file to be deleted. */
   readonly #dropped: { file: RecordFile; unpin: () => void }[] = []
   #closing: Promise<void> | undefined
@@ -127,6 +132,7 @@ export class StoredRecordLog implements RecordLog {
       onFailure: (error) => this.#fail(error),
       onWarning: (error) => this.#warn('segment-not-prepared', error),
     })
+    this.#preparedBytesMax = options.segmentBytes
     this.#space = new DiskSpace(storage, directory, options.onEvent)
     this.#space.reserve(false)
     this.#groupSync = new GroupSync(() => this.#syncChain(), this.#openedEnd)
@@ -188,7 +194,10 @@ export class StoredRecordLog implements RecordLog {
     }
     const segment = this.#preallocator.begin(capacityMin, this.#chain.active.end, this.#options.salt, make)
     this.#space.reserve(false)
+    const { reader, file } = this.#chain.active
+    reader.allocatedBytes = file.allocated
     this.#files.push(segment.reader)
+    this.#preparedBytesMax = this.#preallocator.capacityMax
     this.#prepareAt = prepareEveryBytes
     return segment
   }
@@ -499,10 +508,46 @@ export class StoredRecordLog implements RecordLog {
     this.#chain.rotate()
   }
 
+  resize(segmentBytes: number): void {
+    if (!(segmentBytes >= allocationBytesMin))
+      throw new RangeError(`segmentBytes must be at least ${allocationBytesMin}, got ${segmentBytes}`)
+    if (this.#refusal !== undefined) throw this.#refusal
+    const bytes = Math.min(8 * Math.floor(segmentBytes / 8), this.#options.segmentBytes)
+    this.#preallocator.capacityMax = bytes
+    if (this.#preparedBytesMax > 2 * bytes) {
+      this.#preallocator.discardPrepared()
+      this.#preparedBytesMax = bytes
+      this.#shrinking = undefined
+    } else this.#preparedBytesMax = Math.max(this.#preparedBytesMax, bytes)
+    const { active } = this.#chain
+    if (active.file.capacity <= 2 * bytes || active.isEmpty) this.#shrinking = undefined
+    // On a full disk, keep the segment: its preallocated space may be all that is left for the next records.
+    else if (this.#storage.space(this.directory).free >= bytes) this.#shrink(active)
+  }
+
+  /** Replaces the active segment in two steps, so that the fsyncs for its successor run in the background. */
+  #shrink(active: RecordSegment): void {
+    if (this.#shrinking?.segment !== active) {
+      const shrinking = { segment: active, isReady: false }
+      this.#shrinking = shrinking
+      void this.#preallocator.prepareSmall(active.end).then(() => {
+        shrinking.isReady = true
+      })
+    } else if (this.#shrinking.isReady && active.openFrameStart === 0) this.#chain.rotate()
+  }
+
+  bytesBefore(position: number): number {
+    return this.#filesBefore(position).reduce((sum, { end, allocatedBytes }) => sum + Math.max(end, allocatedBytes), 0)
+  }
+
+  #filesBefore(position: number): RecordFile[] {
+    const firstKept = this.#files.findIndex((_, i, files) => this.#startAfter(files[i + 1]) > position)
+    return this.#files.slice(0, firstKept < 0 ? undefined : firstKept)
+  }
+
   dropBefore(position: number): void {
     if (this.#refusal !== undefined) throw this.#refusal
-    const firstKept = this.#files.findIndex((_, i, files) => this.#startAfter(files[i + 1]) > position)
-    const obsolete = this.#files.slice(0, firstKept < 0 ? undefined : firstKept)
+    const obsolete = this.#filesBefore(position)
     if (obsolete.length === 0) return
     const dropped = obsolete.map((file) => ({ file, unpin: this.#live.pin() }))
     try {

@@ -33,6 +33,60 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
     await log.close()
   })
 
+  /** Returns a log with 64 KiB segments and 95 KiB of records, whose next segment is prepared. */
+  async function busyLog() {
+    const disk = new PowerCutStorage({ mapped })
+    const log = await openLog(disk, { segmentBytes: 64 << 10 })
+    for (let i = 0; i < 95; i++) {
+      add(log, 'x'.repeat(1000))
+      log.commit()
+    }
+    await log.sync()
+    const resize = async (calls: number) => {
+      for (let i = 0; i < calls; i++) {
+        log.resize(8 << 10)
+        await new Promise(setImmediate)
+      }
+    }
+    return { disk, log, resize }
+  }
+
+  test('replaces an oversized segment after resize, so that all its space can be freed', async () => {
+    const { disk, log, resize } = await busyLog()
+    const sealedBytes = log.bytesBefore(log.end)
+    log.resize(32 << 10)
+    await resize(1)
+    expect([sealedBytes, log.bytesBefore(log.end), log.bytesBefore(0)]).toEqual([64 << 10, 64 << 10, 0])
+    await resize(3)
+    const last = add(log, 'last')
+    log.commit()
+    const [used, freed] = [disk.usedBytes, log.bytesBefore(last)]
+    expect(freed).toBeGreaterThan(95_000)
+    log.dropBefore(last)
+    await expect.poll(() => used - disk.usedBytes).toBeGreaterThan(0.95 * freed)
+    for (let i = 0; i < 20; i++) {
+      add(log, 'y'.repeat(1000))
+      log.commit()
+    }
+    // Each small segment holds three of these records.
+    expect(log.bytesBefore(log.end)).toBe(6 * (8 << 10))
+    await log.close()
+    await using again = await openLog(disk)
+    expect([contentOf(again)[0], contentOf(again).length]).toEqual([[last, 'last'], 21])
+  })
+
+  test('keeps an oversized segment while it has uncommitted records, or the disk is full', async () => {
+    const { disk, log, resize } = await busyLog()
+    add(log, 'pending')
+    await resize(3)
+    log.commit()
+    disk.totalBytes = disk.usedBytes + 4096
+    await resize(3)
+    expect(log.bytesBefore(log.end)).toBe(64 << 10)
+    expect(() => log.resize(1000)).toThrow('segmentBytes must be at least 8192, got 1000')
+    await log.close()
+  })
+
   test('throws CASKADE_CLOSED from an iteration that begins or continues after the log is closed', async () => {
     const log = await openLog(new PowerCutStorage({ mapped }))
     add(log, 'first')
