@@ -138,6 +138,7 @@ function drawStrong({ seed, nodes, strong = hasStrong(seed) }: SwarmOptions): Pi
     // The model counts writes to the log, not bytes.
     keptBytes: random.pick([0, 20, 1000]),
     checkpointBytes: random.pick([20, 1000]),
+    ...(randomStream(seed, 'early trim').chance(0.5) && { earlyTrim: { bytesMin: 4, liveShare: 0 } }),
     scannedPerTurn: random.pick([1, 1000]),
     // Pieces are so short here that there are many, and the network loses some.
     chunkRetryMs: 50,

@@ -1,5 +1,5 @@
 import { MemoryStore, valueTag } from '@caskade/engine'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { WriteListBuilder } from '../strong/journal/write-list.js'
 import { EngineStrongStore } from './engine-strong-store.js'
 
@@ -10,6 +10,16 @@ test('hidden records belong to their partition, whatever their name is', () => {
     const key = Buffer.concat([store.hiddenPrefix(partition), Buffer.from('{other tag}')])
     expect(store.partitionOf(key, 0, key.length)).toBe(partition)
   }
+})
+
+test('a store with a long write delay is throttled, and the end of its pause wakes the node', async () => {
+  const records = Object.assign(new MemoryStore(), { writeDelayMs: 0 })
+  const onDurable = vi.fn()
+  const store = new EngineStrongStore(records, { partitions: 1, onDurable, onSyncFailed: () => {} })
+  expect(store.isThrottled()).toBe(false)
+  records.writeDelayMs = 500
+  expect(store.isThrottled()).toBe(true)
+  await vi.waitFor(() => expect(onDurable).toHaveBeenCalledOnce())
 })
 
 test('only partitions with a hidden record that does not expire may have locks, also after a start', () => {

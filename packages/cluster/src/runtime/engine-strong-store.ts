@@ -2,6 +2,7 @@ import { type LostKeys, type Store, slotOfKey, wallMsOf } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
+import { WritePause } from '../store/write-pause.js'
 import { BlockCursor } from '../strong/journal/block-format.js'
 import type { Entry } from '../strong/journal/entry.js'
 import type { SaveResult, StrongStore } from '../strong/journal/journal-storage.js'
@@ -33,7 +34,7 @@ export type RecordListener = (
 
 export interface EngineStrongStoreOptions {
   readonly partitions: number
-  /** Called when the durable LSN (`durableTicket`) has advanced, or `damage` has changed. */
+  /** Called when the durable LSN (`durableTicket`) has advanced, `damage` has changed, or a write pause has ended. */
   readonly onDurable: () => void
   readonly onSyncFailed: (error: unknown) => void
   readonly onDiscardFailed?: ((error: unknown) => void) | undefined
@@ -97,6 +98,7 @@ export class EngineStrongStore implements StrongStore {
   /** Called with the key of each collection (such as a hash, list or set) that is written, except for deletions. */
   onCollection: KeyListener | undefined
   readonly #options: EngineStrongStoreOptions
+  readonly #pause: WritePause
   readonly #cursor = new WriteCursor()
   readonly #entries = new BlockCursor()
   /**
@@ -113,6 +115,7 @@ export class EngineStrongStore implements StrongStore {
     store.catalog?.handOver()
     this.sequence = store.stats().sequence
     this.#options = options
+    this.#pause = new WritePause(store, options.onDurable)
     this.fullError = store.keepMargin?.() ?? (() => undefined)
     this.hiddenPrefix = hiddenPrefixes(options.partitions)
     this.#mayHaveLocks = new Array(options.partitions).fill(false)
@@ -129,6 +132,14 @@ export class EngineStrongStore implements StrongStore {
   #findLocks(): void {
     for (const { keyBytes, keyStart, keyEnd, expiresAt } of this.records.borrowRange({ prefix: hiddenKeys }))
       if (expiresAt === 0) this.#mayHaveLocks[this.partitionOf(keyBytes, keyStart, keyEnd)] = true
+  }
+
+  get liveBytes(): number {
+    return this.records.liveBytes
+  }
+
+  isThrottled(): boolean {
+    return this.#pause.isThrottled()
   }
 
   mayHaveLocks(partition: number): boolean {

@@ -323,6 +323,16 @@ export class LogJournal implements JournalStorage {
     this.committedLsn = this.lsn
   }
 
+  resize(fileBytes: number): void {
+    this.commit()
+    this.#log.resize(fileBytes)
+    this.committedLsn = this.lsn
+  }
+
+  bytesBefore(offset: number): number {
+    return this.#log.bytesBefore(offset)
+  }
+
   trimBefore(offset: number): number {
     this.#records.dropBefore(offset)
     this.#begin = Math.max(this.#begin, offset)

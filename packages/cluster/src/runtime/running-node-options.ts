@@ -30,8 +30,8 @@ export interface RunningNodeOptions {
    */
   readonly recordsDirectory?: string
   /**
-   * Engine options for the store that holds the node's own state and the multi-master buckets. `onEvent` and
-   * `encryption` also apply to the journal.
+   * Engine options for the store that holds the node's own state and the multi-master buckets. `onEvent`,
+   * `encryption` and `garbageRatio` also apply to the journal.
    */
   readonly stateOptions?: OpenOptions
   /**

@@ -616,7 +616,7 @@ export class RunningNode extends NodeRequests {
       strong: {
         config: {
           ...defaultStrongConfig,
-          ...journalSizesFor(this.#stores.diskBytes),
+          ...journalSizesFor(this.#stores.diskBytes, this.#options.stateOptions?.garbageRatio),
           ...pace,
           durability: isDurable ? 'machine' : 'process',
         },

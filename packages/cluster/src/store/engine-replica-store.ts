@@ -13,6 +13,7 @@ import {
 } from './replica-store.js'
 import { StoreError } from './store-error.js'
 import { treatmentOf } from './store-error-policy.js'
+import { WritePause } from './write-pause.js'
 
 /**
  * Two reserved partition numbers: one for the node's metadata, and one for the clean-shutdown marker. Real partition
@@ -48,7 +49,7 @@ export const metaOf = (store: Store): Pick<ReplicaStore, 'getMeta'> => ({
 export interface EngineReplicaStoreOptions {
   /**
    * Called when background work has finished: when a `sync` that did not complete immediately has raised
-   * `durableTicket`, and when a `load` has completed.
+   * `durableTicket`, when a `load` has completed, and when a write pause has ended.
    */
   onDurable: () => void
   /** Called after a failed sync. No further write becomes durable, and the engine refuses all writes. */
@@ -74,6 +75,7 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #store: Store
   readonly #options: EngineReplicaStoreOptions
   readonly #fullError: ((checksNow?: boolean) => Error | undefined) | undefined
+  readonly #pause: WritePause
   /** Scratch space for a key with its prefix. */
   readonly #key = Buffer.allocUnsafe(prefixBytes + replicaKeyBytesMax)
   /** The keys for the next `prefetch`, with their prefixes. */
@@ -96,6 +98,7 @@ export class EngineReplicaStore implements ReplicaStore {
     if (!store.capabilities.ordered) throw new RangeError('the store of a node must be ordered: use the LSM store')
     this.#store = store
     this.#options = options
+    this.#pause = new WritePause(store, () => options.onDurable())
     this.#fullError = store.keepMargin?.()
     this.lostUnsynced = this.get(ownPartition, closedMark) === undefined
     this.remove(ownPartition, closedMark)
@@ -117,6 +120,10 @@ export class EngineReplicaStore implements ReplicaStore {
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#store.borrow(this.#key, 0, this.#compose(partition, key))
     return found?.bytes.subarray(found.valueStart, found.valueEnd)
+  }
+
+  isThrottled(): boolean {
+    return this.#pause.isThrottled()
   }
 
   get needsLoads(): boolean {

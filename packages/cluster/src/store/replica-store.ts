@@ -25,6 +25,11 @@ export interface ReplicaStore {
   load(partition: number, key: Uint8Array): RecordLoad | undefined
   /** Whether reads may have to wait for the disk. If false, all records are in memory, and `load` does nothing. */
   readonly needsLoads: boolean
+  /**
+   * Whether writes should wait, because the store's background work is far behind. Further writes succeed, but may block
+   * the event loop. The node gets a turn when the pause has ended.
+   */
+  isThrottled(): boolean
   /** Adds the key `source[start, end)` to the next `prefetch`. Returns whether the batch can take another key. */
   announce?(partition: number, source: Uint8Array, start: number, end: number): boolean
   /** Prefetches the records of the keys passed to `announce`. See `Store.prefetch`. */

@@ -212,6 +212,14 @@ export class ModelJournalStorage implements JournalStorage {
     this.commit()
   }
 
+  resize(): void {
+    this.commit()
+  }
+
+  bytesBefore(offset: number): number {
+    return Math.max(offset - this.#begin, 0)
+  }
+
   trimBefore(offset: number): number {
     this.#changes.splice(0, offset - this.#begin)
     this.#begin = Math.max(this.#begin, offset)
@@ -346,6 +354,9 @@ export class ModelStrongStore implements StrongStore {
   onCollection: ((source: Uint8Array, start: number, end: number) => void) | undefined
 
   isNearlyFull = false
+  liveBytes = 0
+  /** The store is throttled once its `ticket` has reached this number. */
+  throttledFrom: number = Number.POSITIVE_INFINITY
 
   constructor(storage: ModelJournalStorage) {
     this.#storage = storage
@@ -356,6 +367,10 @@ export class ModelStrongStore implements StrongStore {
     let bytes = 0
     for (const [key, { value }] of this.#records) bytes += key.length + value.length
     return bytes
+  }
+
+  isThrottled(): boolean {
+    return this.ticket >= this.throttledFrom
   }
 
   fullError(): Error | undefined {

@@ -108,6 +108,9 @@ export class ModelReplicaStore implements ReplicaStore {
     return this.#borrowed
   }
 
+  /** Tests replace it to throttle the store. */
+  isThrottled = (): boolean => false
+
   get needsLoads(): boolean {
     return this.loadLater !== undefined
   }

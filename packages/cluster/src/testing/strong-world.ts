@@ -11,6 +11,8 @@ export interface StrongWorldOptions {
   readonly hasBlocks?: boolean
   /** Whether replicas repair only their corrupt key ranges (see `beginRepairs`). Such runs also get more corruption. */
   readonly hasRepairs?: boolean
+  /** Whether checkpoints trim all entries that no replica needs, and stores throttle their writers. Needs `hasRepairs`. */
+  readonly isSmall?: boolean
 }
 
 interface InFlight {
@@ -68,8 +70,10 @@ export class StrongWorld extends StrongCluster {
   #isQuiet = false
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
+  /** The chance that a store is throttled in a given millisecond. */
+  #throttleChance: number
 
-  constructor({ seed, modules, hasBlocks, hasRepairs }: StrongWorldOptions) {
+  constructor({ seed, modules, hasBlocks, hasRepairs, isSmall }: StrongWorldOptions) {
     const random = new SeededRandom(seed)
     const rates = Array.from({ length: 1 + random.below(5) }, () => random.pick([0.9, 1, 1.1]))
     const members = rates.map((_, i) => i + 1)
@@ -89,6 +93,7 @@ export class StrongWorld extends StrongCluster {
       checkpointBytes: random.pick([0, 5, 1000]),
       pendingBytesMax: 1 << 20,
       scannedPerTurn: random.pick([1, 1000]),
+      ...(isSmall && { keptBytes: 1000, checkpointBytes: 5, earlyTrim: { bytesMin: 1, liveShare: 0 } }),
     }
     super({ modules, config, rates, owners, clockSkewMs: random.pick([0, 0, 1000]) })
     this.random = random
@@ -108,6 +113,7 @@ export class StrongWorld extends StrongCluster {
     this.#storeRandom = new SeededRandom(seed ^ 0x5ca1ab1e)
     this.#storeFaultChance = this.#storeRandom.pick(hasRepairs ? [0, 0.02, 0.05, 0.2] : [0, 0, 0.01, 0.05])
     if (this.#storeRandom.chance(0.7)) for (const { node } of this.members) node.raiseVersion()
+    this.#throttleChance = isSmall ? this.#storeRandom.pick([0, 0.5, 0.95]) : 0
     if (hasBlocks) this.enableBlocks()
     if (hasRepairs) {
       this.beginRepairs()
@@ -244,6 +250,8 @@ export class StrongWorld extends StrongCluster {
         if (!this.#isQuiet && this.random.chance(0.2)) this.#inEach(() => this.#operate(member, false))
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.storage.completeSync()
         if (!member.storage.syncsImmediately && this.random.chance(this.#syncChance)) member.store.completeSync()
+        if (this.#throttleChance > 0)
+          member.store.throttledFrom = member.store.ticket + Number(!this.#storeRandom.chance(this.#throttleChance))
         member.node.tick(this.clock(member))
       }
     }
@@ -306,6 +314,8 @@ export class StrongWorld extends StrongCluster {
    */
   heal(): void {
     for (const { storage } of this.members) storage.isFull = false
+    this.#throttleChance = 0
+    for (const { store } of this.members) store.throttledFrom = Number.POSITIVE_INFINITY
     this.#lossPercent = 0
     this.#delayMaxMs = 2
     this.#reconnect()

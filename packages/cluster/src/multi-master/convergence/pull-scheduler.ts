@@ -261,7 +261,8 @@ export class PullScheduler {
       const buckets = routes.topology.buckets.filter(isWanted).map(({ number }) => number)
       pass.steps = pullPass(tree, buckets)
       this.#advance(pass, pass.steps.next())
-    } else {
+    } else if (this.#deps.store.isThrottled()) pass.wakeAtMs = nowMs + busyRetryMs
+    else {
       // A resent request keeps its id, so that a slow response to the first attempt still counts.
       pass.requestId ??= this.#nextRequestId++ >>> 0
       pass.wakeAtMs = nowMs + responseTimeoutMs

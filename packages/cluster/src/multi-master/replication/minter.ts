@@ -83,7 +83,7 @@ export class Minter {
     // Reject a forwarded write whose deadline has long passed. Applying it now would give it a current timestamp, so it
     // would overwrite all writes to the key that were made while it was delayed.
     if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
-    if (status === replyStatus.ok && loads.mustWait(message.partition, message.key)) {
+    if (status === replyStatus.ok && loads.mustWaitToWrite(message.partition, message.key)) {
       this.#postpone(from, message, now.monotonicMs + remainingMs, write)
       return
     }
@@ -95,7 +95,7 @@ export class Minter {
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
   }
 
-  /** Defers a forwarded write until its record has been loaded from disk. */
+  /** Defers a forwarded write until its record has been loaded from disk, or the store's pause has ended. */
   #postpone(from: MemberNumber, message: KeyMessage, deadlineMs: number, write: ClientWrite): void {
     this.#deps.loads.postpone(message.key, variableBytesOf(write), deadlineMs, (now) => {
       if (now.monotonicMs >= deadlineMs) this.#messenger.reply(from, message, replyStatus.unavailable)

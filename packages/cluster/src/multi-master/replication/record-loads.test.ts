@@ -51,3 +51,53 @@ test('a disk that hangs delays no read, and its writes fail at their deadline wi
   of.run(10)
   expect(valuesOf(of.get(1, 'key', { level: 'all' }))).toEqual(['old'])
 })
+
+/** Throttles the member's store. The returned function ends the pause. */
+function throttle(of: SmallCluster, member: number): () => void {
+  of.stores[member]!.isThrottled = () => true
+  return () => {
+    of.stores[member]!.isThrottled = () => false
+  }
+}
+
+test('a throttled replica serves reads, and stores the writes of other nodes after its pause', () => {
+  const of = new SmallCluster()
+  of.put(1, 'read', 'old', { level: 'all' })
+  const endPause = throttle(of, 3)
+  const { ticket } = of.stores[3]!
+  const write = of.request(1, { type: 'put', key: text('key'), value: text('new'), level: 'all' })
+  expect(valuesOf(of.get(1, 'read', { level: 'all' }))).toEqual(['old'])
+  of.run(20)
+  expect([of.results.has(write), of.stores[3]!.ticket]).toEqual([false, ticket])
+  endPause()
+  of.run(5)
+  expect(of.results.get(write)?.status).toBe('ok')
+})
+
+test('throttled replicas mint forwarded writes after their pause, in order', () => {
+  const of = new SmallCluster({ nodes: 4 })
+  const ends = [1, 2, 3].map((member) => throttle(of, member))
+  const tickets = () => [1, 2, 3].map((member) => of.stores[member]!.ticket)
+  const before = tickets()
+  const writes = ['first', 'second'].map((value) =>
+    of.request(4, { type: 'put', key: text('key'), value: text(value) }),
+  )
+  of.run(10)
+  expect(tickets()).toEqual(before)
+  for (const end of ends) end()
+  of.resultOf(writes[1]!)
+  expect(valuesOf(of.get(4, 'key'))).toEqual(['second'])
+})
+
+test('a throttled replica lets 1 MiB of writes wait, and gets the others as hints', () => {
+  const of = new SmallCluster()
+  const endPause = throttle(of, 3)
+  const { ticket } = of.stores[3]!
+  const keys = ['a', 'b', 'c', 'd']
+  for (const key of keys) of.put(1, key, 'x'.repeat(600 << 10))
+  endPause()
+  of.run(2)
+  expect(of.stores[3]!.ticket - ticket).toBe(2)
+  of.run(5000)
+  for (const key of keys) expect(valuesOf(of.get(3, key, { level: 'one' }))).toHaveLength(1)
+})

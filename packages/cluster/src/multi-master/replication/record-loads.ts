@@ -7,6 +7,8 @@ import type { ReplicaStore } from '../../store/replica-store.js'
  * synchronously, which applies backpressure.
  */
 const waitingBytesMax = 16 << 20
+/** While the store is throttled, other nodes' new writes are rejected beyond this many bytes of waiting requests. */
+const throttledBytesMax = 1 << 20
 /** Estimated memory use of a waiting request, excluding its key and value. */
 const overheadBytes = 512
 
@@ -18,12 +20,13 @@ interface Waiter {
 
 /**
  * Defers requests whose record must be loaded from disk, so that the event loop does not block. `GetCoordinator`,
- * `Minter` and `Replica` call `mustWait` before they access a record.
+ * `Minter` and `Replica` call `mustWait` before they access a record. The writes of other nodes also wait here while the
+ * store is throttled.
  *
  * Requests for one key keep their order: while any of them waits, later ones queue behind it.
  */
 export class RecordLoads {
-  wakeAtMs = Number.POSITIVE_INFINITY
+  #wakeAtMs = Number.POSITIVE_INFINITY
   readonly #store: ReplicaStore
   /**
    * The requests that wait for a disk read, keyed by `nameOf`. An entry exists from the start of the key's read until
@@ -31,11 +34,36 @@ export class RecordLoads {
    */
   readonly #waiting = new Map<string, Waiter[]>()
   #loaded: string[] = []
+  /** The names in `#waiting` that wait for the end of the store's pause, instead of a disk read. */
+  readonly #throttled: string[] = []
   #bytes = 0
   #earliestDeadlineMs = Number.POSITIVE_INFINITY
 
   constructor(store: ReplicaStore) {
     this.#store = store
+  }
+
+  get wakeAtMs(): number {
+    return this.#hasPauseEnded ? 0 : this.#wakeAtMs
+  }
+
+  get #hasPauseEnded(): boolean {
+    return this.#throttled.length > 0 && !this.#store.isThrottled()
+  }
+
+  /** Whether the store is throttled, and so many requests wait already that a replica should reject further writes. */
+  get isOverloaded(): boolean {
+    return this.#bytes > throttledBytesMax && this.#store.isThrottled()
+  }
+
+  /** Like `mustWait`, but also returns true while the store is throttled. */
+  mustWaitToWrite(partition: number, key: Uint8Array): boolean {
+    if (this.mustWait(partition, key)) return true
+    if (this.#bytes > waitingBytesMax || !this.#store.isThrottled()) return false
+    const name = nameOf(key)
+    this.#waiting.set(name, [])
+    this.#throttled.push(name)
+    return true
   }
 
   /** Starts loading the record if it is not in memory. If this returns true, the caller must call `postpone`. */
@@ -48,7 +76,7 @@ export class RecordLoads {
     this.#waiting.set(name, [])
     load.onEnd = () => {
       this.#loaded.push(name)
-      this.wakeAtMs = 0
+      this.#wakeAtMs = 0
     }
     return true
   }
@@ -62,17 +90,18 @@ export class RecordLoads {
     this.#waiting.get(nameOf(key))!.push({ bytes, deadlineMs, resume })
     this.#bytes += bytes
     this.#earliestDeadlineMs = Math.min(this.#earliestDeadlineMs, deadlineMs)
-    this.wakeAtMs = Math.min(this.wakeAtMs, deadlineMs)
+    this.#wakeAtMs = Math.min(this.#wakeAtMs, deadlineMs)
   }
 
   onTimer(now: Now): void {
     const due = now.monotonicMs >= this.#earliestDeadlineMs ? this.#takeOverdue(now) : []
+    if (this.#hasPauseEnded) this.#loaded = this.#loaded.concat(this.#throttled.splice(0))
     for (const name of this.#loaded) {
       for (const waiter of this.#waiting.get(name)!) due.push(waiter)
       this.#waiting.delete(name)
     }
     this.#loaded = []
-    this.wakeAtMs = this.#earliestDeadlineMs
+    this.#wakeAtMs = this.#earliestDeadlineMs
     for (const { bytes } of due) this.#bytes -= bytes
     invariant(
       this.#waiting.size === 0 ? this.#bytes === 0 : this.#bytes >= 0,

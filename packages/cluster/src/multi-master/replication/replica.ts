@@ -51,7 +51,14 @@ export class Replica {
     const { local, loads, routes } = this.#deps
     const bucket = routes.bucketByNumber(bucketOfKey(message.key))
     let status = checkTopology(this.#deps, message, replicated.hintFor === 0)
-    if (status === replyStatus.ok && replicated.hintFor === 0 && loads.mustWait(message.partition, message.key)) {
+    // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
+    if (status === replyStatus.ok && message.requester === requesterKind.minter && loads.isOverloaded)
+      status = replyStatus.overloaded
+    if (
+      status === replyStatus.ok &&
+      replicated.hintFor === 0 &&
+      loads.mustWaitToWrite(message.partition, message.key)
+    ) {
       this.#postpone(from, message, new Uint8Array(replicated.record))
       return
     }
@@ -70,7 +77,7 @@ export class Replica {
   }
 
   /**
-   * Defers the message until its record has been loaded from disk. The key is copied, because it points into the
+   * Defers the message until its record has been loaded from disk, or the store's pause has ended. The key is copied, because it points into the
    * network receive buffer.
    */
   #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {

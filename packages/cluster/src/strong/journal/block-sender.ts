@@ -321,13 +321,16 @@ export class BlockSender {
 
   // Committing and sending at the end of each event loop turn
 
-  /** Commits and applies the entries that reached a majority in this event loop turn. */
+  /**
+   * Commits and applies the entries that reached a majority in this event loop turn. If the store is throttled, they are
+   * left to `LeaderRole`.
+   */
   commit(): void {
     const acked = this.#ackedSerials
     if (acked.length === 0) return
     this.#ackedSerials = []
     try {
-      this.#data.applyEntries(acked.filter(this.#hasMajority))
+      if (!this.#deps.store.isThrottled()) this.#data.applyEntries(acked.filter(this.#hasMajority))
     } finally {
       for (let i = 0; i < acked.length; i++)
         if (this.#needsProcessing(acked[i]!)) this.#scheduler.markDirty(this.#replicaOf(acked[i]!))

@@ -134,6 +134,7 @@ export function entriesFrom(replicas: readonly Replica[], from: number, bytesMax
   for (const { journal, commit, appliedTime } of replicas) {
     if (appliedTime !== 0 && appliedTime < from) continue
     for (let number = commit; number > 0; number--) {
+      if (number === journal.base && journal.baseTimeMax < from) break
       const entry = journal.entry(number)
       if (entry === undefined || bytes > bytesMax) return undefined
       if (entry.time < from) break

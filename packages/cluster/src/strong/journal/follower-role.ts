@@ -70,9 +70,10 @@ export class FollowerRole {
 
   /**
    * Handles an append, like Raft's AppendEntries: checks the term and the preceding entry, appends and applies entries,
-   * and replies (strong.md, rules 17 to 22).
+   * and replies (strong.md, rules 17 to 22). Returns `'throttled'` without a reply if the store has not taken all
+   * committed entries. The message must then be handled again.
    */
-  onAppend(replica: Replica, from: MemberNumber, message: Append): void {
+  onAppend(replica: Replica, from: MemberNumber, message: Append): 'throttled' | undefined {
     const { term, prevIndex, prevTerm, entries, commit, last, followerBoot, partition } = message
     if (!hasOrderedTerms(prevTerm, entries, term) || !this.#acceptLeader(replica, term, from)) return
     const { journal } = replica
@@ -104,11 +105,14 @@ export class FollowerRole {
     }
     const matchIndex = prevIndex + entries.length
     this.#data.appendEntries(replica, prevIndex, entries)
-    this.#data.apply(replica, Math.min(commit, matchIndex))
+    const end = Math.min(commit, matchIndex)
+    this.#data.apply(replica, end, true)
+    if (replica.commit < end) return 'throttled'
     replica.wasCaughtUp ||= matchIndex >= last
     if (!replica.hasIntactLog && matchIndex >= last && followerBoot === this.#deps.boot)
       this.#regainIntactLog(replica, matchIndex)
     this.#acknowledge(replica, from, matchIndex)
+    return undefined
   }
 
   /**

@@ -83,6 +83,13 @@ export interface JournalStorage {
   /** Starts a new log file, so that `trimBefore` can remove everything written so far. */
   rotate(): void
   /**
+   * Sets the size of the log's files, which are deleted only as a whole. `Infinity` selects the largest size. Call it
+   * periodically, because replacing an oversized file takes several calls.
+   */
+  resize(fileBytes: number): void
+  /** Returns the disk space that `trimBefore(offset)` would free, in bytes. */
+  bytesBefore(offset: number): number
+  /**
    * Logs again the node-wide log records, which belong to no partition, so that they survive a trim. Call it together
    * with the last `save` before `trimBefore`.
    */
@@ -150,6 +157,8 @@ export type BorrowingScan = Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' |
  */
 export interface StrongStore {
   readonly records: RecordReader
+  /** Estimated size of the live records on disk, in bytes. */
+  readonly liveBytes: number
   partitionOf(key: Uint8Array, start: number, end: number): number
   /**
    * Returns the key prefix of the partition's internal (hidden) records, such as locks. All keys with this prefix
@@ -176,6 +185,11 @@ export interface StrongStore {
   readonly durableTicket: number
   /** Starts an fsync, which advances `durableTicket` immediately or later. */
   sync(): void
+  /**
+   * Whether writes should wait, because the store's background work is far behind. Further writes succeed, but may block
+   * the event loop. The node gets a turn when the pause has ended.
+   */
+  isThrottled(): boolean
   /** Deletes a record of a partition whose data this node is discarding. */
   remove(key: Uint8Array, start: number, end: number): void
   /**

@@ -689,11 +689,11 @@ export class LeaderRole {
 
   /**
    * Commits and applies the entries that a majority has, provided that the last of them is of the current term
-   * (strong.md, rule 21).
+   * (strong.md, rule 21). While the store is throttled, they wait, and so do their clients.
    */
   maybeCommit(replica: Replica, leaderState: LeaderState): void {
     const { journal, commit } = replica
-    if (journal.last === commit) return
+    if (journal.last === commit || this.#deps.store.isThrottled()) return
     const end = this.quorumMatchIndex(replica, leaderState)
     if (end <= commit || journal.termAt(end) !== leaderState.term) return
     const { owners } = leaderState.partitionConfig
@@ -713,7 +713,8 @@ export class LeaderRole {
       replica.isRejoining = false
       replica.leaderCommit = 0
     }
-    this.#data.apply(replica, end)
+    // Commit the term's first entry without a pause, so that a loss is reported only once.
+    this.#data.apply(replica, end, commit >= leaderState.termStartIndex)
   }
 
   /** Returns the highest index that a majority of the voting replicas has. */

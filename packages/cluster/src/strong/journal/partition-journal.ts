@@ -31,6 +31,8 @@ export class PartitionJournal {
   #recentEnd = 0
   /** Index of the entry whose read last failed, or 0. `Healing` resets it when it handles the failure. */
   unreadable = 0
+  /** An upper bound on the times of the entries up to `base`, or `Infinity` if none is known. */
+  baseTimeMax: number = Number.POSITIVE_INFINITY
 
   constructor(storage: Pick<JournalStorage, 'read'>) {
     this.#storage = storage
@@ -180,9 +182,12 @@ export class PartitionJournal {
     this.#findLastTerm()
   }
 
-  /** Trims the leading entries whose log offsets are below `offset`. */
-  trimBefore(offset: number): void {
-    this.trimUpTo(this.lastBefore(offset))
+  /** Trims the leading entries whose log offsets are below `offset`. `timeMax` bounds their times, unless it is 0. */
+  trimBefore(offset: number, timeMax = 0): void {
+    const number = this.lastBefore(offset)
+    if (number === this.#base) return
+    this.trimUpTo(number)
+    if (timeMax > 0) this.baseTimeMax = timeMax
   }
 
   /** Returns the index of the last entry that `trimBefore` would remove, or `base` if there is none. */
@@ -198,6 +203,7 @@ export class PartitionJournal {
     this.#baseTerm = this.termAt(number)!
     this.#offsets.dropFirst(number - this.#base)
     this.#base = number
+    this.baseTimeMax = Number.POSITIVE_INFINITY
     this.#terms = this.#terms.filter((begin) => begin.number > number)
   }
 
@@ -205,6 +211,7 @@ export class PartitionJournal {
   reset(base: EntryId): void {
     this.#base = base.number
     this.#baseTerm = base.term
+    this.baseTimeMax = Number.POSITIVE_INFINITY
     this.#last = base.number
     this.#table.setOffsets(this.#partition, new OffsetList())
     this.#terms = []

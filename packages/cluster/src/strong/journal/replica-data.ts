@@ -4,6 +4,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import { storeErrorCode } from '../../store/store-error.js'
 import type { Backlog } from './backlog.js'
 import { entryHeaderBytes, paddedBytes } from './block-format.js'
+import { EarlyTrim } from './early-trim.js'
 import { type Entry, type EntryId, NumberedEntry, noEntry, type SealedEntry, writesLength } from './entry.js'
 import { isHealing } from './healing.js'
 import { allKeys, coarsened } from './key-ranges.js'
@@ -47,6 +48,7 @@ export class ReplicaData {
    */
   #checkpointLsn = 0
   readonly #backlog: Backlog
+  readonly #earlyTrim: EarlyTrim
   /** Offset to trim the log to, once the backlog has copied the entries that other replicas need. */
   #trimOffset: number | undefined
   /** Whether `dropLog` has asked to delete the corrupt log. That starts when no checkpoint is in progress. */
@@ -55,12 +57,13 @@ export class ReplicaData {
   readonly #times: ReservedTimes
   /**
    * The log offset and total bytes written at each recent checkpoint, oldest first. The log may be trimmed up to the
-   * first element. Checkpoints before that one have been removed from the list.
+   * first element, and further by `EarlyTrim`. Checkpoints before that one have been removed from the list.
    */
   #checkpointMarks: { readonly offset: number; readonly written: number }[]
 
   constructor(deps: StrongDeps, replicas: readonly (Replica | undefined)[], backlog: Backlog) {
     this.#backlog = backlog
+    this.#earlyTrim = new EarlyTrim(deps, replicas, backlog)
     this.#deps = deps
     this.#replicas = replicas
     this.#times = new ReservedTimes(deps.storage)
@@ -284,8 +287,11 @@ export class ReplicaData {
     journal.truncateAfter(number)
   }
 
-  /** Advances the commit index to `end`, applies the newly committed entries, and answers their commands. */
-  apply(replica: Replica, end: number): void {
+  /**
+   * Advances the commit index to `end`, applies the newly committed entries, and answers their commands. With `yields`,
+   * it stops after the entry at which the store becomes throttled.
+   */
+  apply(replica: Replica, end: number, yields = false): void {
     if (end <= replica.commit) return
     const { partition, journal } = replica
     invariant(
@@ -305,6 +311,7 @@ export class ReplicaData {
       const entry = journal.entry(number)!
       store.apply(partition, number, entry)
       this.#recordApplied(replica, number, entry)
+      if (yields && store.isThrottled()) break
     }
     this.#endApplying(replica)
   }
@@ -554,6 +561,11 @@ export class ReplicaData {
     this.#isDropping = true
   }
 
+  /** Adapts the log's size to the store and the write rate. Call it with each heartbeat. */
+  resizeLog(): void {
+    this.#earlyTrim.poll()
+  }
+
   /**
    * Advances checkpointing by one step. Call it in each event loop turn. A checkpoint fsyncs the store and logs each
    * partition's applied entry. Earlier entries are then needed only by other replicas, and the oldest part of the log
@@ -567,7 +579,11 @@ export class ReplicaData {
     if (this.#trimOffset !== undefined) this.#trim(this.#trimOffset)
     else if (this.#checkpointLsn > 0) this.#beginTrim()
     else if (this.#pendingCheckpoint !== undefined) this.#finishCheckpoint(this.#pendingCheckpoint)
-    else if (this.#isDropDue || storage.written - this.#checkpointMarks.at(-1)!.written > bytesMax) {
+    else if (
+      this.#isDropDue ||
+      this.#earlyTrim.isDue ||
+      storage.written - this.#checkpointMarks.at(-1)!.written > bytesMax
+    ) {
       if (this.#isDropDue) this.#beginDrop()
       const applied = new Map<Replica, EntryId>()
       for (const replica of this.#replicas)
@@ -622,11 +638,15 @@ export class ReplicaData {
   #beginTrim(): void {
     const { storage, config } = this.#deps
     if (storage.syncedLsn < this.#checkpointLsn) return
+    const trimsEarly = this.#earlyTrim.isEnabled
+    if (trimsEarly && this.#backlog.positions.isWaiting) return
     this.#checkpointLsn = 0
     const kept = this.#checkpointMarks.findLastIndex(({ written }) => storage.written - written >= config.keptBytes)
-    if (kept < 0) return
+    if (kept < 0 && !trimsEarly) return
     this.#checkpointMarks.splice(0, kept)
-    let { offset } = this.#checkpointMarks[0]!
+    let offset = kept < 0 ? 0 : this.#checkpointMarks[0]!.offset
+    if (trimsEarly)
+      offset = Math.max(offset, Math.min(this.#earlyTrim.neededOffset(), this.#checkpointMarks.at(-1)!.offset))
     for (const replica of this.#replicas)
       if (replica !== undefined)
         offset = Math.min(offset, replica.journal.offsetAfter(replica.lastSynced.number) ?? offset)
@@ -643,7 +663,8 @@ export class ReplicaData {
     if (this.#isDropDue) return
     for (const replica of this.#replicas) if (replica !== undefined) checkTrim(replica, offset)
     const begin = this.#deps.storage.trimBefore(offset)
-    for (const replica of this.#replicas) replica?.journal.trimBefore(begin)
+    for (const replica of this.#replicas) replica?.journal.trimBefore(begin, replica.appliedTime)
+    this.#earlyTrim.isDue = false
     this.#isDropping = false
   }
 }

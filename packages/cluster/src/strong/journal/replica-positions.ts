@@ -16,6 +16,8 @@ export class ReplicaPositions {
    * responded counts as missing all entries.
    */
   readonly #numbers = new Map<MemberNumber, readonly number[]>()
+  /** The responses as they arrived, in which index 0 stands for a member that needs or is receiving a snapshot. */
+  readonly #responses = new Map<MemberNumber, readonly number[]>()
   /** Members for which the backlog keeps no entries until they next report how far their journals reach. */
   readonly #ignored = new Set<MemberNumber>()
   #awaited = new Set<MemberNumber>()
@@ -64,8 +66,14 @@ export class ReplicaPositions {
       (replica, partition) => message.applied[partition] || (replica?.commit ?? 0),
     )
     this.#numbers.set(from, numbers)
+    this.#responses.set(from, message.applied)
     this.#awaited.delete(from)
     this.#ignored.delete(from)
+  }
+
+  /** Returns the last entry that the member has reported having on disk, or 0. */
+  reported(member: MemberNumber, partition: number): number {
+    return this.#responses.get(member)?.[partition] ?? 0
   }
 
   /**

@@ -10,7 +10,18 @@ test.each([
   [1024, 16],
   [100, 16],
 ])('a disk of %i MiB keeps %i MiB of the journal', (disk, kept) => {
-  expect(journalSizesFor(disk * mebibyte)).toEqual({ keptBytes: kept * mebibyte, checkpointBytes: kept * mebibyte })
+  expect(journalSizesFor(disk * mebibyte)).toEqual({
+    keptBytes: kept * mebibyte,
+    checkpointBytes: kept * mebibyte,
+    earlyTrim: { bytesMin: 4 * mebibyte, liveShare: 0.7 / 32 },
+  })
+})
+
+test('the garbage ratio scales the journal, and an unlimited one fixes its sizes', () => {
+  expect([2, Infinity].map((ratio) => journalSizesFor(Infinity, ratio).earlyTrim?.liveShare)).toEqual([
+    1 / 16,
+    undefined,
+  ])
 })
 
 test('the defaults are those of docs/cluster/strong.md', () => {

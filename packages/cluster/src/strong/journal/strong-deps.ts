@@ -1,7 +1,9 @@
 import type { Catalog } from '@caskade/engine'
+import { defaultSizingLimits } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { PaceConfig } from '../../rebalance/planned-pace.js'
+import type { EarlyTrimConfig } from './journal-size-policy.js'
 import type { JournalStorage, SaveResult, StrongStore } from './journal-storage.js'
 import type { LeaseConfig, Leases } from './leases.js'
 import type { PartitionTable } from './partition-table.js'
@@ -20,10 +22,15 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
   readonly chunkRetryMs: number
   /** Approximate maximum size of the entries in one message, and of the entries in flight to a lagging node. */
   readonly messageBytes: number
-  /** Bytes of log retained for lagging replicas. Older entries go to the `Backlog`. */
+  /**
+   * Bytes of log retained for lagging replicas. Older entries go to the `Backlog`. With `earlyTrim`, a small node retains
+   * them only while a replica is missing them.
+   */
   readonly keptBytes: number
   /** Bytes of log writes between two checkpoints, each of which trims the oldest part of the log. */
   readonly checkpointBytes: number
+  /** Lets the log of a small node follow its data and its writes. See `EarlyTrim`. If absent, the two sizes are fixed. */
+  readonly earlyTrim?: EarlyTrimConfig | undefined
   /** Maximum bytes of uncommitted entries per partition. Beyond that, `StrongNode.begin` refuses further commands. */
   readonly pendingBytesMax: number
   /**
@@ -119,13 +126,18 @@ export const defaultStrongConfig: StrongConfig = {
 
 /**
  * Returns the journal's size settings for a disk of this size. On a disk smaller than 4 GiB the journal is kept
- * shorter, to leave more space for records.
+ * shorter, to leave more space for records. `garbageRatio` is the engine's option.
  */
-export function journalSizesFor(diskBytes: number): Pick<StrongConfig, 'keptBytes' | 'checkpointBytes'> {
+export function journalSizesFor(
+  diskBytes: number,
+  garbageRatio: number = defaultSizingLimits.garbageRatio,
+): Pick<StrongConfig, 'keptBytes' | 'checkpointBytes' | 'earlyTrim'> {
   const fitted = (bytes: number): number => Math.min(bytes, Math.max(Math.floor(diskBytes / 64), bytes / 4))
   return {
     keptBytes: fitted(defaultStrongConfig.keptBytes),
     checkpointBytes: fitted(defaultStrongConfig.checkpointBytes),
+    // At the default ratio, this share of the live data gives a node with 1.5 GiB the fixed sizes.
+    earlyTrim: Number.isFinite(garbageRatio) ? { bytesMin: 4 << 20, liveShare: garbageRatio / 32 } : undefined,
   }
 }
 

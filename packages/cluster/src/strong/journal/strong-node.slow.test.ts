@@ -24,6 +24,13 @@ test('random histories with repairs in place and backlogs keep every promise', (
     expect(() => runStrongHistory({ seed, hasRepairs: true, hasBlocks: seed % 2 === 0 }), `seed ${seed}`).not.toThrow()
 })
 
+test('random histories with early trims and throttled stores keep every promise', () => {
+  for (let seed = 1; seed <= rounds(600, 20); seed++) {
+    const options = { seed, hasRepairs: true, hasBlocks: seed % 2 === 0, isSmall: true }
+    expect(() => runStrongHistory(options), `seed ${seed}`).not.toThrow()
+  }
+})
+
 test('an owner that is only sent entries that it has forgotten gets later ones', () => {
   expect(() => runStrongHistory({ seed: 483 })).not.toThrow()
 })

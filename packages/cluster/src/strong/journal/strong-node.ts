@@ -10,6 +10,7 @@ import { BlockReceiver } from './block-receiver.js'
 import { BlockSender } from './block-sender.js'
 import { ClosedTimeTracker, entriesFrom } from './closed-time-tracker.js'
 import { CommandView, type RecordView } from './command-view.js'
+import { DeferredMessages, type WriteMessage } from './deferred-messages.js'
 import { type Entry, writesLength } from './entry.js'
 import { FollowerRole } from './follower-role.js'
 import { Healing, isHealing } from './healing.js'
@@ -119,6 +120,7 @@ export class StrongNode {
   readonly lastCopySaver: LastCopySaver
   readonly #scheduler: ReplicaScheduler
   readonly #queues: MessageQueues
+  readonly #deferred: DeferredMessages
   readonly #startupTimes: readonly number[]
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -169,6 +171,7 @@ export class StrongNode {
     }
     this.#deps = deps
     this.#queues = new MessageQueues(storage, sink)
+    this.#deferred = new DeferredMessages(deps, (from, message) => this.#onWriteMessage(from, message))
     this.#passes = new StorePasses(store, config.passBytesPerSecond)
     this.#localView = new CommandView(store.records)
     this.backlog = new Backlog(deps, this.#replicas, backlog)
@@ -609,6 +612,7 @@ export class StrongNode {
         ringEntries: table.ring.size,
         storePassReaders: this.#passes.readerCount,
         unsyncedMessages: this.#queues.waitingCount,
+        deferredBytes: this.#deferred.bytes,
         backlogBytes: this.backlog.bytes,
       },
     ])
@@ -752,9 +756,10 @@ export class StrongNode {
   /** The monotonic time at which `tick` must be called even without any input. */
   get wakeAtMs(): number {
     const { leaseMs } = this.#deps.config
-    if (this.#scheduler.hasInput) return 0
+    const isThrottled = this.#deps.store.isThrottled()
+    if (this.#scheduler.hasInput || (this.#deferred.bytes > 0 && !isThrottled)) return 0
     const passAtMs =
-      this.refusals.isPausing || this.isHealing
+      this.refusals.isPausing || this.isHealing || isThrottled
         ? Number.POSITIVE_INFINITY
         : Math.min(Math.max(this.#passes.wakeAtMs, this.refusals.passesResumeAtMs), this.repair.wakeAtMs)
     const { nextPollAtMs } = this.#scheduler
@@ -778,9 +783,8 @@ export class StrongNode {
     for (const message of messages) {
       const { kind } = message
       try {
-        if (kind === 'block') this.#onBlock(from, message)
+        if (kind === 'block' || kind === 'append' || kind === 'snapshotChunk') this.#deferred.receive(from, message)
         else if (kind === 'blockAck') this.#blockSender.onBlockAck(from, message)
-        else if (kind === 'append') this.#onAppend(from, message)
         else if (kind === 'appendAck') this.#onAppendAck(from, message)
         else if (kind === 'timeFloor') this.closedTime.onTimeFloor(from, message)
         else if (kind === 'timeFloorAck') this.closedTime.onTimeFloorAck(from, message)
@@ -805,6 +809,18 @@ export class StrongNode {
     return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#deps.storage))
   }
 
+  /** Returns false if the message must be handled again, because the store has become throttled. */
+  #onWriteMessage(from: MemberNumber, message: WriteMessage): boolean {
+    try {
+      if (message.kind === 'append') return this.#onAppend(from, message) !== 'throttled'
+      if (message.kind === 'block') this.#onBlock(from, message)
+      else this.#receivePartitionMessage(from, message)
+    } catch (error) {
+      this.refusals.onError(error)
+    }
+    return true
+  }
+
   #onBlock(from: MemberNumber, block: Block): void {
     if (!this.#acceptsEntries) return
     const { acceptedEntries } = this.#blockReceiver
@@ -825,7 +841,7 @@ export class StrongNode {
     return !this.admitsCopy(bytes, hasRecords, this.#deps.now)
   }
 
-  #onAppend(from: MemberNumber, message: Append): void {
+  #onAppend(from: MemberNumber, message: Append): 'throttled' | undefined {
     if (!this.#acceptsEntries) return
     const replica = this.#replicaOf(message.partition)
     if (this.#pausesCopy(replica, message)) return
@@ -833,9 +849,10 @@ export class StrongNode {
     // records, although the store may soon report that only a few keys are affected.
     if (replica.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
-    this.#followerRole.onAppend(replica, from, message)
+    const result = this.#followerRole.onAppend(replica, from, message)
     // An append usually changes only the journal and the records, so `ReplicaScheduler` need not process the partition.
     if (replica.partial || !replica.isInConfig) this.#scheduler.markDirty(replica)
+    return result
   }
 
   #onAppendAck(from: MemberNumber, { partition, term, matchIndex, applied }: AppendAck): void {
@@ -870,8 +887,9 @@ export class StrongNode {
    */
   tick(now: Now): void {
     this.#deps.now = now
-    const { config, storage } = this.#deps
-    if (!this.refusals.isPausing && !this.isHealing) this.refusals.attempt(() => this.#scan())
+    const { config, storage, store } = this.#deps
+    const isThrottled = store.isThrottled()
+    if (!this.refusals.isPausing && !this.isHealing && !isThrottled) this.refusals.attempt(() => this.#scan())
     if (this.#healing.hasWork) this.refusals.attempt(() => this.#healing.work())
     const { syncedLsn } = storage
     this.#scheduler.pollActive(syncedLsn)
@@ -880,6 +898,8 @@ export class StrongNode {
     this.refusals.attempt(() => this.#blockSender.commit())
     this.#blockSender.send()
     const needsSync = this.#scheduler.endTurn(isLogWritten, syncedLsn)
+    // Deferred messages come after this node's own commits, but make progress even if those have throttled the store.
+    if (!isThrottled) this.#deferred.resume()
     this.#tickHeartbeat()
     this.refusals.attempt(() => this.#data.trimLog())
     if (!this.refusals.attempt(() => storage.commit())) return
@@ -917,6 +937,7 @@ export class StrongNode {
     this.#heartbeatAtMs = now.monotonicMs
     this.refusals.fullError()
     if (this.#replicas.length > 0) this.refusals.attempt(() => this.#data.reserveTimes())
+    this.refusals.attempt(() => this.#data.resizeLog())
     // Retry raising the journal version, in case the disk refused it earlier.
     this.raiseVersion(this.#version)
     this.#passes.promote()

@@ -1,0 +1,23 @@
+import { expect, test, vi } from 'vitest'
+import { WritePause } from './write-pause.js'
+
+test('one pause at a time is taken from half a second of delay, and its end is reported', async () => {
+  let end = () => {}
+  const backpressure = vi.fn(
+    () =>
+      new Promise<void>((resolve) => {
+        end = resolve
+      }),
+  )
+  const store = { writeDelayMs: 499, backpressure }
+  const onEnd = vi.fn()
+  const pause = new WritePause(store, onEnd)
+  expect(pause.isThrottled()).toBe(false)
+  store.writeDelayMs = 500
+  expect([pause.isThrottled(), pause.isThrottled()]).toEqual([true, true])
+  store.writeDelayMs = 475
+  expect([pause.isThrottled(), backpressure.mock.calls.length]).toEqual([true, 1])
+  end()
+  await vi.waitFor(() => expect(onEnd).toHaveBeenCalledOnce())
+  expect(pause.isThrottled()).toBe(false)
+})
