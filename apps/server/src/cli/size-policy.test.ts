@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { measured } from './size-figures.js'
 import {
   cpuUsPerOp,
+  diskOfNode,
   type MachineRequirements,
   machineRequirements,
   machinesFor,
@@ -74,6 +75,18 @@ test('rewrites are those of the simulation at its sizes, and lie between them el
   expect(rewrites(0)).toBe(simulated[0]![1])
   expect(rewrites(Math.sqrt(1e8 * 2e8))).toBeCloseTo((rewrites(1e8) + rewrites(2e8)) / 2)
   expect(rewrites(1e9)).toBeGreaterThan(rewrites(5e8))
+})
+
+test.each([
+  [0, 256],
+  [5, 273.5],
+  [512, 2048],
+  [1536, 5632],
+  [2048, 7168],
+  [2560, 7168],
+  [4096, 10_240],
+])('a node with %i MiB of data needs %d MiB of disk', (data, disk) => {
+  expect(diskOfNode(data * 2 ** 20)).toBe(disk * 2 ** 20)
 })
 
 test('the disk has room for twice the writes that an absent machine misses, up to the limit', () => {

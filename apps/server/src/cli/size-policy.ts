@@ -53,14 +53,20 @@ const httpKeyBytes = 40
 export const causalityBytes = 51
 /** Space amplification from the sorted runs above the last level, which hold newer versions of its records. */
 const tablesFactor = 1.25
-/** Disk space per byte of data: the SSTables, plus room for compactions and rebalancing. */
+/** Disk space per byte of data in a large store: the SSTables, plus room for compactions and rebalancing. */
 const diskFactor = tablesFactor + 1
+/** The peak disk use of a small store, per byte of data. It applies up to `smallStoreBytes`. */
+const smallDiskFactor = 3
+const smallStoreBytes = 2 ** 31
 /** Tables in a full level 0: four trigger a compaction, and one more is flushed while it runs. */
 const level0Tables = 5
 /** Maximum size of the hinted handoff data that a node keeps for absent replicas of multi-master records. */
 const { hintBytesMax } = defaultNodeConfig
-/** Fixed disk space per node, for its write-ahead logs and replicated logs. */
-const nodeDiskBytes = 2 ** 30
+/**
+ * Disk space per node for its write-ahead logs, its replicated log and the free space that it keeps. These grow with the
+ * data and the disk.
+ */
+const [logDiskBytesMin, logDiskBytesMax] = [256 << 20, 2 ** 30]
 
 export interface Workload {
   readonly keys: number
@@ -179,6 +185,12 @@ export function memoryOfNode(nodeDataBytes: number): number {
   return memoryForTables(sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes))
 }
 
+/** Returns the disk space that a node needs at its peak, without a backlog. */
+export function diskOfNode(nodeDataBytes: number): number {
+  const storeBytes = Math.max(smallDiskFactor * Math.min(nodeDataBytes, smallStoreBytes), diskFactor * nodeDataBytes)
+  return storeBytes + Math.min(logDiskBytesMin + nodeDataBytes / 2, logDiskBytesMax)
+}
+
 /** Returns how many machines may fail. The remaining machines need the capacity to take over. */
 export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
 
@@ -258,7 +270,7 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   return {
     cores,
     memoryBytes: memoryOfMachine(workload, machines, cores),
-    diskBytes: Math.ceil(dataBytes * diskFactor) + cores * nodeDiskBytes + backlogDiskBytes,
+    diskBytes: Math.ceil(cores * diskOfNode(dataBytes / cores)) + backlogDiskBytes,
     backlogDiskBytes,
     networkBytesPerSecond: Math.ceil(
       (opsPerSecond * transfers * (recordBytes + sentBytes + recordOverheadOf(workload)) + opsPerSecond * httpBytes) /

@@ -104,7 +104,7 @@ export class DiskSpace {
     if (free >= needed) this.#toleratedFrom = undefined
     const accepts = free >= needed || (!wasRefused && this.#toleratesShortage(disk, needed))
     this.refusal = accepts ? undefined : refusalOf(this.#directory, free, needed)
-    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#consumer.debtBytes()) : 0
+    this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#consumer.debtBytes(), neededMin) : 0
     if (wasRefused) this.reserve(true)
     return this.refusal !== undefined && !wasRefused
   }

@@ -10,19 +10,21 @@ const delayMsMax = 1000
 const delayMsAtHalf = 12
 
 /**
- * Returns the headroom below which writers are throttled: a third of the disk, and at most 512 MiB. The headroom is the
- * disk space that can still be used before puts are rejected.
+ * Returns the headroom below which writers are throttled: from 80 MiB for a small store to 512 MiB for a large one, and
+ * at most a third of the disk. The headroom is the disk space that can still be used before puts are rejected.
  */
-const throttledHeadroomBytes = ({ total }: DiskBytes): number => Math.min(total / 3, 512 << 20)
+const throttledHeadroomBytes = ({ total }: DiskBytes, neededBytes: number): number =>
+  Math.min(total / 3, Math.max(8 * neededBytes, 80 << 20), 512 << 20)
 
 /**
  * Returns the write delay for a nearly full disk, in milliseconds per MiB. `headroomBytes` is the disk space that can
  * still be used before puts are rejected. The delay grows as that space shrinks, until writers use space no faster than
- * eviction, expiry and compaction free it.
+ * eviction, expiry and compaction free it. `neededBytes` is the temporary space of background work.
  */
-export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number): number {
+export function spaceDelayPerMiB(disk: DiskBytes, headroomBytes: number, neededBytes: number): number {
   if (headroomBytes <= 0) return delayMsMax
-  return Math.min(Math.max(delayMsAtHalf * (throttledHeadroomBytes(disk) / headroomBytes - 1), 0), delayMsMax)
+  const throttledBytes = throttledHeadroomBytes(disk, neededBytes)
+  return Math.min(Math.max(delayMsAtHalf * (throttledBytes / headroomBytes - 1), 0), delayMsMax)
 }
 
 /**

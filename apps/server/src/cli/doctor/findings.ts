@@ -20,7 +20,9 @@ import { userFindings } from './user-findings.js'
 
 export const topics = ['cluster', 'addresses', 'tls', 'users', 'clocks', 'disks', 'limits', 'programs'] as const
 
-const freeBytesMin = 2 ** 30
+/** Returns the free space that a node needs for the garbage and the logs of a peak, and for compactions and copies. */
+const freeBytesFor = (dataBytes: number): number =>
+  Math.max(Math.min((128 << 20) + 2 * dataBytes, 2 ** 30), dataBytes / 4)
 const syncMsMax = 100
 /** File descriptors that a node needs besides client connections: for SSTables, log segments and peer connections. */
 const filesBesidesClients = 1000
@@ -188,10 +190,10 @@ function* diskFindings({
       `Node ${node} cannot write to ${directory}: ${writeFailure}.`,
       'Free some space. If there is enough, check the disk and the permissions, and restart the node.',
     )
-  if (freeBytes < Math.max(freeBytesMin, dataBytes / 4))
+  if (freeBytes < freeBytesFor(dataBytes))
     yield warning(
       `Node ${node} has ${bytesText(freeBytes)} free for its ${bytesText(dataBytes)} in ${directory}.`,
-      'Keep a quarter of the data free, and at least 1 GiB: compactions and copies from other nodes need room.',
+      `Keep ${bytesText(freeBytesFor(dataBytes))} free: compactions and copies from other nodes need room.`,
     )
   if (fileSystem !== 'other') {
     const where = fileSystem === 'memory' ? 'in memory, and is lost when the machine stops' : 'on a network file system'
