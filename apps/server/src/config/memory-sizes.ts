@@ -51,12 +51,11 @@ export const warmupBytesFor = (memoryBytes: number): number =>
 
 /** Returns a size setting's explicit value, or else its default for the memory limit. */
 export function sizeFrom(config: Config, name: (typeof sizedSettings)[number]): number {
-  const isGiven = (setting: typeof name) => config.resolved.get(setting)?.from !== undefined
-  if (isGiven(name)) return config.number(name)
+  if (config.isGiven(name)) return config.number(name)
   const memory = memoryFrom(config)
   if (name === 'mapped-bytes') return mappedBytesFor(memory)
   if (name === 'warmup-bytes') return warmupBytesFor(memory)
   if (name === 'cache-bytes' && hasEncryption(config)) return sizeForMemory(encryptedCacheBytes, memory)
   if (name !== 'memtable-bytes-max') return sizeForMemory(config.number(name), memory)
-  return isGiven('memtable-bytes') ? config.number('memtable-bytes') : memtableBytesMaxFor(memory)
+  return config.isGiven('memtable-bytes') ? config.number('memtable-bytes') : memtableBytesMaxFor(memory)
 }

@@ -62,10 +62,22 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   memoryLimitBytes: number
   /**
-   * Size of a memtable and its write-ahead log segment, in bytes.
+   * How much garbage (overwritten, deleted or expired records) the node's stores may hold per byte of live data, from
+   * 0.1. It also scales the journal. With `Infinity`, all files have their full size, however little data there is.
+   * @default 0.7
+   */
+  garbageRatio?: number | undefined
+  /**
+   * Size of a memtable and its write-ahead log segment, in bytes. Unless this option is given, a store with little data
+   * uses smaller ones, from 4 MiB.
    * @default 64 MiB, or less if `memoryLimitBytes` is below 2 GiB
    */
   memtableBytes: number
+  /**
+   * Whether `memtableBytes` is a default. The node sets it, so that its effective configuration can start another node.
+   * @default true unless `memtableBytes` is given
+   */
+  hasDefaultMemtable?: boolean
   /**
    * Size in bytes to which the memtable may grow in a large store.
    * @default `memtableBytes` if that is given, otherwise the smaller of 256 MiB and 1/32 of `memoryLimitBytes`
@@ -388,6 +400,7 @@ const text = (name: string) => settingNamed.get(name)?.default as string
  */
 export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
   const memory = given.memoryLimitBytes ?? memoryLimitBytes()
+  const memtableBytes = sizeForMemory(number('memtable-bytes'), memory)
   return {
     dataDir: text('data-dir'),
     backupDir: undefined,
@@ -395,7 +408,8 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     durability: 'os',
     syncIntervalMs: number('sync-interval-ms'),
     memoryLimitBytes: memory,
-    memtableBytes: sizeForMemory(number('memtable-bytes'), memory),
+    garbageRatio: number('garbage-ratio'),
+    memtableBytes,
     memtableBytesMax: given.memtableBytes ?? memtableBytesMaxFor(memory),
     mappedBytes: mappedBytesFor(memory),
     warmupBytes: warmupBytesFor(memory),
@@ -437,6 +451,8 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     clock: () => (given.runtime ?? realRuntime).wallMs(),
     runtime: realRuntime,
     ...given,
+    hasDefaultMemtable:
+      given.memtableBytes === undefined || (given.hasDefaultMemtable === true && given.memtableBytes === memtableBytes),
     ...(given.replicas !== undefined && { replicas: replicationFactorOf(given.replicas) }),
   }
 }
@@ -450,7 +466,8 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     durability: config.text('durability') as Durability,
     syncIntervalMs: config.number('sync-interval-ms'),
     memoryLimitBytes: memoryFrom(config),
-    memtableBytes: sizeFrom(config, 'memtable-bytes'),
+    garbageRatio: garbageRatioFrom(config),
+    ...(config.isGiven('memtable-bytes') && { memtableBytes: config.number('memtable-bytes') }),
     memtableBytesMax: sizeFrom(config, 'memtable-bytes-max'),
     mappedBytes: sizeFrom(config, 'mapped-bytes'),
     warmupBytes: sizeFrom(config, 'warmup-bytes'),
@@ -586,6 +603,11 @@ function advertisedFrom(config: Config, setting: SettingName): string | undefine
     throw new ConfigError(`--${setting} takes an address that others can connect to, not ${text}`)
   return text
 }
+
+const garbageRatioFrom = (config: Config): number =>
+  config.resolved.get('garbage-ratio')?.value === 'unlimited'
+    ? Number.POSITIVE_INFINITY
+    : config.number('garbage-ratio')
 
 function keyspaceEventsFrom(config: Config): string {
   const text = config.optionalText('notify-keyspace-events') ?? ''

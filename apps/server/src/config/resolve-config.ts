@@ -129,6 +129,11 @@ export class Config {
     return this.#value(name) !== undefined
   }
 
+  /** Whether a flag, a variable or the config file has set the value, as opposed to a default. */
+  isGiven(name: SettingName): boolean {
+    return this.resolved.get(name)?.from !== undefined
+  }
+
   text(name: SettingName): string {
     const value = this.#value(name)
     if (typeof value !== 'string') throw new ConfigError(`${name} is not set`)

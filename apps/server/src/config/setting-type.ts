@@ -4,6 +4,7 @@ export type SettingType =
   | 'integer'
   | 'count'
   | 'number'
+  | 'ratio'
   | 'bytes'
   | 'port'
   | 'boolean'
@@ -26,6 +27,8 @@ export function describeType(type: SettingType, min = 0): string {
       return 'a whole number or auto'
     case 'number':
       return 'a number'
+    case 'ratio':
+      return 'a number or unlimited'
     case 'bytes':
       return 'a number of bytes, such as 1048576, 64MiB or 512k'
     case 'port':
@@ -59,6 +62,9 @@ export function parseSetting(type: SettingType, input: unknown): SettingValue | 
       const value = /^\d+(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN
       return Number.isFinite(value) ? value : undefined
     }
+    case 'ratio':
+      // Keep the word instead of `Infinity`, which JSON cannot express.
+      return /^(?:unlimited|infinity)$/i.test(text) ? 'unlimited' : parseSetting('number', text)
     case 'bytes': {
       const match = /^(\d+(?:\.\d+)?) ?([kmg]?)(?:i?b)?$/i.exec(text)
       const value = match === null ? Number.NaN : Math.round(Number(match[1]) * byteUnits[match[2]!.toLowerCase()]!)

@@ -137,10 +137,18 @@ export const settings = [
     commands: server,
   },
   {
+    name: 'garbage-ratio',
+    type: 'ratio',
+    min: 0.1,
+    default: 0.7,
+    help: 'overwritten and deleted data to keep on disk per byte of live data; a higher ratio makes overwrites faster',
+    commands: server,
+  },
+  {
     name: 'memtable-bytes',
     type: 'bytes',
     default: 67_108_864,
-    help: 'size of a memtable and its log segment; the default shrinks with limited memory',
+    help: 'size of a memtable and its log segment; unless set, it shrinks with little data or limited memory',
     commands: server,
   },
   {

@@ -8,6 +8,7 @@ import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
 import { settingNamed } from '../config/settings.js'
+import { storeSizesOf } from '../config/store-sizes.js'
 import { type Logger, limitRepeats } from '../log.js'
 import { advertisedToPeers } from './advertised-addresses.js'
 import { Partitions } from './partitions.js'
@@ -123,8 +124,7 @@ function commonOptions(config: NodeConfig): OpenOptions {
   return {
     durability: config.durability,
     syncIntervalMs: config.syncIntervalMs,
-    memtableBytes: config.memtableBytes,
-    memtableBytesMax: config.memtableBytesMax,
+    ...storeSizesOf(config),
     mappedBytes: config.mappedBytes,
     warmupBytes: config.warmupBytes,
     cacheBytes: config.cacheBytes,
