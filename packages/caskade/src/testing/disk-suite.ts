@@ -43,6 +43,10 @@ export function diskSuite(
 
     const keys = Array.from({ length: keyCount }, (_, i) => `${prefix}key${i}`)
     const fill = (): Promise<unknown> => Promise.all(keys.map((key) => db.put(key, randomBytes(valueBytes))))
+    async function fillExpired(): Promise<void> {
+      await Promise.all(keys.map((key) => db.put(key, randomBytes(valueBytes), { ttl: 1 })))
+      await expect.poll(() => db.keys().toArray(), { timeout: 60_000 }).toEqual([])
+    }
     /** Returns the bytes that the fullest node's stores have written, without preallocated space. */
     const storedBytes = (): number =>
       Math.max(
@@ -68,6 +72,7 @@ export function diskSuite(
     test.each<[string, () => Promise<unknown>, number]>([
       ['overwritten', fill, 1],
       ['deleted', () => Promise.all(keys.slice(keyCount / 10).map((key) => db.del(key))), 0.1],
+      ['expired', fillExpired, 0],
       ['cleared', () => db.clear({ prefix: `${prefix}key` }), 0],
     ])('`compact` removes %s records from the files', async (_name, makeGarbage, liveShare) => {
       await fill()
