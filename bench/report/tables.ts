@@ -37,7 +37,26 @@ export const tables: Record<string, Table[]> = {
     { subject: 'store', ...versus('cpuUsPerOp', 'CPU time', /^short-/) },
     { subject: 'store', n: 'after short processes', files: 'files' },
     { subject: 'store', ...versus('opsPerSec', 'per second', /^put-sync/) },
-    { subject: 'store', ...versus('diskBytes', 'peak disk', /^overwrite/) },
+  ],
+  cold: [
+    {
+      bench: 'workload',
+      subject: 'store',
+      readKib: 'KiB read',
+      loopFaults: 'faults on the event loop',
+      maxUs: 'longest stall',
+      opsPerSec: 'per second',
+    },
+  ],
+  disk: [
+    {
+      bench: 'live data',
+      subject: 'store',
+      peakBytes: 'peak',
+      idleBytes: 'idle',
+      mibPerSecond: 'MiB per second',
+      amplification: 'write amplification',
+    },
   ],
   native: [versus('opsPerSec', 'per second', /./)],
   large: [

@@ -38,9 +38,9 @@ test('bench:deletions gives its figures to the page', async () => {
 })
 
 test('bench:workloads compares both stores with a peer', async () => {
-  const sizes = '--keys 200 --processes 1 --scans 5 --puts 5 --rounds 1 --live-mib 1 --value-bytes 64000'
+  const sizes = '--keys 200 --processes 1 --scans 5 --puts 5 --rounds 1'
   const { page } = await run('../peers/dist', `workloads --unpacked ${sizes}`)
-  for (const row of ['short-process', 'put-sync-one-writer', 'overwrite-64000'])
+  for (const row of ['short-process', 'put-sync-one-writer'])
     for (const store of ['lsm', 'bitcask']) expect(page).toMatch(RegExp(`\\| caskade-${store} \\| ${row} \\|.*\\*\\*`))
   expect(page).toMatch(/short-scan .*short-scan-compacted.*files/s)
 })

@@ -6,6 +6,7 @@ declare module 'lmdb' {
     transactionSync<T>(work: () => T): T
     putSync(key: K, value: V): void
     get(key: K): V | undefined
+    getMany(keys: K[]): Promise<(V | undefined)[]>
     getBinaryFast(key: K): Uint8Array | undefined
     getRange(options?: object): Iterable<{ key: K; value: V }>
     readonly flushed: Promise<boolean>
@@ -20,6 +21,7 @@ declare module 'classic-level' {
     open(options?: object): Promise<void>
     batch(operations: { type: 'put'; key: K; value: V }[], options?: object): Promise<void>
     put(key: K, value: V, options?: object): Promise<void>
+    get(key: K): Promise<V | undefined>
     getSync(key: K): V | undefined
     getMany(keys: readonly K[]): Promise<(V | undefined)[]>
     iterator(options: object): {

@@ -10,19 +10,16 @@ import { byteStores } from './stores/byte-stores.js'
 import { keyOf, type WorkloadRequest, type WorkloadStats } from './workloads-run.js'
 
 const { options, report, progress, save } = startBench('workloads', {
-  rows: option.someOf(['process', 'scan', 'sync', 'disk'], 'to measure'),
+  rows: option.someOf(['process', 'scan', 'sync'], 'to measure'),
   stores: option.someOf(Object.keys(byteStores), 'to measure'),
   keys: option.count(20_000, 'of the store for processes and scans', 200),
   processes: option.count(40, 'that each write one key'),
   scans: option.count(5000, 'in each round, after as many to warm up'),
   puts: option.count(1000, 'of the durable writer in each round, after as many to warm up'),
   rounds: option.count(3, 'of scans, and of durable puts'),
-  liveMib: option.count(320, 'of values that are overwritten'),
-  overwrites: option.count(12, 'of each value; with few, the run ends before the peak'),
-  valueBytes: option.counts([4000, 1_000_000], 'of those values', 1, 1 << 20),
   unpacked: option.flag('uses `caskade` as compiled, whose import is slower than that of its package'),
 })
-const { rows, stores, keys, processes, scans, puts, rounds, liveMib, overwrites, unpacked } = options
+const { rows, stores, keys, processes, scans, puts, rounds, unpacked } = options
 
 const runUrl = new URL('workloads-run.js', import.meta.url).href
 const processPath = fileURLToPath(new URL('workloads-process-main.js', import.meta.url))
@@ -103,17 +100,4 @@ if (rows.includes('sync'))
     },
   )
 
-for (const valueBytes of rows.includes('disk') ? options.valueBytes : []) {
-  const bench = `overwrite-${valueBytes}`
-  const liveKeys = Math.floor((liveMib * 2 ** 20) / valueBytes)
-  const lines: Measurement[] = []
-  // With its default settings, the compactions of classic-level would take most of the run.
-  for (const subject of stores.filter((name) => name !== 'classic-level')) {
-    progress(`${bench}: ${subject}`)
-    using directory = temporaryDirectory()
-    const sizes = { keys: liveKeys, valueBytes, operations: overwrites * liveKeys }
-    lines.push({ bench, subject, ...(await run('overwrite', subject, directory.path, sizes))! })
-  }
-  reportCompared(lines, ({ diskBytes }) => 1 / diskBytes!)
-}
-save({ keys, liveMib, overwrites })
+save({ keys })

@@ -1,12 +1,11 @@
-import { randomBytes } from 'node:crypto'
-import { diskBytes, rounded, timed } from '@caskade/bench'
+import { rounded, timed } from '@caskade/bench'
 import { scattered, uniformNumbers } from './key-numbers.js'
 import type { Measurement } from './measurement.js'
 import { halfCompressible } from './records.js'
 import { type ByteStore, type ByteStoreRequest, byteStores } from './stores/byte-stores.js'
 
 export interface WorkloadRequest extends ByteStoreRequest {
-  workload: 'fill' | 'compact' | 'scan' | 'put' | 'overwrite'
+  workload: 'fill' | 'compact' | 'scan' | 'put'
   keys: number
   valueBytes: number
   operations: number
@@ -15,13 +14,11 @@ export interface WorkloadRequest extends ByteStoreRequest {
 export type WorkloadStats = Omit<Measurement, 'bench' | 'subject'>
 
 const scanLengthMax = 100
-/** The directory is measured after each such amount of writes. */
-const sampleBytes = 4 << 20
 
 export const keyOf = (i: number): string => `user${String(i).padStart(12, '0')}`
 
 /** Calls `run` for each number below `count`, from 8 concurrent writers. */
-async function fromWriters(count: number, run: (i: number) => unknown): Promise<void> {
+export async function fromWriters(count: number, run: (i: number) => unknown): Promise<void> {
   let next = 0
   const writer = async () => {
     while (next < count) await run(next++)
@@ -62,18 +59,6 @@ const workloads: Record<WorkloadRequest['workload'], Workload> = {
   put(store, { operations, valueBytes }) {
     const value = halfCompressible(0, valueBytes)
     return afterWarmUp(operations, (i) => store.put(keyOf(i), value))
-  },
-  async overwrite(store, { directory, keys, valueBytes, operations }) {
-    const pool = randomBytes(sampleBytes + valueBytes)
-    const [offset, key] = [uniformNumbers(sampleBytes), uniformNumbers(keys, 2)]
-    const putsPerSample = Math.ceil(sampleBytes / valueBytes)
-    let peakBytes = 0
-    await fromWriters(keys + operations, (i) => {
-      if (i % putsPerSample === 0) peakBytes = Math.max(peakBytes, diskBytes(directory))
-      const at = offset()
-      return store.put(keyOf(i < keys ? scattered(i, keys) : key()), pool.subarray(at, at + valueBytes))
-    })
-    return { n: operations, diskBytes: Math.max(peakBytes, diskBytes(directory)) }
   },
 }
 
