@@ -15,6 +15,7 @@ import { WorkerPool } from './jobs/worker-pool.js'
 import { type KeyRing, keyRingOf } from './key-ring.js'
 import { waitForLock } from './lock-wait.js'
 import type { StoreRunners } from './log/log-store.js'
+import { segmentGarbageMinFor } from './log/sizing-policy.js'
 import { memtableBytesMaxFor, policyFor } from './lsm/compaction/growth-policy.js'
 import { LsmStore, lsmDefaults } from './lsm/lsm-store.js'
 import { currentName } from './manifest/manifest-format.js'
@@ -125,6 +126,7 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
     ...lsmDefaults,
     memtableBytes,
     isSegmentSizeSet: options.memtableBytes !== undefined,
+    segmentGarbageMin: segmentGarbageMinFor(options.changesBytes),
     policy: policyFor(memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
@@ -158,6 +160,7 @@ function openBitcask(
     ...bitcaskDefaults,
     dataFileBytes: sizeForMemory(bitcaskDefaults.dataFileBytes),
     isSegmentSizeSet: options.dataFileBytes !== undefined,
+    segmentGarbageMin: segmentGarbageMinFor(options.changesBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     clock: options.clock ?? systemClock,
     isServer: isServer(options),

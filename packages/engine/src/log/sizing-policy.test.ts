@@ -8,6 +8,7 @@ import {
   rateBytesOf,
   segmentBytesFor,
   segmentGarbageFor,
+  segmentGarbageMinFor,
 } from './sizing-policy.js'
 
 const MiB = 1 << 20
@@ -20,6 +21,15 @@ test.each([
   [40 * MiB, 300_000, 16 * MiB + 120e6],
 ])('%i bytes in %i writes a second need a segment of %i bytes', (bytes, writes, expected) => {
   expect(rateBytesOf(bytes, writes, limits)).toBe(expected)
+})
+
+test.each([
+  [0, 4],
+  [2048, 4],
+  [2049, 8],
+  [2 ** 30, 128],
+])('a store that retains %i MiB of its log has segments of at least %i MiB', (changes, segment) => {
+  expect(segmentGarbageMinFor(changes * MiB)).toBe(segment * MiB)
 })
 
 test('a store is idle below a rate of 256 KiB', () => {

@@ -14,6 +14,12 @@ export const defaultSizingLimits = { garbageRatio: 0.7, segmentGarbageMin: 4 << 
 /** A store with this much live data uses full-size files, and only its other throttles limit its garbage. */
 export const largeStoreBytes: number = 2 ** 31
 
+/** Returns `segmentGarbageMin` for a store that retains `changesBytes` of its log, which must fit into some 512 files. */
+export function segmentGarbageMinFor(changesBytes = 0): number {
+  const { segmentGarbageMin } = defaultSizingLimits
+  return segmentGarbageMin * Math.min(Math.max(Math.ceil(changesBytes / 512 / segmentGarbageMin), 1), 32)
+}
+
 /** Flushes and merges cost CPU time for each record, so each write counts as this many bytes more. */
 const bytesPerWrite = 400
 /** Four segments trigger a compaction, and the fifth fills while it runs. */

@@ -111,6 +111,10 @@ export class VersionSet {
     return this.#live.guard
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   /** The size of all tables. */
   get bytes(): number {
     return this.#version.bytes

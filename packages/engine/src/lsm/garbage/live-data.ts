@@ -149,8 +149,9 @@ export class LiveData implements WriteSampler {
   }
 
   get #totals(): TableTotals {
-    const { version } = this.#versionSet
-    if (this.#cached?.version !== version) {
+    const { version, isClosed } = this.#versionSet
+    // The filters of a closed store cannot be read, so its statistics keep the last totals.
+    if (this.#cached === undefined || (this.#cached.version !== version && !isClosed)) {
       this.#cached = { version, totals: this.#totalsOf(version) }
       const oldest = Math.min(version.largestSequence + 1, ...version.metasByLevel[0]!.map((t) => t.smallestSequence))
       this.#newKeys = this.#newKeys.filter(({ sequence }) => sequence >= oldest)
