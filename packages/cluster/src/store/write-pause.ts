@@ -1,10 +1,10 @@
 import type { Store } from '@caskade/engine'
 
 /**
- * The unpaid write delay at which a node holds back the writes of its peers. The engine blocks the thread at twice as
- * much, so the rest is left for the write that is in progress.
+ * The unpaid write delay at which a node holds back the writes of its peers. The engine blocks the thread at one
+ * second, so the rest is left for the write that is in progress.
  */
-const delayMsMax = 500
+const delayMsMax = 250
 
 /**
  * Takes an engine store's `backpressure` pauses for the writes that come from other nodes. No client of this node awaits

@@ -34,7 +34,7 @@ interface WorkloadState {
   dropped: number
 }
 
-/** Appends records of varying sizes in commits of varying lengths, with syncs, truncations and reopens in between. */
+/** Appends records of varying sizes in commits of varying lengths, with syncs, resizes, truncations and reopens in between. */
 async function runWorkload(
   state: WorkloadState,
   open: () => Promise<RecordLog>,
@@ -55,6 +55,7 @@ async function runWorkload(
     state.commits.add(state.appended.length)
     log.commit()
     state.committed = state.appended.length
+    log.resize(turn % 20 < 12 ? Number.POSITIVE_INFINITY : 8 << 10)
     if (turn % 7 === 3) await log.sync()
     if (turn % 9 === 8) {
       state.dropped = state.appended[Math.floor(state.appended.length * 0.7)]![0]
@@ -132,7 +133,7 @@ describe.each(recordLogCases)('$name', ({ mapped, open: openLog }) => {
     })
     await runWorkload(
       state,
-      () => openLog(storage, {}, later),
+      () => openLog(storage, { segmentBytes: 20 << 10 }, later),
       (opened) => {
         log = opened
       },

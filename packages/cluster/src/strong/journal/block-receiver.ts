@@ -185,10 +185,11 @@ export class BlockReceiver {
 
   /**
    * Applies the earlier batches of entries that this `Block` announces as committed (strong.md, rule 37). Returns how
-   * many of their entries are now applied.
+   * many of their entries are now applied. What a throttled store does not take is applied later, when the leader sees
+   * that count and sends the commit indexes in appends.
    */
   #applyCommitted({ blocks }: SenderState, { committedAfter, committedUpTo, uncommitted }: Block): number {
-    const { storage } = this.#deps
+    const { storage, store } = this.#deps
     const exceptions = uncommitted.length === 0 ? undefined : new Set(uncommitted)
     let applied = 0
     while (blocks.length > 0 && blocks[0]!.number <= committedUpTo) {
@@ -196,6 +197,7 @@ export class BlockReceiver {
       // Skip this batch: the message that announced its commit was lost, so it is unknown which partitions that message
       // excepted as uncommitted.
       if (number <= committedAfter) continue
+      if (store.isThrottled()) continue
       // Store writes survive a crash immediately, so write out the journal first: the store must never be ahead of it.
       if (lsn > storage.committedLsn) storage.commit()
       applied += this.#apply(entries, exceptions)
@@ -230,11 +232,12 @@ export class BlockReceiver {
         !isCommitted ||
         replica.promisedTerm !== term ||
         replica.journal.termAt(number) !== term ||
-        !hasIntactRecords(replica)
+        !hasIntactRecords(replica) ||
+        this.#deps.store.isThrottled()
       )
         continue
-      this.#data.apply(replica, number)
-      applied++
+      this.#data.apply(replica, number, true)
+      if (replica.commit >= number) applied++
     }
     this.#write(entries, start, entries.length)
     return applied

@@ -40,6 +40,27 @@ test('blocks and appends keep their order while they wait, and behind those that
   expect(script.turn()).toEqual(['log 4/1', 'apply 3/1', 'to 1: appendAck t1 match=4 applied=3'])
 })
 
+test('a block that commits a long stretch stops at the throttle, and reports only what is applied', () => {
+  const script = scriptedFollower([1, 1, 1, 1], 1, { protocol: 6 })
+  script.receive(1, block(1, '5/1 6/1'), block(2, '7/1'))
+  allow(script, 2)
+  expect(script.receive(1, block(3, '', { committedUpTo: 2 }))).toEqual([
+    'apply 2/1',
+    'apply 3/1',
+    'to 1: blockAck number=3',
+  ])
+})
+
+test('of two committed blocks, the second is not applied if the first has throttled the store', () => {
+  const script = scriptedFollower([1], 1, { protocol: 6 })
+  script.receive(1, block(1, '2/1'), block(2, '3/1'))
+  allow(script, 1)
+  expect(script.receive(1, block(3, '', { committedUpTo: 2 }))).toEqual([
+    'apply 2/1',
+    'to 1: blockAck number=3 applied=1',
+  ])
+})
+
 test('a snapshot chunk waits for the throttle', () => {
   const script = scriptedFollower([], 0)
   allow(script, 0)

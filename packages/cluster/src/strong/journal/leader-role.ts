@@ -713,8 +713,7 @@ export class LeaderRole {
       replica.isRejoining = false
       replica.leaderCommit = 0
     }
-    // Commit the term's first entry without a pause, so that a loss is reported only once.
-    this.#data.apply(replica, end, commit >= leaderState.termStartIndex)
+    this.#data.apply(replica, end, true)
   }
 
   /** Returns the highest index that a majority of the voting replicas has. */
