@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Store } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Partitions } from '../../routing/partitions.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { DiskUsage } from './disk-usage.js'
@@ -18,8 +18,13 @@ function nodeOf(member: number, directory: string, answer: Answer, protocol = 10
   }
   const node = { member, topology: { protocol, members }, ask }
   const partitions = { requestHandlers, node, livingOthers: [3 - member], runtime: realRuntime }
-  const usage = new DiskUsage(directory, { liveBytes: 0 } as Store, partitions as unknown as Partitions)
-  return { usage, answer: (request: string) => JSON.stringify(requestHandlers.get('disk-usage')!(JSON.parse(request))) }
+  const store = { liveBytes: 0 } as Store
+  const usage = new DiskUsage(directory, store, partitions as unknown as Partitions)
+  return {
+    usage,
+    store,
+    answer: (request: string) => JSON.stringify(requestHandlers.get('disk-usage')!(JSON.parse(request))),
+  }
 }
 
 test('the disk-usage request is repeated with its ticket until the response has the figures', async () => {
@@ -38,6 +43,18 @@ test('a peer measures anew for a request without a ticket, or with one from befo
   expect([answer('{}'), answer('{"ticket":2}')]).toEqual(['{"ticket":2}', '{"ticket":2}'])
 })
 
+test('a measurement that ends after a later one does not replace its result', async () => {
+  const { usage, store, answer } = nodeOf(2, await temporaryDirectory(), () => undefined)
+  answer('{}')
+  vi.spyOn(store, 'liveBytes', 'get').mockImplementationOnce(() => {
+    throw new Error('closed')
+  })
+  answer('{}')
+  // These take longer than the first measurement.
+  for (let i = 0; i < 3; i++) await usage.measure(2)
+  expect([answer('{"ticket":1}'), answer('{"ticket":2}')]).toEqual(Array(2).fill('{"ticket":2,"failure":"closed"}'))
+})
+
 test.each([
   ['', 9, 'CASKADE_UPGRADE_NEEDED'],
   ['', 10, 'CASKADE_UNAVAILABLE'],
@@ -50,6 +67,7 @@ test.each([
 test('a peer that cannot read its directory says why, and a removed node is not measured', async () => {
   const peer = nodeOf(2, join(await temporaryDirectory(), 'missing'), () => undefined)
   const { usage } = nodeOf(1, '', peer.answer)
-  await expect(usage.measure(2)).rejects.toThrow(/^node 2: cannot measure .*missing/)
+  const message = expect.stringMatching(/^node 2: cannot measure .*missing/)
+  await expect(usage.measure(2)).rejects.toMatchObject({ code: 'CASKADE_IO', message })
   await expect(usage.measure(3)).rejects.toThrow('there is no node 3')
 })
