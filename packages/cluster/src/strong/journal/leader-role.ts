@@ -305,7 +305,6 @@ export class LeaderRole {
    * be lost (strong.md, rule 41).
    */
   appendLossMarker(replica: Replica, leaderState: LeaderState): void {
-    if (replica.commit >= leaderState.termStartIndex) leaderState.lostAfter = undefined
     this.becomeLeader(replica, leaderState, true)
     leaderState.hasMerged = true
     // A repair has merged records from several corrupt replicas, so some writes may be lost. The entry just appended
@@ -709,6 +708,7 @@ export class LeaderRole {
     )
     if (commit < leaderState.termStartIndex) {
       if (leaderState.lostAfter !== undefined) this.#deps.sink.mayHaveLost(replica.partition, leaderState.lostAfter)
+      leaderState.lostAfter = undefined
       this.#data.setLogIntact(replica, true)
       replica.isRejoining = false
       replica.leaderCommit = 0

@@ -17,7 +17,7 @@ export class LeaderState {
   isLeading = false
   /** Index of the first entry of this term. */
   termStartIndex = 0
-  /** Set if too few replicas had intact logs during recovery. Writes after this index may be lost. */
+  /** Writes after this index may be lost, because too few logs were intact in recovery. Cleared once reported. */
   lostAfter: number | undefined
   /** Whether the leader continues with its own damaged records, because no replica had intact ones. */
   hasAdoptedDamage = false

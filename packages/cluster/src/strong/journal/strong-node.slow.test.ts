@@ -31,6 +31,10 @@ test('random histories with early trims and throttled stores keep every promise'
   }
 })
 
+test('a new leader reports a possible loss only once, although the throttle interrupts its first commit', () => {
+  expect(() => runStrongHistory({ seed: 38, hasRepairs: true, hasBlocks: true, isSmall: true })).not.toThrow()
+})
+
 test('an owner that is only sent entries that it has forgotten gets later ones', () => {
   expect(() => runStrongHistory({ seed: 483 })).not.toThrow()
 })
