@@ -59,6 +59,14 @@ test('the totals are the sums over the nodes, and HTTP and the Redis port can al
   await expect(redis.call('CASKADE.COMPACT', 'START', 'x')).rejects.toThrow('the number of a node')
 })
 
+test('after compact(), the journals of a small cluster have also given up a burst of overwrites', async () => {
+  await using db = await connect(three)
+  await db.clear()
+  for (let i = 0; i < 30; i++) await db.put('key', randomBytes(1e6))
+  await db.compact()
+  for (const { diskBytes } of (await db.diskUsage()).nodes) expect(diskBytes).toBeLessThan(20e6)
+})
+
 test('compact() removes the members of a Redis collection that has just been overwritten', async () => {
   await using db = await connect(single)
   const redis = redisClient(single)

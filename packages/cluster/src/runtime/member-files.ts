@@ -1,9 +1,11 @@
 import type { Store, StoreEvent, StoreStats } from '@caskade/engine'
-import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
+import { allocatedBytes, type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import type { ReplicaScrubProgress } from '../multi-master/convergence/replica-scrub.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { NodeSink } from '../port/node-sink.js'
 import { treatmentOf } from '../store/store-error-policy.js'
+import { fileBytesFor } from '../strong/journal/journal-size-policy.js'
+import type { journalSizesFor } from '../strong/journal/strong-deps.js'
 import { combinedStats } from './combined-stats.js'
 import type { MemberMarkerWriter } from './member-marker.js'
 import type { StrongDisk } from './open-strong-disk.js'
@@ -36,6 +38,8 @@ export interface MemberFilesDeps {
   readonly disk: StrongDisk
   /** The state store, which holds the node's own state and the multi-master buckets. */
   readonly state: Store
+  readonly journalDirectory: string
+  readonly journalSizes: ReturnType<typeof journalSizesFor>
   readonly markerWriter: MemberMarkerWriter
   /** Rewrites the node's votes and other essential metadata (see `EngineReplicaStore.rewriteMeta`). */
   readonly rewriteMeta: () => void
@@ -46,6 +50,8 @@ export interface MemberFilesDeps {
 
 /** Number of journal bytes to verify before yielding, because the verification runs on the main thread. */
 const journalStepBytes = 256 << 10
+/** An idle node's journal has at most two files, and a preallocated one. */
+const idleJournalFiles = 3
 /** Interval for checking whether the corrupt multi-master records have been replaced. */
 const checkEveryMs = 200
 /** Retry delay after corruption could not be removed, for example because the disk is full. */
@@ -124,6 +130,18 @@ export class MemberFiles {
    */
   get stores(): Store[] {
     return [this.#deps.disk.store.records, this.#deps.state]
+  }
+
+  /**
+   * Resolves to whether the journal is larger than it will be a few seconds after the last write. That needs a small
+   * store (see `EarlyTrim`), and no dead member for which the entries must stay.
+   */
+  async canJournalShrink(): Promise<boolean> {
+    const { node, disk, journalDirectory, journalSizes } = this.#deps
+    const { earlyTrim, checkpointBytes } = journalSizes
+    if (earlyTrim === undefined || node.strong?.dead.length !== 0) return false
+    const fileBytes = fileBytesFor(earlyTrim, checkpointBytes, disk.store.records.liveBytes, 0)
+    return (await allocatedBytes(journalDirectory)) > idleJournalFiles * fileBytes
   }
 
   /** Returns the combined `Store.stats` of both stores. */

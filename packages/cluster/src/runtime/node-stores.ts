@@ -10,6 +10,7 @@ import { generationsName } from '../node/generation-format.js'
 import { storedIdentity } from '../node/identity-store.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
+import { journalSizesFor } from '../strong/journal/strong-deps.js'
 import type { FormatGate } from './format-gate.js'
 import { defaultBacklogBytesMax, LogBacklog } from './log-backlog.js'
 import { damageEvents, memberDiskDeps } from './member-disk.js'
@@ -226,6 +227,8 @@ export class NodeStores {
       runtime: this.#node.runtime,
       disk: this.disk!,
       state: this.stateStore!,
+      journalDirectory: join(this.#options.directory, 'journal'),
+      journalSizes: journalSizesFor(this.diskBytes, this.#options.stateOptions?.garbageRatio),
       markerWriter: this.#markerWriter!,
       rewriteMeta: () => this.state!.rewriteMeta(),
       event: this.#options.sink.event,

@@ -9,21 +9,30 @@ interface Member {
   applied: (number | undefined)[]
   isCutOff?: boolean
   hasLeader?: boolean
+  /** The number of looks at which the journal is still too large. */
+  largeJournals?: number
 }
 
 /** Compacts member 1, which has a replica of partition 1 only, and returns what it did. Each pause takes 2 seconds. */
-async function stepsOf({ applied, isCutOff = false, hasLeader = true }: Member): Promise<string[]> {
+async function stepsOf({ applied, isCutOff = false, hasLeader = true, largeJournals = 0 }: Member): Promise<string[]> {
   const steps: string[] = []
   let nowMs = 0
   async function sleep(): Promise<void> {
     nowMs += 2000
   }
+  const runtime = { nowMs: () => nowMs, sleep }
+  const store = { directory: await temporaryDirectory(), compactRange: async () => void steps.push('compact') }
+  const canJournalShrink = async (): Promise<boolean> => largeJournals-- > 0 && steps.push('large journal') > 0
   const partitions = {
     isClustered: true,
     isCutOff,
     requestHandlers: new Map(),
-    runtime: { nowMs: () => nowMs, sleep },
-    node: { member: 1, topology: { members: [{ number: 1 }], rows: [[{ owners: [2] }], [{ owners: [2, 1] }]] } },
+    runtime,
+    node: {
+      member: 1,
+      files: { stores: [store], canJournalShrink },
+      topology: { members: [{ number: 1 }], rows: [[{ owners: [2] }], [{ owners: [2, 1] }]] },
+    },
     async execute(partition: number) {
       steps.push(`ask the leader of ${partition}`)
       if (!hasLeader) throw new Error('no leader')
@@ -35,8 +44,7 @@ async function stepsOf({ applied, isCutOff = false, hasLeader = true }: Member):
     steps.push(`at ${version}`)
     return version === undefined ? undefined : { version }
   }
-  const store = { directory: await temporaryDirectory(), compactRange: async () => void steps.push('compact') }
-  const router = { partitions, store, strong: { readLocalReplica }, env: { tasks: new Tasks(realRuntime) } }
+  const router = { partitions, runtime, store, strong: { readLocalReplica }, env: { tasks: new Tasks(realRuntime) } }
   const compaction = new ManualCompaction(router as unknown as Router)
   await compaction.request(1, true)
   await expect.poll(() => compaction.request(1, false)).toMatchObject({ state: 'done' })
@@ -52,4 +60,12 @@ test.each<[string, Member, string[]]>([
   ['at once if it is cut off', { applied: [4], isCutOff: true }, []],
 ])('a member compacts %s', async (_name, member, steps) => {
   expect(await stepsOf(member)).toEqual([...steps, 'compact'])
+})
+
+test.each([
+  ['once the journal has shrunk', 2, 2],
+  ['after 15 seconds if the journal stays large', Infinity, 8],
+])('a compaction is done %s', async (_name, largeJournals, looks) => {
+  const steps = await stepsOf({ applied: [5], largeJournals })
+  expect(steps).toEqual([ask, 'at 5', 'compact', ...Array(looks).fill('large journal')])
 })

@@ -19,6 +19,9 @@ interface CompactionPeerResponse {
 const peerTimeoutMs = 5000
 /** How long a compaction waits for the node's replicas to apply the latest writes. */
 const catchUpMsMax = 5000
+/** How long a compaction waits for the journal to shrink, which takes a few seconds after a burst of writes. */
+const trimMsMax = 15_000
+const trimPollMs = 100
 
 /** Runs the compaction that an operator requests for this node, and forwards requests for other nodes. */
 export class ManualCompaction {
@@ -79,7 +82,17 @@ export class ManualCompaction {
     // A failure of the first step must not prevent the compaction, which may be the way out of a full disk.
     await this.#applyDeletions(round.signal).catch(() => {})
     const { partitions, store } = this.#router
-    this.#report = await compactStores(partitions?.node.files?.stores ?? [store], onProgress, round.signal)
+    const report = await compactStores(partitions?.node.files?.stores ?? [store], onProgress, round.signal)
+    await this.#waitForJournal(round.signal)
+    this.#report = report
+  }
+
+  /** Waits until the journal, which has copies of the dead records too, has been trimmed. Writes can prevent that. */
+  async #waitForJournal(signal: AbortSignal): Promise<void> {
+    const { partitions, runtime } = this.#router
+    const deadlineMs = runtime.nowMs() + trimMsMax
+    while (!signal.aborted && runtime.nowMs() < deadlineMs && (await partitions?.node.files?.canJournalShrink()))
+      await runtime.sleep(trimPollMs)
   }
 
   /** Brings recent deletions into the store, which a follower or a background task would otherwise apply too late. */
