@@ -770,9 +770,9 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   compact(options?: CompactOptions): Promise<void>
 
   /**
-   * Closes the database and ends its change streams. An embedded database releases its directory lock, and a remote one
-   * first waits for in-flight requests. Later reads and writes throw `CASKADE_CLOSED`. Closing again does nothing, and
-   * `await using` closes automatically.
+   * Closes the database and ends its change streams. It first waits for pending reads or in-flight requests, and an
+   * embedded database then releases its directory lock. Later reads and writes throw `CASKADE_CLOSED`. Closing again
+   * does nothing, and `await using` closes automatically.
    * @example
    * ```ts
    * await db.put('user:1', { name: 'Ada' })
@@ -793,7 +793,8 @@ export interface EmbeddedDatabase<V = unknown, K extends Key = string> extends D
   /** Synchronously reads the value of a key as its raw stored bytes. Returns `undefined` if the key does not exist. */
   getSync(key: Key, options: AsBytes): Uint8Array | undefined
   /**
-   * Synchronously reads the value of a key. Returns `undefined` if the key does not exist or has expired.
+   * Synchronously reads the value of a key. Returns `undefined` if the key does not exist or has expired. Unlike `get`,
+   * it blocks the event loop if the value must be read from disk.
    * @throws `TypeError` or `RangeError` if the key is invalid.
    * @throws `CASKADE_CORRUPTION` if the stored data is corrupt.
    * @throws `CASKADE_CLOSED` if the database is closed.

@@ -1,3 +1,4 @@
+import type { StoredRecord } from '@caskade/client'
 import {
   type BorrowedEntry,
   type BorrowedRecord,
@@ -10,6 +11,7 @@ import {
   indexesOf,
   isOfCollection,
   isThenable,
+  keptBuffer,
   type OpenOptions,
   rangesSparingPages,
   type Store,
@@ -21,12 +23,16 @@ import {
   withMembers,
 } from '@caskade/engine'
 import {
+  type AsyncReads,
   allocatedBytes,
+  asyncReadsOf,
   Collector,
   deleteOrphans,
   envOf,
+  notLoaded,
   prefetchAt,
   threadTurn,
+  withMembersLater,
   yieldIfDue,
 } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
@@ -82,6 +88,7 @@ import { runTransaction, type TransactionKey } from './transaction.js'
  */
 export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #store: Store
+  readonly #reads: AsyncReads
   readonly #clock: () => number
   readonly #decoder: RecordDecoder<K>
   readonly #scratch = new Utf8Scratch()
@@ -100,6 +107,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     eviction?: EvictionSettings,
   ) {
     this.#store = store
+    this.#reads = asyncReadsOf(store)
     this.#clock = store.clock.now
     this.#decoder = new RecordDecoder(encodings)
     if (eviction !== undefined && store.stats().readOnlyReason === undefined) {
@@ -113,44 +121,86 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     this.#collector.wake()
   }
 
-  // Point reads, which run synchronously on the store.
+  // Point reads. They run synchronously on the store, and the asynchronous ones finish later if they need the disk.
 
   getSync<T>(key: Key, options?: AsBytes): T {
     checkOptions('get', options)
-    const record = this.#borrow(key, true)
-    if (record === undefined) return undefined as T
-    const expanded = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
-    return this.#decoder.value(expanded, options) as T
+    return this.#value(key, options) as T
   }
 
   async get<T>(key: Key, options?: AsBytes): Promise<T> {
-    return yieldIfDue(this.getSync<T>(key, options), 1)
+    checkOptions('get', options)
+    const value = this.#reads.now(this.#value, key, options)
+    return (value === notLoaded ? only(this.#valuesLater([key], options)) : yieldIfDue(value, 1)) as T
   }
 
   async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
     checkGetMany(keys, options)
-    const values = keys.map((key, i) => {
+    const read = (key: Key, i: number) => {
       prefetchAt(this.#store, keys, i)
-      return this.getSync<T>(key, options)
-    })
-    return yieldIfDue(values, keys.length)
+      return this.#value(key, options)
+    }
+    const values = this.#reads.many(keys, read, (cold) => this.#valuesLater(cold, options))
+    return (Array.isArray(values) ? yieldIfDue(values, keys.length) : values) as T[]
   }
 
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
     checkOptions('getEntry', options)
-    const stored = this.#entry(encodeKey(key))
+    const stored = this.#readEntry(encodeKey(key))
+    if (stored instanceof Promise) return this.#decodeLater(stored, { ...options }) as T
     return yieldIfDue((stored && this.#decoder.entry(stored, options)) as T, 1)
   }
 
-  async has(key: Key): Promise<boolean> {
-    return yieldIfDue(this.#borrow(key, true) !== undefined, 1)
+  async #decodeLater(reading: Promise<StoredRecord | undefined>, options: Encodings): Promise<unknown> {
+    const stored = await reading
+    return stored && this.#decoder.entry(stored, options)
   }
 
-  #entry(key: Uint8Array): StoredEntry | undefined {
+  async has(key: Key): Promise<boolean> {
+    const exists = this.#reads.now(this.#exists, key, undefined)
+    if (exists !== notLoaded) return yieldIfDue(exists, 1)
+    return only(this.#reads.borrowLater([encodeKey(key)], undefined, this.#isFound))
+  }
+
+  readonly #exists = (key: Key): boolean => this.#borrow(key, true) !== undefined
+
+  readonly #value = (key: Key, options: AsBytes | undefined): unknown => {
+    const record = this.#borrow(key, true)
+    if (record === undefined) return undefined
+    const expanded = isOfCollection(record.tag) ? withMembers(this.#store, encodeKey(key), record) : record
+    return this.#decoder.value(expanded, options)
+  }
+
+  #valuesLater(keys: readonly Key[], given: AsBytes | undefined): Promise<unknown[]> {
+    const options = { ...given }
+    return withMembersLater(this.#reads, keys.map(encodeKey), true, (record, key) =>
+      this.#isFound(record, key) ? this.#decoder.value(record, options) : undefined,
+    )
+  }
+
+  /** Whether a read from disk has found its key. If so, it counts as a use of the key for cache eviction. */
+  readonly #isFound = (record: BorrowedRecord | undefined, key: Uint8Array): record is BorrowedRecord => {
+    if (record !== undefined) this.#store.onRead?.(key, 0, key.length)
+    return record !== undefined
+  }
+
+  /** Returns a copy of a record, or a promise of it if it must be read from disk. */
+  #readEntry(key: Uint8Array): StoredRecord | undefined | Promise<StoredRecord | undefined> {
+    const entry = this.#reads.now(this.#entry, key, undefined)
+    return entry === notLoaded ? only(withMembersLater(this.#reads, [key], false, this.#copyRecord)) : entry
+  }
+
+  readonly #entry = (key: Uint8Array): StoredEntry | undefined => {
     const entry = this.#store.getEntry(key)
     if (entry === undefined || !isOfCollection(entry.tag)) return entry
     const head = this.#borrow(key)
     return head && { ...entry, value: withMembers(this.#store, key, head).bytes }
+  }
+
+  readonly #copyRecord = (record: BorrowedRecord | undefined, key: Uint8Array): StoredRecord | undefined => {
+    if (!this.#isFound(record, key)) return undefined
+    const { bytes, valueStart, valueEnd, tag, expiresAt } = record
+    return { key, value: keptBuffer(bytes, valueStart, valueEnd), tag, version: versionOf(record), expiresAt }
   }
 
   /** Reads a record without copying it. The result is valid until the next call on the store. */
@@ -241,7 +291,10 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
     return runTransaction(
       {
-        read: async (key) => yieldIfDue(this.#entry(key), 1),
+        read: async (key) => {
+          const stored = this.#readEntry(key)
+          return stored instanceof Promise ? stored : yieldIfDue(stored, 1)
+        },
         entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
@@ -444,6 +497,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return this.close()
   }
 }
+
+const only = async <T>(results: Promise<T[]>): Promise<T> => (await results)[0]!
 
 /** Counts a call as one operation, because its promise may resolve without a turn of the event loop. */
 const counted = <T>(call: Promise<T>): Promise<T> => call.then((result) => yieldIfDue(result, 1))

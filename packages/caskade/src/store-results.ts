@@ -1,8 +1,17 @@
-import { type BorrowedEntry, databaseOfKey, type Entry, hiddenSpaceOf, type Store, scanSteps } from '@caskade/engine'
-import { inTurns, listPage, realRuntime, recordIs, tagIs, threadTurn, yieldIfDue } from '@caskade/engine/internal'
+import { type BorrowedEntry, databaseOfKey, type Entry, hiddenSpaceOf, type Store } from '@caskade/engine'
+import {
+  inTurns,
+  listPage,
+  loadedSteps,
+  realRuntime,
+  recordIs,
+  ScanWait,
+  tagIs,
+  threadTurn,
+  yieldIfDue,
+} from '@caskade/engine/internal'
 import type { EmbeddedResults } from './database.js'
 
-const pause: unique symbol = Symbol('pause')
 const skippedPerTurn = 1000
 
 const pageBytes = 256 << 10
@@ -61,10 +70,13 @@ export class StoreResults<T> implements EmbeddedResults<T> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, undefined> {
     for (const result of this.#results(true)) {
-      // Count before yielding, because the caller may leave the loop at its first result.
-      const turn = threadTurn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
-      if (turn !== undefined) await turn
-      if (result !== pause) yield result
+      if (result instanceof ScanWait) await waitFor(result)
+      else {
+        // Count before yielding, because the caller may leave the loop at its first result.
+        const turn = threadTurn.spend(1)
+        if (turn !== undefined) await turn
+        yield result
+      }
     }
     await threadTurn.spend(1)
   }
@@ -72,30 +84,35 @@ export class StoreResults<T> implements EmbeddedResults<T> {
   async toArray(): Promise<T[]> {
     const results: T[] = []
     for (const result of this.#results(true)) {
-      if (result !== pause) results.push(result)
-      const turn = threadTurn.spend(result === pause ? Number.POSITIVE_INFINITY : 1)
-      if (turn !== undefined) await turn
+      if (result instanceof ScanWait) await waitFor(result)
+      else {
+        results.push(result)
+        const turn = threadTurn.spend(1)
+        if (turn !== undefined) await turn
+      }
     }
     return yieldIfDue(results, 1)
   }
 
   /**
-   * Yields the results. With `pauses`, it also yields `pause` during slow steps, so that the caller can yield to the
-   * event loop.
+   * Yields the results. With `pauses`, it also yields a `ScanWait` during slow steps and disk reads, so that the caller
+   * can yield to the event loop.
    */
-  *#results(pauses: boolean): Generator<T | typeof pause, undefined> {
+  *#results(pauses: boolean): Generator<T | ScanWait, undefined> {
     const scan = this.#scan()
     let left = this.#limit
     let skipped = 1
     if (left <= 0) return void scan[Symbol.iterator]().return?.()
-    for (const entry of pauses ? scanSteps(scan) : scan) {
-      if (entry === undefined) yield pause
-      else if (!isBorrowedListed(entry)) {
-        if (pauses && skipped++ % skippedPerTurn === 0) yield pause
+    for (const step of pauses ? loadedSteps(scan) : scan) {
+      if (step instanceof ScanWait) yield step
+      else if (!isBorrowedListed(step)) {
+        if (pauses && skipped++ % skippedPerTurn === 0) yield new ScanWait()
       } else {
-        yield this.#toResult(entry)
+        yield this.#toResult(step)
         if (--left <= 0) return
       }
     }
   }
 }
+
+const waitFor = ({ loading }: ScanWait) => loading ?? threadTurn.spend(Number.POSITIVE_INFINITY)

@@ -1,5 +1,6 @@
 // Engine internals for Caskade's other packages. This entry point is unstable: any release may change it.
 
+export { type AsyncReads, asyncReadsOf, notLoaded } from './async-reads.js'
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'
 export { joinedChunkBytes, pushChunk } from './bytes/chunk-list.js'
@@ -25,6 +26,7 @@ export {
   previewBytesMax,
   previewFieldsMax,
 } from './database/collections/member-preview.js'
+export { withMembersLater } from './database/collections/members-later.js'
 export * from './database/collections/page-cache.js'
 export * from './database/collections/page-loads.js'
 export { ScoredList } from './database/collections/scored-list.js'
@@ -64,6 +66,7 @@ export { allocatedBytes } from './io/allocated-bytes.js'
 export { installedAllocator } from './io/allocator.js'
 export { startGarbageCollection } from './io/garbage-collection.js'
 export { lazyImport } from './io/lazy-import.js'
+export { memoryForTables, tableBytesFor } from './io/memory-limit.js'
 export { measureOpenFiles, type OpenFiles, requireSpareFiles } from './io/open-files.js'
 export { storageError } from './io/storage-error.js'
 export { addKeys, type CensusScope, type KeyCount, keyCensus } from './key-census.js'
@@ -75,5 +78,6 @@ export { reads, withPlainReads } from './plain-reads.js'
 export { keysPerPrefetch, prefetchAt, prefetchPrefixed } from './prefetch-keys.js'
 export { type QueryStepSink, queryStep } from './query-step.js'
 export * from './runtime.js'
+export { loadedSteps, ScanWait } from './scan-iterator.js'
 export { spaceContaining } from './scan-range.js'
 export { keysExcludedFrom, kindOf, type RecordPurpose, recordIs, recordKinds, tagIs } from './spaces.js'

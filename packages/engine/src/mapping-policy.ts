@@ -1,4 +1,5 @@
 import { isMainThread } from 'node:worker_threads'
+import { tableBytesFor } from './io/memory-limit.js'
 import type { OpenOptions } from './store.js'
 
 /**
@@ -7,3 +8,10 @@ import type { OpenOptions } from './store.js'
  */
 export const mappingFor = (option: OpenOptions['mmap'] = 'auto'): 'auto' | 'off' =>
   option === 'on' || (option === 'auto' && isMainThread) ? 'auto' : 'off'
+
+/**
+ * Returns the default of `mappedBytes`: the tables that fit in the memory, and at least 1 GiB. Under `ulimit -v` it
+ * stays at that minimum, to leave the address space to the application.
+ */
+export const defaultMappedBytes = (memoryBytes: number, areAddressesScarce: boolean): number =>
+  Math.max(2 ** 30, areAddressesScarce ? 0 : tableBytesFor(memoryBytes))

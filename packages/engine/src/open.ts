@@ -6,6 +6,7 @@ import { isProcessDedicated } from './dedicated-process.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
 import { checkKeys } from './encryption/key-check.js'
 import { CaskadeError, WrongKeyError } from './errors.js'
+import { areAddressesScarce } from './io/address-limit.js'
 import { isCopyOnWrite } from './io/copy-on-write.js'
 import { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 import { openNodeStorage } from './io/node-storage.js'
@@ -22,7 +23,7 @@ import { currentName } from './manifest/manifest-format.js'
 import { readManifest } from './manifest/manifest-log.js'
 import { memberRefusal } from './manifest/member-directory.js'
 import { kindOf } from './manifest/store-directory.js'
-import { mappingFor } from './mapping-policy.js'
+import { defaultMappedBytes, mappingFor } from './mapping-policy.js'
 import { checkOpenOptions, checkRecordLogOptions, segmentBytesMin } from './open-options.js'
 import { inNextTurn, systemClock } from './real-timers.js'
 import type { RecordLog, RecordLogOptions } from './record-log.js'
@@ -129,6 +130,8 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
     segmentGarbageMin: segmentGarbageMinFor(options.changesBytes),
     policy: policyFor(memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
+    mappedBytes: options.mappedBytes ?? defaultMappedBytes(memoryLimitBytes(), areAddressesScarce()),
+    copiesFilters: !isServer(options),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),
     ...(refusal && { readOnly: true, refusal }),

@@ -5,22 +5,57 @@ import type { Entry, Scan, Store } from './store.js'
 const recordsPerTurn = 256
 
 /** Wraps an iterator as a `Scan`. Breaking out of a synchronous or asynchronous loop calls the iterator's `return`. */
-export function scanFromIterator(iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'passedKey'>): Scan {
+export function scanFromIterator(
+  iterator: Iterator<Entry, undefined> & Pick<Scan, 'prepareStep' | 'loadStep' | 'passedKey'>,
+): Scan {
   const scan: Scan = {
     prepareStep: () => iterator.prepareStep?.() ?? true,
+    loadStep: () => iterator.loadStep?.() ?? iterator.prepareStep?.() ?? true,
     passedKey: () => iterator.passedKey?.(),
     [Symbol.iterator]: () => iterator,
     async *[Symbol.asyncIterator]() {
       let left = recordsPerTurn
-      for (const entry of scanSteps(scan)) {
-        if (entry !== undefined) yield entry
-        if (entry !== undefined && left-- > 0) continue
+      for (const step of loadedSteps(scan)) {
+        if (step instanceof ScanWait) await (step.loading ?? nextTurn())
+        else {
+          yield step
+          if (left-- > 0) continue
+          await nextTurn()
+        }
         left = recordsPerTurn
-        await nextTurn()
       }
     },
   }
   return scan
+}
+
+/** A point at which the reader of `loadedSteps` must await `loading`, or without it the next event loop turn. */
+export class ScanWait {
+  readonly loading: Promise<void> | undefined
+
+  constructor(loading?: Promise<void>) {
+    this.loading = loading
+  }
+}
+
+/** Yields the records of a scan without waiting for the disk, and a `ScanWait` where `Scan.loadStep` asks for one. */
+export function* loadedSteps<T>(
+  scan: Iterable<T> & Pick<Scan, 'prepareStep' | 'loadStep'>,
+): Generator<T | ScanWait, undefined> {
+  const entries = scan[Symbol.iterator]()
+  try {
+    for (;;) {
+      const isReady = scan.loadStep?.() ?? scan.prepareStep?.() ?? true
+      if (isReady !== true) yield new ScanWait(isReady || undefined)
+      else {
+        const { done, value } = entries.next()
+        if (done) return
+        yield value
+      }
+    }
+  } finally {
+    entries.return?.()
+  }
 }
 
 /**

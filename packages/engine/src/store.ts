@@ -179,9 +179,14 @@ export interface BorrowedEntry extends BorrowedRecord {
 export interface Scan extends Iterable<Entry>, AsyncIterable<Entry> {
   /**
    * Does a small part of the work that the next iteration step needs, such as sorting recent writes or skipping deleted
-   * keys. Returns `true` once that step will be fast. `for await` calls it automatically, once per event loop turn.
+   * keys. Returns `true` once that step will be fast. Call it once per event loop turn.
    */
   prepareStep?(): boolean
+  /**
+   * Like `prepareStep`, but loads ahead instead of waiting for the disk. If the next step needs data that is still
+   * being read, it returns a promise, after which you should call it again. `for await` calls it automatically.
+   */
+  loadStep?(): boolean | Promise<void>
   /**
    * Returns the last deleted key that `prepareStep` has skipped, if any. Call it after `prepareStep` has returned
    * `false`. A new scan can resume `after` that key.
@@ -405,7 +410,8 @@ export interface Store extends AsyncDisposable {
    */
   getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined
   /**
-   * Resolves to a copy of the key's value, or to `undefined` if the key is absent or expired.
+   * Resolves to a copy of the key's value, or to `undefined` if the key is absent or expired. The value is that of
+   * the time of the call, and the event loop keeps running while it is read from disk.
    *
    * @throws `CASKADE_CORRUPTION` if the data fails its checksum. Corruption is never reported as a missing key.
    * @throws `CASKADE_CLOSED` if the store or the snapshot is closed.
@@ -633,7 +639,7 @@ export interface Store extends AsyncDisposable {
    * Zero-copy `scan` for hot paths. Every step yields the same reused object, which is valid only until the next step
    * or the next call on the store.
    */
-  borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'>
+  borrowRange(options?: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'loadStep'>
   /**
    * Sorts a few thousand recent writes, and returns `true` when none remain. A scan otherwise begins by sorting
    * everything written since the last scan, which can block for a second. To avoid that, call this once per event loop
@@ -881,9 +887,9 @@ export interface OpenOptions extends LockWaitOptions {
   /**
    * Maximum bytes of tables to memory-map. The remaining tables are read with pread through the block cache. LSM only.
    *
-   * Keep it below the machine's memory, because the kernel reads ahead in mapped files. Mapped pages count as the
+   * Keep it below the machine's memory, because a store within this size reads ahead. Mapped pages count as the
    * process's resident memory, although the kernel reclaims them under memory pressure.
-   * @default 1 GiB
+   * @default the memory limit minus a reserve of about 700 MiB, and at least 1 GiB
    */
   mappedBytes?: number
   /**

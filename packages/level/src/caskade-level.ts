@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import {
+  type BorrowedRecord,
   borrowPlain,
   destroyStore,
   type EncryptionOptions,
@@ -16,7 +17,16 @@ import {
   withMembers,
   withoutHead,
 } from '@caskade/engine'
-import { kindOf, prefetchAt, threadTurn, yieldIfDue } from '@caskade/engine/internal'
+import {
+  type AsyncReads,
+  asyncReadsOf,
+  kindOf,
+  notLoaded,
+  prefetchAt,
+  threadTurn,
+  withMembersLater,
+  yieldIfDue,
+} from '@caskade/engine/internal'
 import {
   type AbstractChainedBatch,
   type AbstractIterator,
@@ -244,7 +254,8 @@ export interface CaskadeLevel<KDefault, VDefault> {
  * LevelDB directories: copy them with `npx caskade-level convert`.
  *
  * Each instance owns one database directory while it is open. Only one thread of one process may have a directory open
- * for writing. Reads and writes run in the calling thread, and yield to the event loop every 1,000 operations.
+ * for writing. Reads and writes run in the calling thread, and yield to the event loop every 1,000 operations. An
+ * asynchronous read waits for the disk in the background.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface only adds option types to inherited methods
 export class CaskadeLevel<KDefault = string, VDefault = string> extends AbstractLevel<
@@ -284,6 +295,10 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   /** The database directory, as passed to the constructor. */
   get location(): string {
     return this.#location
+  }
+
+  get #reads(): AsyncReads {
+    return asyncReadsOf(this.#store)
   }
 
   get #store(): Store {
@@ -342,7 +357,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /**
-   * Waits for pending writes, closes the database and releases its lock. If the database is still waiting for the lock,
+   * Waits for pending reads and writes, closes the database and releases its lock. If the database is still waiting for the lock,
    * that wait is cancelled.
    */
   override close(): Promise<void> {
@@ -365,10 +380,15 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected _get(key: Encoded, options: ReadContext): MaybePromise<Encoded | undefined> {
-    return yieldIfDue(this._getSync(key, options), 1)
+    const value = this.#reads.now(this.#value, key, options)
+    return value === notLoaded ? only(this.#valuesLater([key], options)) : yieldIfDue(value, 1)
   }
 
-  protected _getSync(key: Encoded, { valueEncoding, snapshot }: ReadContext): Encoded | undefined {
+  protected _getSync(key: Encoded, options: ReadContext): Encoded | undefined {
+    return this.#value(key, options)
+  }
+
+  readonly #value = (key: Encoded, { valueEncoding, snapshot }: ReadContext): Encoded | undefined => {
     try {
       const asText = valueEncoding === 'utf8'
       if (snapshot !== undefined) {
@@ -379,8 +399,26 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       const record = this.#borrow(key)
       if (record === undefined) return undefined
       const isHead = isOfCollection(record.tag)
-      const { bytes, valueStart, valueEnd } = isHead ? withMembers(this.#store, encodedKey(key), record) : record
-      return asText ? textOf(bytes, valueStart, valueEnd) : Buffer.from(bytes.subarray(valueStart, valueEnd))
+      return copyValue(isHead ? withMembers(this.#store, encodedKey(key), record) : record, asText)
+    } catch (error) {
+      throw toWriteError(error)
+    }
+  }
+
+  async #valuesLater(keys: Encoded[], { valueEncoding, snapshot }: ReadContext): Promise<(Encoded | undefined)[]> {
+    const asText = valueEncoding === 'utf8'
+    const stored = keys.map(encodedKey)
+    try {
+      if (snapshot === undefined)
+        return await withMembersLater(this.#reads, stored, true, (record) => record && copyValue(record, asText))
+      return await this.#reads.borrowLater(stored, { snapshot: snapshot.snapshot }, (record) => {
+        if (record === undefined) return undefined
+        const { value } = withoutHead({
+          tag: record.tag,
+          value: record.bytes.subarray(record.valueStart, record.valueEnd),
+        })
+        return copyValue({ bytes: value, valueStart: 0, valueEnd: value.length }, asText)
+      })
     } catch (error) {
       throw toWriteError(error)
     }
@@ -388,29 +426,45 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
 
   protected _getMany(keys: Encoded[], options: ReadContext): MaybePromise<(Encoded | undefined)[]> {
     // For strings, reading each key is faster than the engine's `getMany`, because it copies neither keys nor values.
-    return this.#readMany(keys, (key) => this._getSync(key, options))
+    return this.#readMany(keys, options, this.#value, (cold) => this.#valuesLater(cold, options))
   }
 
-  #readMany<T>(keys: Encoded[], read: (key: Encoded) => T): MaybePromise<T[]> {
-    const results = keys.map((key, i) => {
+  #readMany<T>(
+    keys: Encoded[],
+    options: ReadContext,
+    read: (key: Encoded, options: ReadContext) => T,
+    readLater: (keys: Encoded[]) => Promise<T[]>,
+  ): MaybePromise<T[]> {
+    const readAt = (key: Encoded, i: number): T => {
       prefetchAt(this.#store, keys, i)
-      return read(key)
-    })
-    return yieldIfDue(results, keys.length)
+      return read(key, options)
+    }
+    const results = this.#reads.many(keys, readAt, readLater)
+    return Array.isArray(results) ? yieldIfDue(results, keys.length) : results
   }
 
   protected _has(key: Encoded, options: ReadContext): MaybePromise<boolean> {
-    return yieldIfDue(this.#hasSync(key, options), 1)
+    const exists = this.#reads.now(this.#exists, key, options)
+    return exists === notLoaded ? only(this.#existLater([key], options)) : yieldIfDue(exists, 1)
   }
 
   protected _hasMany(keys: Encoded[], options: ReadContext): MaybePromise<boolean[]> {
-    return this.#readMany(keys, (key) => this.#hasSync(key, options))
+    return this.#readMany(keys, options, this.#exists, (cold) => this.#existLater(cold, options))
   }
 
-  #hasSync(key: Encoded, { snapshot }: ReadContext): boolean {
+  readonly #exists = (key: Encoded, { snapshot }: ReadContext): boolean => {
     try {
       if (snapshot === undefined) return this.#borrow(key) !== undefined
       return this.#store.getSync(encodedKey(key), { snapshot: snapshot.snapshot }) !== undefined
+    } catch (error) {
+      throw toWriteError(error)
+    }
+  }
+
+  async #existLater(keys: Encoded[], { snapshot }: ReadContext): Promise<boolean[]> {
+    const options = snapshot && { snapshot: snapshot.snapshot }
+    try {
+      return await this.#reads.borrowLater(keys.map(encodedKey), options, (record) => record !== undefined)
     } catch (error) {
       throw toWriteError(error)
     }
@@ -631,6 +685,13 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     await encryptStore(location, encryption).catch(rethrow)
   }
 }
+
+const only = async <T>(results: Promise<T[]>): Promise<T> => (await results)[0]!
+
+const copyValue = (
+  { bytes, valueStart, valueEnd }: Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'>,
+  asText: boolean,
+): Encoded => (asText ? textOf(bytes, valueStart, valueEnd) : Buffer.from(bytes.subarray(valueStart, valueEnd)))
 
 function checkLocation(location: string): void {
   if (typeof location !== 'string' || location === '')

@@ -19,13 +19,24 @@ export interface ReaderOptions extends LevelRange {
   highWaterMarkBytes?: number
 }
 
-/** Number of entries after which `all()` yields to the event loop. */
-const entriesPerPage = 1000
 const highWaterMarkBytesDefault = 16 << 10
-interface ScanCursor extends Pick<Scan, 'prepareStep'> {
+interface ScanCursor extends Pick<Scan, 'loadStep'> {
   readonly entries: Iterator<Entry, undefined>
 }
 const endedScan: ScanCursor = { entries: { next: () => ({ done: true, value: undefined }) } }
+
+/** The result of one read. It is complete with `size` items, or after the entry that makes `bytesLeft` negative. */
+interface Page<Item> {
+  readonly items: Item[]
+  readonly size: number
+  bytesLeft: number
+}
+
+const newPage = <Item>(size: number, bytesMax: number): Page<Item> => ({
+  items: [],
+  size,
+  bytesLeft: Math.max(0, bytesMax),
+})
 
 function inFormat(bytes: Uint8Array, format: Format): Encoded {
   if (format === 'utf8') return textOf(bytes, 0, bytes.length)
@@ -37,8 +48,8 @@ function inFormat(bytes: Uint8Array, format: Format): Encoded {
  * Reads a key range from a snapshot, for the iterators in `level-iterators.ts`. `toItem` converts an entry to the
  * iterator's result.
  *
- * It owns the current scan, and also the snapshot unless the caller has supplied one. `next` and `nextv` return a
- * promise only if they must yield to the event loop first, or have an abort signal.
+ * It owns the current scan, and also the snapshot unless the caller has supplied one. Its reads return a
+ * promise only if they must wait for the disk or yield to the event loop, or have an abort signal.
  */
 export class RangeReader<Item> {
   readonly #store: Store
@@ -69,39 +80,35 @@ export class RangeReader<Item> {
 
   next(): Item | undefined | Promise<Item | undefined> {
     const turn = threadTurn.spend(1)
-    return this.#isImmediate(turn) ? this.#readOne() : this.#readAsync(turn, () => this.#readOne())
+    if (turn === undefined && this.#options.signal === undefined && this.#loadStep() === true) return this.#readOne()
+    return this.#readAsync(turn, newPage<Item>(1, 0)).then(([item]) => item)
   }
 
   nextv(size: number): Item[] | Promise<Item[]> {
-    const turn = threadTurn.spend(Math.min(size, entriesPerPage))
-    const page = () => this.#readPage(size, this.#highWaterMarkBytes)
-    return this.#isImmediate(turn) ? page() : this.#readAsync(turn, page)
+    return this.#read(newPage(size, this.#highWaterMarkBytes))
   }
 
   /** Reads all remaining entries, up to `limit`. */
-  async all(limit: number): Promise<Item[]> {
-    const items: Item[] = []
-    for (;;) {
-      const size = Math.min(entriesPerPage, limit - items.length)
-      const page = await this.#readAsync(threadTurn.spend(size), () => this.#readPage(size, Number.POSITIVE_INFINITY))
-      for (const item of page) items.push(item)
-      if (page.length < entriesPerPage) return items
-    }
+  all(limit: number): Item[] | Promise<Item[]> {
+    return this.#read(newPage(limit, Number.POSITIVE_INFINITY))
   }
 
-  #isImmediate(turn: Promise<void> | undefined): turn is undefined {
-    return turn === undefined && this.#options.signal === undefined && this.#prepareStep()
+  #read(page: Page<Item>): Item[] | Promise<Item[]> {
+    const turn = threadTurn.spend(1)
+    if (this.#options.signal !== undefined) return this.#readAsync(turn, page)
+    const wait = turn ?? this.#fill(page)
+    return wait === undefined ? page.items : this.#readAsync(wait, page)
   }
 
-  /**
-   * Yields to the event loop as needed, then reads. With a signal, every read takes this path, so that it can be
-   * aborted.
-   */
-  async #readAsync<T>(turn: Promise<void> | undefined, read: () => T): Promise<T> {
-    await turn
-    while (!this.#options.signal?.aborted && !this.#prepareStep()) await threadTurn.spend(Number.POSITIVE_INFINITY)
-    if (this.#options.signal?.aborted) throw abortError(this.#options.signal.reason)
-    return read()
+  /** Fills a page after `first`, waiting as needed. With a signal, every read takes this path, so that it can be aborted. */
+  async #readAsync(first: Promise<void> | undefined, page: Page<Item>): Promise<Item[]> {
+    let wait = first
+    do {
+      await wait
+      if (this.#options.signal?.aborted) throw abortError(this.#options.signal.reason)
+      wait = this.#fill(page)
+    } while (wait !== undefined)
+    return page.items
   }
 
   seek(target: Encoded): void {
@@ -123,41 +130,43 @@ export class RangeReader<Item> {
     return { ...scan, entries: scan[Symbol.iterator]() }
   }
 
+  /** Reads the entry for which `#loadStep` has returned true. */
   #readOne(): Item | undefined {
-    const step = this.#step()
-    return step.done ? undefined : this.#item(step.value)
+    const entry = this.#nextEntry()
+    return entry && this.#item(entry)
   }
 
-  /** Reads up to `size` entries, but stops after the entry that takes their total size above `bytesMax`. */
-  #readPage(size: number, bytesMax: number): Item[] {
-    const items: Item[] = []
-    let bytes = 0
-    while (items.length < size) {
-      const step = this.#step()
-      if (step.done) break
-      const { key, value } = step.value
-      items.push(this.#item(step.value))
-      bytes += (this.#keys ? key.length : 0) + value.length
-      if (bytes > bytesMax) break
+  /** Adds entries until the page is complete. Returns a promise if it must first wait for the disk or for a turn. */
+  #fill(page: Page<Item>): Promise<void> | undefined {
+    const { items } = page
+    while (items.length < page.size && page.bytesLeft >= 0) {
+      const isReady = this.#loadStep()
+      if (isReady !== true) return isReady || threadTurn.spend(Number.POSITIVE_INFINITY)
+      const entry = this.#nextEntry()
+      if (entry === undefined) break
+      items.push(this.#item(entry))
+      page.bytesLeft -= (this.#keys ? entry.key.length : 0) + entry.value.length
+      const turn = threadTurn.spend(1)
+      if (turn !== undefined) return turn
     }
-    return items
+    return undefined
   }
 
-  #step(): IteratorResult<Entry, undefined> {
+  #nextEntry(): Entry | undefined {
     try {
-      this.#scan ??= this.#scanOf(this.#range)
-      let step = this.#scan.entries.next()
-      while (step.value !== undefined && kindOf(step.value.tag) === 'page') step = this.#scan.entries.next()
-      return step
+      const { entries } = this.#scan!
+      let step = entries.next()
+      while (step.value !== undefined && kindOf(step.value.tag) === 'page') step = entries.next()
+      return step.value
     } catch (error) {
       throw toLevelError(error)
     }
   }
 
-  #prepareStep(): boolean {
+  #loadStep(): boolean | Promise<void> {
     try {
       this.#scan ??= this.#scanOf(this.#range)
-      return this.#scan.prepareStep?.() ?? true
+      return this.#scan.loadStep?.() ?? true
     } catch (error) {
       throw toLevelError(error)
     }

@@ -92,3 +92,23 @@ export function dropCached(fd: number, offset: number, length: number): void {
   checkRange('posix_fadvise', offset, length, regularFileSize('posix_fadvise', fd), 'file')
   if (length > 0) calls.fadvise?.(fd, offset, length, dontNeed)
 }
+
+/** POSIX_FADV_RANDOM and POSIX_FADV_WILLNEED */
+const fileAdviceNumbers = { random: 1, 'will-need': 3 }
+
+/**
+ * Gives Linux a hint about reads through a descriptor (posix_fadvise), and does nothing on macOS. `'random'` turns
+ * read-ahead off. `'will-need'` starts reading the bytes `[offset, offset + length)` in the background, where a length
+ * of 0 means the rest of the file. A hint that the system rejects is ignored.
+ * @throws `EINVAL` if the advice is unknown, or the range is invalid.
+ * @throws `EBADF` if `fd` is not a descriptor number.
+ * @throws `ENOSYS` if this package is unavailable.
+ */
+export function adviseFile(fd: number, advice: 'random' | 'will-need', offset = 0, length = 0): void {
+  const calls = native('posix_fadvise')
+  if (!Object.hasOwn(fileAdviceNumbers, advice))
+    throw new MmapError('posix_fadvise', 'EINVAL', `advice must be 'random' or 'will-need', got ${String(advice)}`)
+  checkDescriptor('posix_fadvise', fd)
+  checkRange('posix_fadvise', offset, length, Number.MAX_SAFE_INTEGER, 'largest file')
+  calls.fadvise?.(fd, offset, length, fileAdviceNumbers[advice])
+}

@@ -1,7 +1,7 @@
 import { unavailableReason } from './native.js'
 
 export { type Allocator, allocator } from './allocator.js'
-export { dropCached, fallocate, flock, type LockOperation } from './file-calls.js'
+export { adviseFile, dropCached, fallocate, flock, type LockOperation } from './file-calls.js'
 export { type Advice, type CloseOptions, type MapOptions, type Mapping, map } from './mapping.js'
 export { MmapError } from './mmap-error.js'
 export { unavailableReason } from './native.js'

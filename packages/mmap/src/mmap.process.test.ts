@@ -17,7 +17,7 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { available, fallocate, flock, type MapOptions, map, readCached, unavailableReason } from './index.js'
+import { adviseFile, available, fallocate, flock, type MapOptions, map, readCached, unavailableReason } from './index.js'
 
 const run = promisify(execFile)
 const page = 64 * 1024
@@ -316,5 +316,15 @@ test('readCached reads what is in the page cache, up to the end of the file', ()
     // The temporary directory may be on tmpfs or overlayfs, where non-blocking reads can be unsupported.
     expect(error).toMatchObject({ syscall: 'preadv2', code: expect.stringMatching(/^E(OPNOTSUPP|NOSYS)$/) })
   }
+  closeSync(fd)
+})
+
+test('adviseFile accepts its two hints, and rejects other arguments', () => {
+  const fd = open('content')
+  adviseFile(fd, 'random')
+  adviseFile(fd, 'will-need', 2, 1 << 20)
+  expect(failure(() => adviseFile(fd, 'dont-need' as never)).code).toBe('EINVAL')
+  expect(failure(() => adviseFile(fd, 'will-need', -1)).code).toBe('EINVAL')
+  expect(failure(() => adviseFile(-1, 'random')).code).toBe('EBADF')
   closeSync(fd)
 })

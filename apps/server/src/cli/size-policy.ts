@@ -2,7 +2,7 @@
 // docs/operations/sizing.md gives the formulas, and the source of each figure.
 import { defaultNodeConfig, takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
-import { memoryForTables } from '../config/memory-sizes.js'
+import { memoryForTables } from '@caskade/engine/internal'
 import { measured } from './size-figures.js'
 
 /**

@@ -1,6 +1,7 @@
+import { memoryForTables } from '@caskade/engine/internal'
 import { expect, test } from 'vitest'
 import { loadConfig } from './load-config.js'
-import { mappedBytesFor, memoryForTables, warmupBytesFor } from './memory-sizes.js'
+import { mappedBytesFor, warmupBytesFor } from './memory-sizes.js'
 import { nodeConfigFrom } from './node-config.js'
 
 const MiB = 2 ** 20

@@ -1,5 +1,5 @@
 import { encryptedCacheBytes, memoryLimitBytes, memtableBytesMaxFor, sizeForMemory } from '@caskade/engine'
-import { areAddressesScarce } from '@caskade/engine/internal'
+import { areAddressesScarce, tableBytesFor } from '@caskade/engine/internal'
 import { hasEncryption } from './encryption-config.js'
 import type { Config } from './resolve-config.js'
 
@@ -15,24 +15,6 @@ export const sizedSettings = [
 
 /** Returns the memory limit in bytes, which all nodes started by one command share. */
 export const memoryFrom = (config: Config): number => config.optionalNumber('memory-limit-bytes') ?? memoryLimitBytes()
-
-/** Memory that a node reserves for its heap, memtables and replicated log. */
-const reservedBytes = 700 * 2 ** 20
-/**
- * Fraction of its memory that a node additionally reserves for block indexes and the outputs of a running compaction.
- */
-const reservedShare = 1 / 32
-
-/** Returns the memory that a node needs to memory-map and preload `tableBytes` of SSTables. */
-export const memoryForTables = (tableBytes: number): number =>
-  Math.ceil((tableBytes + reservedBytes) / (1 - reservedShare))
-
-/**
- * Returns the bytes of SSTables that fit in this much memory, the inverse of `memoryForTables`. A small node has
- * smaller buffers, so it reserves at most half of its memory for other uses.
- */
-const tableBytesFor = (memoryBytes: number): number =>
-  Math.floor(Math.max(memoryBytes / 2, memoryBytes * (1 - reservedShare) - reservedBytes))
 
 /**
  * Returns the default of `mapped-bytes`, at least 1 GiB. Under `ulimit -v` it is half the memory, to leave address

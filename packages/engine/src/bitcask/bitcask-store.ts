@@ -12,6 +12,7 @@ import {
   checkValue,
   checkValueLength,
 } from '../arguments.js'
+import type { PinnedRecords } from '../async-reads.js'
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotOfKey, slotOfPrefix } from '../bytes/key-slot.js'
@@ -78,6 +79,7 @@ import { KeydirLog } from './keydir-log.js'
 import { compareInKeydirOrder, KeydirScan } from './keydir-scan.js'
 import { writeKeydirSnapshot } from './keydir-snapshot.js'
 import { defaultMergePolicy, type MergePolicyOptions, mergeDelayPerMiB, sizedMergePolicy } from './merge-policy.js'
+import { PinnedKeys } from './pinned-keys.js'
 import { ReadView } from './read-view.js'
 import { type RecoveredStore, recover } from './recovery.js'
 
@@ -347,28 +349,25 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return this.#foundRecord.ownedValue()
   }
 
-  async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    return this.getSync(key, options)
-  }
-
   async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     if (this.isClosed) throw closedError()
-    for (const key of keys) checkKey(key)
-    const values = new Array<Uint8Array | undefined>(keys.length)
-    for (let from = 0; from < keys.length; from += lookupBatchKeys)
-      this.#getBatch(keys, from, Math.min(keys.length - from, lookupBatchKeys), values, checkedSnapshot(options))
-    return values
+    const snapshot = checkedSnapshot(options)
+    const isPlain = !this.log.inAtomic
+    return this.readMany(keys, options, (key, index) => {
+      const i = index % lookupBatchKeys
+      if (i === 0) this.#locateBatch(keys, index, Math.min(keys.length - index, lookupBatchKeys), snapshot)
+      const file = this.#batchFiles[i]!
+      if (file < 0) return undefined
+      const found = this.#recordHasKey(file, this.#batchOffsets[i]!, key, 0, key.length, isPlain)
+        ? this.#isVisible()
+        : this.#findHashed(this.#batchSlots[i]!, this.#batchHashes[i]!, key, 0, key.length, snapshot, isPlain)
+      return found ? this.#foundRecord.ownedValue() : undefined
+    })
   }
 
-  #getBatch(
-    keys: readonly Uint8Array[],
-    from: number,
-    count: number,
-    values: (Uint8Array | undefined)[],
-    snapshot: Snapshot | undefined,
-  ): void {
+  /** Looks up a batch of keys in the keydir, and prefetches their records. */
+  #locateBatch(keys: readonly Uint8Array[], from: number, count: number, snapshot: Snapshot | undefined): void {
     const keydir = this.#keydir
-    const isPlain = !this.log.inAtomic
     const slots = this.#batchSlots
     const hashes = this.#batchHashes
     const files = this.#batchFiles
@@ -385,14 +384,14 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       offsets[i] = found ? keydir.offset : 0
     }
     for (let i = 0; i < count; i++) if (files[i]! >= 0) this.#files.at(files[i]!).prefetch(offsets[i]!)
-    for (let i = 0; i < count; i++) {
-      if (files[i]! < 0) continue
-      const key = keys[from + i]!
-      const found = this.#recordHasKey(files[i]!, offsets[i]!, key, 0, key.length, isPlain)
-        ? this.#isVisible()
-        : this.#findHashed(slots[i]!, hashes[i]!, key, 0, key.length, snapshot, isPlain)
-      if (found) values[from + i] = this.#foundRecord.ownedValue()
-    }
+  }
+
+  protected override pinRecords(keys: readonly Uint8Array[], options: ReadOptions | undefined): PinnedRecords {
+    const snapshot = checkedSnapshot(options)
+    let view = snapshot && this.#snapshots.readViewOf(snapshot).retain()
+    // Only a store with a raised format can hold collections, whose pages have keys that are not known yet.
+    if (this.isFormatRaised) view ??= this.#openView()
+    return new PinnedKeys(this.#keydir, this.#files, this.clock, keys, view)
   }
 
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
@@ -421,11 +420,13 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     return scanFromIterator(this.#scan(options, (record) => record.copyEntry(keysOnly)))
   }
 
-  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
+  borrowRange(
+    options: ScanOptions & ReadOptions = {},
+  ): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'loadStep'> {
     const { keysOnly = false } = options
     const borrowed = newBorrowed()
     const scan = this.#scan(options, (record) => record.fillBorrowedEntry(borrowed, keysOnly))
-    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
+    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep(), loadStep: () => scan.loadStep() }
   }
 
   #scan<T extends object>(options: ScanOptions & ReadOptions, mapRecord: (record: RecordView) => T): KeydirScan<T> {
@@ -442,6 +443,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       mapRecord,
       now: this.clock.now(),
       clock: this.clock,
+      reads: this.asyncReads,
     })
   }
 

@@ -30,5 +30,16 @@ export class DataFile extends SegmentReader {
     super(identity, source, window, extent)
     this.index = identity.index
     this.merged = identity.merged
+    if ('mapping' in source) adviseRandomIfUnmapped(source)
   }
+
+  override finalize(source: ReadFile): void {
+    super.finalize(source)
+    adviseRandomIfUnmapped(source)
+  }
+}
+
+/** Turns off the kernel's readahead, which would take the two reads of one record for a sequential scan. */
+function adviseRandomIfUnmapped(file: ReadFile): void {
+  if (file.mapping === undefined) file.advise(0, file.size, 'random')
 }

@@ -1,3 +1,4 @@
+import { type AsyncReads, notLoaded } from '../async-reads.js'
 import { compareBytes, compareSlices } from '../bytes/bytes.js'
 import { ownedCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
@@ -29,6 +30,7 @@ export interface KeydirScanOptions<T extends object> {
   /** The time on the store's clock when the scan began. Records that expire at or before this time are skipped. */
   now: number
   clock: Pick<StoreClock, 'hasExpired'>
+  reads: AsyncReads
 }
 
 /**
@@ -39,6 +41,8 @@ const sortKeyStride = 2 ** 30
 const noOrder = new Float64Array(0)
 /** Maximum number of expired or out-of-range records that one `prepareStep` call skips. */
 const skippedPerStep = 1024
+/** Number of records of the current hash slot that `loadStep` loads together after a miss. */
+const recordsPerLoad = 32
 const paused: unique symbol = Symbol('paused')
 
 /**
@@ -71,6 +75,10 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
   #pending: T | undefined | typeof paused = paused
   #skipsLeft = skippedPerStep
   #passedKey: Uint8Array | undefined
+  /** The load that `loadStep` waits for. */
+  #loading: Promise<void> | undefined
+  /** The records before this index of `#order` have been loaded. */
+  #loadedTo = 0
 
   constructor(keydir: Keydir, view: ReadView, options: KeydirScanOptions<T>) {
     this.#keydir = keydir
@@ -102,9 +110,18 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
    * `Scan.prepareStep`.
    */
   prepareStep(): boolean {
+    return this.#prepare(false)
+  }
+
+  /** Like `prepareStep`, but returns a promise while records are being loaded. See `Scan.loadStep`. */
+  loadStep(): boolean | Promise<void> {
+    return this.#loading ?? (this.#prepare(true) || (this.#loading ?? false))
+  }
+
+  #prepare(loads: boolean): boolean {
     if (this.#released || this.#pending !== paused) return true
     try {
-      this.#pending = this.#remaining > 0 ? this.#step() : undefined
+      this.#pending = this.#remaining > 0 ? this.#step(loads) : undefined
       return this.#pending !== paused
     } catch (error) {
       this.return()
@@ -124,11 +141,16 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     return { done: true, value: undefined }
   }
 
-  #step(): T | undefined | typeof paused {
+  #step(loads: boolean): T | undefined | typeof paused {
     for (;;) {
       while (this.#next < this.#order.length) {
-        const i = this.#order[this.#next++]! % sortKeyStride
-        this.#load(i)
+        const i = this.#order[this.#next]! % sortKeyStride
+        if (!loads || this.#next < this.#loadedTo) this.#load(i)
+        else if (this.#options.reads.now(this.#loadEntry, this.#entries, i) === notLoaded) {
+          this.#loading = this.#loadAhead()
+          return paused
+        }
+        this.#next++
         if (this.#isVisible()) return this.#options.mapRecord(this.#record)
         if (--this.#skipsLeft > 0) continue
         this.#skipsLeft = skippedPerStep
@@ -139,8 +161,23 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     }
   }
 
+  /** Loads the next records of the slot. Errors are left for the step that reads the record. */
+  async #loadAhead(): Promise<void> {
+    const entries = this.#entries
+    const ahead = this.#order.slice(this.#next, this.#next + recordsPerLoad)
+    this.#loadedTo = this.#next + ahead.length
+    const load = (sortKey: number) =>
+      this.#options.reads.whenLoaded(() => this.#released || this.#loadEntry(entries, sortKey % sortKeyStride))
+    await Promise.allSettled(Array.from(ahead, load))
+    this.#loading = undefined
+  }
+
   #load(i: number): void {
-    const position = this.#view.load(entryFile(this.#entries, 2 * i), entryOffset(this.#entries, 2 * i))
+    this.#loadEntry(this.#entries, i)
+  }
+
+  readonly #loadEntry = (entries: PackedEntries, i: number): void => {
+    const position = this.#view.load(entryFile(entries, 2 * i), entryOffset(entries, 2 * i))
     readRecord(this.#view, position, this.#record)
   }
 
@@ -166,6 +203,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
       this.#entries = this.#keydir.entries(this.#slot, keydirView)
     } while (this.#entries.length === 0 && resume === undefined)
     this.#order = this.#entries.length === 0 ? noOrder : this.#sorted()
+    this.#loadedTo = 0
     this.#next = resume === undefined ? 0 : this.#indexAfter(resume)
     return true
   }

@@ -1,6 +1,6 @@
 import { randomFillSync } from 'node:crypto'
 import { CaskadeError } from '../errors.js'
-import type { AppendFile, ReadFile } from '../io/storage.js'
+import type { Advice, AppendFile, ReadFile } from '../io/storage.js'
 import {
   headerBytes,
   newHeader,
@@ -219,7 +219,11 @@ export class EncryptedTable implements ReadFile {
     return false
   }
 
-  advise(): void {}
+  advise(offset: number, length: number, advice: Advice): void {
+    const from = storedStart(offset)
+    const to = this.#storedEnd(offset + length)
+    if (from < to) this.#file.advise(from, to - from, advice)
+  }
 
   close(): void {
     this.#isClosed = true

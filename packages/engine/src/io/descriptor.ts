@@ -36,6 +36,10 @@ export class Descriptor {
     this.fd = attempt(operation, path, () => fs.openSync(path, flags | (fs.constants.O_NOFOLLOW ?? 0), 0o600))
   }
 
+  get isOpen(): boolean {
+    return this.#open
+  }
+
   /** Throws if the file is closed or an fsync has failed. */
   checkWritable(): void {
     this.#check('write')

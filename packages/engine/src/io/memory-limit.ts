@@ -19,3 +19,21 @@ export function memoryLimitBytes(): number {
 export function sizeForMemory(bytes: number, limitBytes: number = memoryLimitBytes()): number {
   return Math.floor(bytes * Math.max(shareMin, Math.min(1, 2 ** Math.floor(Math.log2(limitBytes / ampleBytes)))))
 }
+
+/** Memory that a process reserves for its heap, memtables and log. */
+const reservedBytes = 700 * 2 ** 20
+/**
+ * Fraction of its memory that a process additionally reserves for block indexes and the outputs of a running compaction.
+ */
+const reservedShare = 1 / 32
+
+/** Returns the memory that a process needs to memory-map and preload `tableBytes` of SSTables. */
+export const memoryForTables = (tableBytes: number): number =>
+  Math.ceil((tableBytes + reservedBytes) / (1 - reservedShare))
+
+/**
+ * Returns the bytes of SSTables that fit in this much memory, the inverse of `memoryForTables`. A small process has
+ * smaller buffers, so it reserves at most half of its memory for other uses.
+ */
+export const tableBytesFor = (memoryBytes: number): number =>
+  Math.floor(Math.max(memoryBytes / 2, memoryBytes * (1 - reservedShare) - reservedBytes))

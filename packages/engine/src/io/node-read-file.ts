@@ -2,10 +2,12 @@ import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
 import { CaskadeError, CorruptionError } from '../errors.js'
 import { Descriptor, endOfFile } from './descriptor.js'
+import { adviseFile } from './file-advice.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
+import { MappedResidency } from './mapped-residency.js'
 import type { ReadNow } from './read-now.js'
-import type { MappedPages, ReadFile } from './storage.js'
+import type { Advice, MappedPages, ReadFile, Residency } from './storage.js'
 import { attempt } from './storage-error.js'
 import { checkReadable, pageBytes, readPastErrors } from './unreadable.js'
 
@@ -34,6 +36,7 @@ export function openReadFile(path: string, mmap: MmapModule | undefined, readNow
 class MappedReadFile implements ReadFile {
   readonly path: string
   readonly size: number
+  readonly residency: Residency
   readonly #mapping: Mapping
   #bytes: Uint8Array | undefined
   /** One bit for each page that `isReadable` has loaded. */
@@ -43,6 +46,7 @@ class MappedReadFile implements ReadFile {
     this.path = path
     this.size = mapping.length
     this.#mapping = mapping
+    this.residency = new MappedResidency(path, mapping, () => this.setLoaded(false))
     this.#bytes = mapping.bytes
     this.#loaded = new Uint8Array(Math.ceil(this.size / pageBytes / 8))
   }
@@ -70,36 +74,32 @@ class MappedReadFile implements ReadFile {
     this.#loaded.fill(isLoaded ? 0xff : 0)
   }
 
-  isReadable(offset: number, length: number): boolean {
-    const loaded = this.#loaded
+  isLoaded(offset: number, length: number): boolean {
     const end = Math.min(offset + length, this.size)
+    return this.#firstUnloaded(offset, end) * pageBytes >= end
+  }
+
+  /** Returns the first page of `[offset, end)` that `isReadable` has not loaded, or else the page after the range. */
+  #firstUnloaded(offset: number, end: number): number {
+    const loaded = this.#loaded
     let page = Math.floor(offset / pageBytes)
     while (page * pageBytes < end && (loaded[page >>> 3]! & (1 << (page & 7))) !== 0) page++
+    return page
+  }
+
+  isReadable(offset: number, length: number): boolean {
+    const end = Math.min(offset + length, this.size)
+    let page = this.#firstUnloaded(offset, end)
     const start = page * pageBytes
     if (start >= end || this.#bytes === undefined) return true
     if (!(this.#mapping.populate(start, end - start) ?? this.#isReadableByCall(start, end - start))) return false
-    for (; page * pageBytes < end; page++) loaded[page >>> 3]! |= 1 << (page & 7)
+    for (; page * pageBytes < end; page++) this.#loaded[page >>> 3]! |= 1 << (page & 7)
     return true
-  }
-
-  async isReadableLater(offset: number, length: number): Promise<boolean> {
-    let file: Descriptor | undefined
-    try {
-      file = new Descriptor('open', this.path, fs.constants.O_RDONLY)
-      await file.readLater(Buffer.allocUnsafe(length), 0, length, offset)
-      return true
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) return true
-      this.#loaded.fill(0)
-      return false
-    } finally {
-      file?.close()
-    }
   }
 
   /** Checks readability with pread, on systems that cannot populate a mapping. */
   #isReadableByCall(offset: number, length: number): boolean {
-    if (this.isResident(offset, length)) return true
+    if (this.residency.isResident(offset, length)) return true
     let file: Descriptor | undefined
     try {
       file = new Descriptor('open', this.path, fs.constants.O_RDONLY)
@@ -114,12 +114,7 @@ class MappedReadFile implements ReadFile {
     }
   }
 
-  isResident(offset: number, length: number): boolean {
-    const { residentPages, pages } = attempt('examine', this.path, () => this.#mapping.resident(offset, length))
-    return residentPages === pages
-  }
-
-  advise(offset: number, length: number, advice: 'will-need' | 'random' | 'sequential' | 'dont-need'): void {
+  advise(offset: number, length: number, advice: Advice): void {
     const within = Math.min(length, this.size - offset)
     if (within > 0) attempt('advise on', this.path, () => this.#mapping.advise(advice, offset, within))
   }
@@ -158,8 +153,8 @@ export class PreadFile implements ReadFile {
     return this.#readNow(this.#file, target.subarray(start, start + length), offset)
   }
 
-  advise(): void {
-    // Node has no posix_fadvise, so rely on the kernel's readahead.
+  advise(offset: number, length: number, advice: Advice): void {
+    if (advice === 'random' || advice === 'will-need') adviseFile(this.#file, advice, offset, length)
   }
 
   close(): void {

@@ -6,7 +6,8 @@ import { isCopyOnWrite } from './copy-on-write.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
-import type { SegmentFile } from './storage.js'
+import { MappedResidency } from './mapped-residency.js'
+import type { Residency, SegmentFile } from './storage.js'
 import { attempt, storageError } from './storage-error.js'
 import { readPastErrors } from './unreadable.js'
 import { isUnsupported } from './unsupported.js'
@@ -183,6 +184,7 @@ class AllocatedSpace {
  */
 class NodeSegmentFile implements SegmentFile {
   readonly capacity: number
+  residency: Residency | undefined
   readonly #file: Descriptor
   /** The file's allocated space, or `undefined` if the file is open for reading only. */
   readonly #space: AllocatedSpace | undefined
@@ -232,6 +234,7 @@ class NodeSegmentFile implements SegmentFile {
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
     const mode = this.#space === undefined ? 'read' : 'write'
     this.#mapping = this.#mmap && mapWhole(this.#mmap, this.#file, this.capacity, mode)
+    this.residency = this.#mapping && new MappedResidency(this.path, this.#mapping)
     // Disable readahead for a file that is being written. Its unwritten part holds only zeros, and loading those would
     // delay the writer.
     if (mode === 'write') this.#mapping?.advise('random')

@@ -164,6 +164,19 @@ export interface PageLoader {
   close(): void
 }
 
+/** Tells which pages of a mapped file are in memory, and loads the others without blocking the thread. */
+export interface Residency {
+  /** Whether a byte range is in memory. Bytes outside the file, or of a closed one, count as in memory. */
+  isResident(offset: number, length: number): boolean
+  /**
+   * Loads a byte range, and resolves to `false` if the disk cannot read it. With `mayReadAround`, a file of which much
+   * has been loaded also requests the neighbouring pages.
+   */
+  load(offset: number, length: number, mayReadAround: boolean): Promise<boolean>
+}
+
+export type Advice = 'will-need' | 'normal' | 'random' | 'sequential' | 'dont-need'
+
 export interface ReadFile {
   readonly path: string
   readonly size: number
@@ -179,18 +192,18 @@ export interface ReadFile {
   readLater(target: Uint8Array, start: number, length: number, offset: number): Promise<void>
   /**
    * Non-blocking `read` for an unmapped file: returns `false` if it would have to wait for the disk. A storage without
-   * a disk has neither this method nor `isResident`.
+   * a disk has neither this method nor `residency`.
    */
   readNow?(target: Uint8Array, start: number, length: number, offset: number): boolean
-  /** Whether a byte range of a mapped file is in memory. */
-  isResident?(offset: number, length: number): boolean
+  /** Present if the file is mapped. */
+  readonly residency?: Residency | undefined
   /**
    * Whether a byte range of a mapped file can be accessed without SIGBUS from an unreadable sector. Each page is loaded
    * once, and assumed readable from then on.
    */
   isReadable?(offset: number, length: number): boolean
-  /** Like `isReadable`, but reads the range in the thread pool, and also rechecks pages that were already loaded. */
-  isReadableLater?(offset: number, length: number): Promise<boolean>
+  /** Whether `isReadable` has already loaded all pages of a byte range. */
+  isLoaded?(offset: number, length: number): boolean
   /** The address range of a mapped file, for `Storage.pageLoader`. */
   readonly pages?: MappedPages
   /**
@@ -200,8 +213,8 @@ export interface ReadFile {
   setLoaded?(isLoaded: boolean): void
   /** Whether any byte in this range of an encrypted file failed authentication when it was last read. */
   isForged?(offset: number, length: number): boolean
-  /** Gives the kernel an madvise hint. Does nothing where that is not supported. */
-  advise(offset: number, length: number, advice: 'will-need' | 'random' | 'sequential' | 'dont-need'): void
+  /** Gives the kernel a hint about reads of the file. Does nothing where that is not supported. */
+  advise(offset: number, length: number, advice: Advice): void
   close(): void
 }
 
@@ -211,6 +224,8 @@ export interface SegmentFile {
   readonly capacity: number
   /** `capacity` bytes: the mapping itself, or a buffer that `commit` writes from. Valid until `close`. */
   readonly bytes: Uint8Array
+  /** Present if `bytes` is a mapping. */
+  readonly residency?: Residency | undefined
   /** Offset up to which the file has disk space. Only bytes before it may be written. */
   readonly allocated: number
   /**

@@ -1,6 +1,8 @@
 import { resolve } from 'node:path'
 import { checkBatchType, checkedStamp, checkKey, checkRange, checkValue, checkWriteOptions } from '../arguments.js'
+import { AsyncReads, notLoaded, type PinnedRecords } from '../async-reads.js'
 import type { Batches } from '../batches.js'
+import { ownedCopy } from '../bytes/copy-bytes.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import { InvariantError } from '../invariant.js'
@@ -19,11 +21,13 @@ import { clearInterval, setInterval } from '../real-timers.js'
 import type {
   AbortOptions,
   BatchOperation,
+  BorrowedRecord,
   Changes,
   ChangesOptions,
   CompactOptions,
   Durability,
   KeyRange,
+  ReadOptions,
   Store,
   StoreEvent,
   VerifyReport,
@@ -124,6 +128,10 @@ export abstract class LogStore<S extends SegmentWriter> {
   onRead: Store['onRead'] = undefined
   readonly directory: string
   readonly clock: ExpiryClock
+  readonly asyncReads: AsyncReads = new AsyncReads({
+    isInAtomic: () => this.log.inAtomic,
+    pin: (keys, options) => this.pinRecords(keys, options),
+  })
   readonly #clockFile: ClockFile
   #stopTimer: (() => void) | undefined
   /**
@@ -293,6 +301,30 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected get writes(): number {
     const { sequence } = this.log
     return sequence - skippedSequences(this.live.manifest.state.leap, sequence)
+  }
+
+  // Asynchronous reads, which do not wait for the disk on the event loop.
+
+  abstract getSync(key: Uint8Array, options?: ReadOptions): Uint8Array | undefined
+
+  /** See `AsyncReadsHost.pin`. */
+  protected abstract pinRecords(keys: readonly Uint8Array[], options: ReadOptions | undefined): PinnedRecords
+
+  readonly #getSync = (key: Uint8Array, options: ReadOptions | undefined) => this.getSync(key, options)
+
+  async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
+    const value = this.asyncReads.now(this.#getSync, key, options)
+    return value === notLoaded ? (await this.asyncReads.borrowLater([key], options, ownedValueOf))[0] : value
+  }
+
+  /** Implements `getMany` with the backend's synchronous `read` of one of the keys. */
+  protected readMany(
+    keys: readonly Uint8Array[],
+    options: ReadOptions | undefined,
+    read: (key: Uint8Array, index: number) => Uint8Array | undefined,
+  ): (Uint8Array | undefined)[] | Promise<(Uint8Array | undefined)[]> {
+    for (const key of keys) checkKey(key)
+    return this.asyncReads.many(keys, read, (cold) => this.asyncReads.borrowLater(cold, options, ownedValueOf))
   }
 
   // The write API, with its checks for disk space, read-only state and throttling.
@@ -771,6 +803,7 @@ export abstract class LogStore<S extends SegmentWriter> {
       runners.builder.stop(),
       runners.healer.stop(),
       warmupStopped,
+      this.asyncReads.idle(),
     ])
     this.preallocator.close()
     this.clock.persistNow()
@@ -860,6 +893,9 @@ export const sequenceJumpInputs = (
   options: LogStoreOptions,
 ): Pick<SequenceJumpInputs, 'nowMs' | 'random'> | undefined =>
   options.uniqueVersions === true && !options.readOnly ? { nowMs: Date.now(), random: options.salt() } : undefined
+
+const ownedValueOf = (record: BorrowedRecord | undefined): Uint8Array | undefined =>
+  record && ownedCopy(record.bytes, record.valueStart, record.valueEnd)
 
 export const closedError = () => new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
 

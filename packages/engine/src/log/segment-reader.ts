@@ -1,12 +1,13 @@
 import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
+import { diskReads, requireResident, throwMiss } from '../disk-miss.js'
 import { CorruptionError } from '../errors.js'
 import { invariant } from '../invariant.js'
 import type { ReadFile, SegmentFile, Storage } from '../io/storage.js'
 import { unreadableMessage } from '../io/unreadable.js'
 import { FrameChecksums } from './frame-checksums.js'
 import { frameEnd, frameHeaderBytes, framesStart, previousAt, recordHeaderBytes } from './segment-format.js'
-import { recordEnd, type SegmentBytes } from './segment-record.js'
+import { recordEnd, requireRecord, type SegmentBytes } from './segment-record.js'
 
 /** Size of the first read for a record in an unmapped file. Most records need no second read. */
 const windowBytesMin = 4096
@@ -144,11 +145,12 @@ export class SegmentReader implements SegmentBytes {
 
   /**
    * Loads the record at file offset `offset`, and returns its position in `bytes`. The result is valid until the next
-   * `load` on any file.
+   * `load` on any file. A non-blocking read may throw a `DiskMiss`.
    */
   load(offset: number): number {
     if (!this.#resident) return this.#read(offset)
     if (!this.#isTrusted(offset)) this.#verify(this.#verified!, offset)
+    else if (diskReads.checksLoaded) requireRecord(this.#source, this.view, offset)
     return offset
   }
 
@@ -194,11 +196,21 @@ export class SegmentReader implements SegmentBytes {
 
   #checkReadable(start: number, length: number, record: number): void {
     if (start + length > Math.min(this.end, this.bytes.length)) throw this.#damaged(record)
+    if (!diskReads.mayBlock) {
+      const wasLoaded = this.#wasLoaded(start, length)
+      if (!wasLoaded || diskReads.checksLoaded) requireResident(this.#source, start, length, wasLoaded)
+    }
     if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadableMessage)
+  }
+
+  /** Whether this process has written or read a range of a mapped file, so that it is probably in memory. */
+  #wasLoaded(start: number, length: number): boolean {
+    return this.#verified === undefined || (this.#source as ReadFile).isLoaded?.(start, length) !== false
   }
 
   /** Prefetches a record into the CPU cache ahead of `load`. */
   prefetch(offset: number): void {
+    if (!diskReads.mayBlock && (diskReads.checksLoaded || !this.#wasLoaded(offset, 65))) return
     // Reading the record's bytes loads them into the CPU cache. Store the result, or the compiler would remove the
     // reads.
     if (this.#resident && (this.#verified === undefined || this.isReadable(offset, 65)))
@@ -216,24 +228,23 @@ export class SegmentReader implements SegmentBytes {
   }
 
   #read(offset: number): number {
-    const source = this.#source as ReadFile
     const window = this.#window
     const singleFrameStart = offset - frameHeaderBytes
     if (offset + recordHeaderBytes > this.end) throw this.#damaged(offset)
     let length = Math.min(windowBytesMin, this.end - singleFrameStart)
     window.reserve(length)
-    source.read(window.bytes, 0, length, singleFrameStart)
+    this.#fillWindow(singleFrameStart, length)
     const start = frameOf(window.view, frameHeaderBytes, offset)
     if (start < framesStart || start > singleFrameStart) throw this.#damaged(offset)
     if (start < singleFrameStart) {
       length = Math.min(windowBytesMin, this.end - start)
-      source.read(window.bytes, 0, length, start)
+      this.#fillWindow(start, length)
     }
     const frameLength = frameHeaderBytes + window.view.getUint32(4, true)
     if (start + frameLength > this.end) throw this.#damaged(offset)
     if (frameLength > length) {
       window.reserve(frameLength)
-      source.read(window.bytes, 0, frameLength, start)
+      this.#fillWindow(start, frameLength)
     }
     const { bytes, view } = window
     const isIntact = view.getUint32(0, true) === crc32(bytes, view, 4, frameLength, (this.salt ^ start) >>> 0)
@@ -241,6 +252,15 @@ export class SegmentReader implements SegmentBytes {
     this.bytes = bytes
     this.view = view
     return offset - start
+  }
+
+  #fillWindow(offset: number, length: number): void {
+    const source = this.#source as ReadFile
+    if (!diskReads.mayBlock && source.readNow !== undefined) {
+      if (source.readNow(this.#window.bytes, 0, length, offset)) return
+      throwReadMiss(source, offset, length)
+    }
+    source.read(this.#window.bytes, 0, length, offset)
   }
 
   #damaged(offset: number): CorruptionError {
@@ -299,6 +319,11 @@ export class SegmentReader implements SegmentBytes {
     this.#source.close()
     return true
   }
+}
+
+/** Throws a `DiskMiss` whose load brings a range of an unmapped file into the page cache. */
+function throwReadMiss(file: ReadFile, offset: number, length: number): void {
+  throwMiss(file.path, offset, length, false, () => file.readLater(Buffer.allocUnsafe(length), 0, length, offset))
 }
 
 /**

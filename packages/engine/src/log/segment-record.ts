@@ -1,5 +1,8 @@
 import { compareSlices } from '../bytes/bytes.js'
+import { requireResident } from '../disk-miss.js'
 import { spaceOf } from '../hidden-key-format.js'
+import type { ReadFile } from '../io/storage.js'
+import { pageBytes } from '../io/unreadable.js'
 import { kindDelete, kindDeleteRange, kindPut, type RecordFields } from './record.js'
 import {
   flagDelete,
@@ -53,6 +56,14 @@ export function recordEnd(view: DataView, offset: number): number {
       view.getUint8(offset + flagsAt),
     )
   )
+}
+
+/** Throws a `DiskMiss` if the system has evicted a record of a mapped segment from memory. */
+export function requireRecord(file: Pick<ReadFile, 'path' | 'residency'>, view: DataView, offset: number): void {
+  requireResident(file, offset, recordHeaderBytes, true)
+  const end = recordEnd(view, offset)
+  if (Math.floor(offset / pageBytes) !== Math.floor((end - 1) / pageBytes))
+    requireResident(file, offset, end - offset, true)
 }
 
 export function readRecord({ bytes, view }: SegmentBytes, offset: number, target: RecordFields): void {

@@ -5,7 +5,9 @@ interface ScanResources {
   release: () => void
 }
 
-type OpenScan<T> = Iterator<T, undefined> & ScanResources & Required<Pick<Scan, 'prepareStep' | 'passedKey'>>
+type OpenScan<T> = Iterator<T, undefined> &
+  ScanResources &
+  Required<Pick<Scan, 'prepareStep' | 'loadStep' | 'passedKey'>>
 
 /** Releases the resources of scans that are garbage-collected before they have ended. */
 const abandoned = new FinalizationRegistry<ScanResources>((resources) => resources.release())
@@ -82,13 +84,21 @@ export class LazyScan<T> implements Iterator<T, undefined> {
    * See `Scan.prepareStep`.
    */
   prepareStep(): boolean {
+    return this.#prepare(false) as boolean
+  }
+
+  loadStep(): boolean | Promise<void> {
+    return this.#prepare(true)
+  }
+
+  #prepare(loads: boolean): boolean | Promise<void> {
     if (this.#ended) return true
     try {
       if (this.#scan === undefined) {
         if (!this.#prepareOpen()) return false
         this.begin()
       }
-      return this.#scan!.prepareStep()
+      return loads ? this.#scan!.loadStep() : this.#scan!.prepareStep()
     } catch (error) {
       this.return()
       throw error

@@ -1,12 +1,14 @@
 import { checkedSnapshot, checkKey, checkKeyLength, checkRange, checkScan } from '../arguments.js'
+import type { PinnedRecords } from '../async-reads.js'
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
+import { diskReads } from '../disk-miss.js'
 import { CaskadeError, CorruptionError } from '../errors.js'
+import type { EvictionSampler } from '../eviction-sampler.js'
 import { hiddenSpace } from '../hidden-key-format.js'
 import { kindPut, newBorrowed, type RecordFields, RecordView } from '../log/record.js'
 import { OpenSnapshots } from '../open-snapshots.js'
 import { reads } from '../plain-reads.js'
-import { prefetchAt } from '../prefetch-keys.js'
 import { scanFromIterator } from '../scan-iterator.js'
 import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceContaining, successor } from '../scan-range.js'
 import type {
@@ -29,13 +31,11 @@ import { borrowedEntryMapper, VisibleScan } from './merge/visible-scan.js'
 import { ReadView } from './read-view.js'
 import type { RecordCursor } from './record-cursor.js'
 import { ResidencyPolicy } from './residency-policy.js'
+import { ScanLoads } from './scan-loads.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
 import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
-import type { Version } from './version/version.js'
 import type { VersionSet } from './version-set.js'
 
-/** Maximum number of blocks that one `getLater` call loads concurrently. */
-const fetchesMax = 256
 /**
  * Each point read from the tables adds this amount to `#prefetchCredit`, and each key prefetched from the tables
  * subtracts 1. Prefetching needs a positive credit, so it continues while at least a third of the prefetched keys are
@@ -70,6 +70,7 @@ export class LsmReads {
   readonly #versionSet: VersionSet
   readonly #sequences: SnapshotSequences
   readonly #clock: StoreClock
+  readonly #evictions: EvictionSampler
   readonly #onRelease: () => void
   readonly #snapshots: OpenSnapshots<() => void>
   #closed = false
@@ -92,6 +93,7 @@ export class LsmReads {
     sequences: SnapshotSequences,
     clock: StoreClock,
     skipped: SkippedKeys,
+    evictions: EvictionSampler,
     onRelease: () => void,
   ) {
     this.skipped = skipped
@@ -99,6 +101,7 @@ export class LsmReads {
     this.#versionSet = versionSet
     this.#sequences = sequences
     this.#clock = clock
+    this.#evictions = evictions
     this.#onRelease = onRelease
     this.#snapshots = new OpenSnapshots((release) => release())
   }
@@ -130,6 +133,8 @@ export class LsmReads {
 
   /** Prefetches the records of up to 64 keys into the CPU cache. See `Store.prefetch`. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
+    // A prefetch would wait for any evicted page that it touches.
+    if (diskReads.checksLoaded) return
     const keys = this.#prefetched
     const { hashes, numbers } = keys
     keys.count = Math.min(count, hashes.length)
@@ -152,19 +157,7 @@ export class LsmReads {
    * their key, that filter rarely avoids a block read, and only costs a CPU cache miss.
    */
   get #skipsOldestFilter(): boolean {
-    return 2 * this.#hitScore > hitScoreMax && !this.residency.isEvicting
-  }
-
-  getManySync(keys: readonly Uint8Array[], options: ReadOptions | undefined): (Uint8Array | undefined)[] {
-    return this.#values(keys, this.#sequenceMax(options))
-  }
-
-  #values(keys: readonly Uint8Array[], sequenceMax: number): (Uint8Array | undefined)[] {
-    return keys.map((key, i) => {
-      checkKey(key)
-      prefetchAt(this, keys, i)
-      return this.#value(key, sequenceMax)
-    })
+    return 2 * this.#hitScore > hitScoreMax && !this.residency.isEvicting && !diskReads.checksLoaded
   }
 
   getSync(key: Uint8Array, options: ReadOptions | undefined): Uint8Array | undefined {
@@ -191,57 +184,30 @@ export class LsmReads {
     return this.#find(key, 0, key.length, this.#sequenceMax(options))?.ownedEntry(key)
   }
 
-  /**
-   * Reads keys asynchronously if some may need a disk read. All blocks are requested concurrently, so that the disk
-   * reads them in parallel and this thread does not block. The values are as of the time of the call.
-   *
-   * Returns `undefined` if there is nothing to wait for, in which case the caller reads synchronously.
-   */
-  getLater(
-    keys: readonly Uint8Array[],
-    options: ReadOptions | undefined,
-  ): Promise<(Uint8Array | undefined)[]> | undefined {
-    const { version } = this.#versionSet
-    // A single key is read asynchronously only if some table is not memory-mapped. With mapped tables there is nothing
-    // to gain, because loading one block in advance takes as long as the page fault that it would avoid.
-    const isDue = keys.length > 1 ? version.anyCold : version.anyUnmapped
-    if (!isDue || this.#log.inAtomic) return undefined
-    for (const key of keys) checkKey(key)
-    const cold = keys.filter((key) => version.mayBeCold(key, 0, key.length))
-    return cold.length > 0 ? this.#getLater(keys, cold, options) : undefined
-  }
-
-  async #getLater(
-    keys: readonly Uint8Array[],
-    cold: readonly Uint8Array[],
-    options: ReadOptions | undefined,
-  ): Promise<(Uint8Array | undefined)[]> {
+  /** Returns the current records, or those of a snapshot, for an asynchronous read. */
+  pin(options: ReadOptions | undefined): PinnedRecords {
     const sequenceMax = Math.min(this.#log.sequence, this.#sequenceMax(options))
-    const releaseSequence = this.#pinSequence(sequenceMax)
-    const version = this.#versionSet.version.retain()
-    try {
-      await this.#fetch(cold, version)
-      if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the read ended')
-      return this.#values(keys, sequenceMax)
-    } finally {
-      this.#versionSet.guard.contain(() => version.release())
-      releaseSequence()
+    const now = this.#clock.now()
+    const view = new ReadView(this.#log, this.#versionSet.version)
+    const isDeleted = view.rangeDeletedPredicate(sequenceMax)
+    const record = this.#foundRecord
+    const find = (source: Uint8Array, start: number, end: number): boolean => {
+      try {
+        return view.find(source, start, end, sequenceMax, record) && record.kind === kindPut && !isDeleted?.(record)
+      } catch (error) {
+        if (isDeleted === undefined || !(error instanceof CorruptionError)) throw error
+        return this.#findByScan(keptCopy(source, start, end), sequenceMax, now, view.retain())
+      }
     }
-  }
-
-  /** Loads the blocks that the keys need. Ignores errors: the read that follows reports them. */
-  async #fetch(keys: readonly Uint8Array[], version: Version): Promise<void> {
-    const pending: Promise<void>[] = []
-    for (const key of keys) {
-      const hash = hashKey(key, 0, key.length)
-      if (this.#log.find(hash, key, 0, key.length, Infinity, this.#foundRecord)) continue
-      const likely = version.search.candidates(key, 0, key.length).find((table) => table.mayContain(hash))
-      const fetched = likely?.fetch(key, 0, key.length)
-      if (fetched === undefined || pending.push(fetched) < fetchesMax) continue
-      await Promise.allSettled(pending.splice(0))
-      if (this.#closed) return
+    return {
+      borrow: (source, start, end) => {
+        checkKeyLength(end - start)
+        if (!find(source, start, end)) return undefined
+        const hasExpired = record.expiresAt !== 0 && this.#clock.hasExpired(record.expiresAt, now)
+        return hasExpired ? undefined : record.fillBorrowed(this.#borrowed)
+      },
+      release: () => this.#versionSet.guard.contain(() => view.release()),
     }
-    await Promise.allSettled(pending)
   }
 
   /**
@@ -282,9 +248,10 @@ export class LsmReads {
     sequenceMax: number,
   ): RecordView | undefined {
     const { version } = this.#versionSet
-    const prefetched = reads.arePlain
-      ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax)
-      : undefined
+    const prefetched =
+      reads.arePlain && !diskReads.checksLoaded
+        ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax)
+        : undefined
     if (prefetched !== undefined) return prefetched
     try {
       const skips = reads.arePlain && this.#skipsOldestFilter
@@ -303,10 +270,9 @@ export class LsmReads {
    * skip the corrupt block if the key is not in it (a Bloom filter false positive) or a range tombstone has since
    * deleted the key.
    */
-  #findByScan(key: Uint8Array, sequenceMax: number): boolean {
-    const scan = this.#openScan({ lower: key, upper: successor(key) }, { limit: 1 }, sequenceMax, (record) =>
-      record.copyEntry(false),
-    )
+  #findByScan(key: Uint8Array, sequenceMax: number, now?: number, view?: ReadView): boolean {
+    const range = { lower: key, upper: successor(key) }
+    const scan = this.#openScan(range, { limit: 1 }, sequenceMax, (record) => record.copyEntry(false), now, view)
     const { value } = scan.next()
     scan.release()
     if (value === undefined) return false
@@ -340,10 +306,10 @@ export class LsmReads {
     return scanFromIterator(this.#scan(options, (record) => record.copyEntry(keysOnly)))
   }
 
-  borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
+  borrowRange(options: ScanOptions & ReadOptions): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'loadStep'> {
     const { keysOnly = false, reverse = false } = options
     const scan = this.#scan(options, borrowedEntryMapper(reverse, keysOnly))
-    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep() }
+    return { [Symbol.iterator]: () => scan, prepareStep: () => scan.prepareStep(), loadStep: () => scan.loadStep() }
   }
 
   #scan<T extends object>(options: ScanOptions & ReadOptions, mapRecord: (record: RecordCursor) => T): LazyScan<T> {
@@ -369,11 +335,12 @@ export class LsmReads {
     sequenceMax: number,
     mapRecord: (record: RecordCursor) => T,
     now = this.#clock.now(),
+    retained?: ReadView,
   ): VisibleScan<T> {
     // A scan opens at its first step, which may come after the store has released its memtables and tables.
     if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store was closed before the scan began')
     const { reverse = false, limit = Infinity, onDamage } = options
-    const view = new ReadView(this.#log, this.#versionSet.version)
+    const view = retained ?? new ReadView(this.#log, this.#versionSet.version)
     const cursors = view.cursors(range, sequenceMax, view.damageGuard(range, sequenceMax, onDamage))
     const { emptyRanges, hasOpenRecords } = this.#log
     // Cache the ranges in which this scan finds no live keys only if that finding is reliable. An uncommitted batch may
@@ -393,6 +360,7 @@ export class LsmReads {
       isDeleted: view.rangeDeletedPredicate(sequenceMax),
       empty: emptyRanges.at(sequenceMax, now),
       skipped: this.skipped,
+      loads: new ScanLoads(reverse, this.#evictions),
       emptyKeysMin: emptyRanges.keysMin,
       hidesDerived: this.hidesDerived && !isWithinDerived(range),
       onEmpty: (range) => {

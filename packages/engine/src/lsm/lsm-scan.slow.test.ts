@@ -68,6 +68,7 @@ test('a scan that is dropped before its end is released by the garbage collector
   const open = () => ({
     next: () => ({ done: false as const, value: 1 }),
     prepareStep: () => true,
+    loadStep: () => true,
     passedKey: () => undefined,
     release,
   })

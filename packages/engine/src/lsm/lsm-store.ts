@@ -8,6 +8,7 @@ import {
   checkTag,
   checkValueLength,
 } from '../arguments.js'
+import type { PinnedRecords } from '../async-reads.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { CorruptionError, isPassing } from '../errors.js'
@@ -37,6 +38,7 @@ import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { withPlainReads } from '../plain-reads.js'
+import { prefetchAt } from '../prefetch-keys.js'
 import { type QueryStepRange, type QueryStepResult, type QueryStepSink, runQueryStep } from '../query-step.js'
 import { nextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
@@ -86,21 +88,18 @@ import { type RecoveredStore, recover } from './recovery.js'
 import { LsmHealing } from './repair/lsm-healing.js'
 import { SnapshotSequences } from './snapshot-sequences.js'
 import type { TableOptions } from './table/table-format.js'
-import { openedBytesPerStep, TableOpener } from './table-opener.js'
+import { openedBytesPerStep, TableOpener, type TableOpenerOptions } from './table-opener.js'
 import type { LiveTable } from './version/live-table.js'
 import { type PreparedEdit, VersionSet } from './version-set.js'
 import { Warmup } from './warmup.js'
 
 const loadRepair = lazyImport(() => import('./repair/repair-run.js'))
 
-export interface LsmOptions extends LogStoreOptions {
+export interface LsmOptions extends LogStoreOptions, TableOpenerOptions {
   memtableBytes: number
   memtableBytesMax: number
   changesBytes: number
-  cacheBytes: number
-  mappedBytes: number
   warmupBytes: number
-  memoryGroup?: object
   tables: TableOptions
   tableBytes: number
   policy: PolicyOptions
@@ -245,8 +244,14 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       beforeRetry: () => this.rotateForSpace(),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
-    this.#reads = new LsmReads(this.log, this.#versionSet, this.#snapshots, this.clock, skipped, () =>
-      this.background.schedule(),
+    this.#reads = new LsmReads(
+      this.log,
+      this.#versionSet,
+      this.#snapshots,
+      this.clock,
+      skipped,
+      this.asyncReads.evictions,
+      () => this.background.schedule(),
     )
     this.loader = new LsmLoader(
       this.log,
@@ -381,7 +386,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         onEvent,
       })
       const { manifest, memtables } = recovered
-      const opener = new TableOpener(storage, directory, options.cacheBytes, options.mappedBytes, options.memoryGroup)
+      const opener = new TableOpener(storage, directory, options)
       const tables = await opener.openAll([...manifest.state.tables.values()]).catch((error: unknown) => {
         for (const memtable of memtables) memtable.release()
         manifest.close()
@@ -443,13 +448,16 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#openReads.getSync(key, options)
   }
 
-  async get(key: Uint8Array, options?: ReadOptions): Promise<Uint8Array | undefined> {
-    const later = this.#openReads.getLater([key], options)
-    return later === undefined ? this.getSync(key, options) : (await later)[0]
+  async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
+    const reads = this.#openReads
+    return this.readMany(keys, options, (key, i) => {
+      prefetchAt(reads, keys, i)
+      return reads.getSync(key, options)
+    })
   }
 
-  async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
-    return this.#openReads.getLater(keys, options) ?? this.#reads.getManySync(keys, options)
+  protected override pinRecords(_keys: readonly Uint8Array[], options: ReadOptions | undefined): PinnedRecords {
+    return this.#openReads.pin(options)
   }
 
   getEntry(key: Uint8Array, options?: ReadOptions): Entry | undefined {
@@ -470,7 +478,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     return this.#openReads.scan(options)
   }
 
-  borrowRange(options: ScanOptions & ReadOptions = {}): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep'> {
+  borrowRange(
+    options: ScanOptions & ReadOptions = {},
+  ): Iterable<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'loadStep'> {
     return this.#openReads.borrowRange(options)
   }
 

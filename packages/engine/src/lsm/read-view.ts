@@ -1,3 +1,4 @@
+import { hashKey } from '../bytes/key-hash.js'
 import type { RecordFields } from '../log/record.js'
 import { type KeyInterval, spaceContaining } from '../scan-range.js'
 import type { KeyRange } from '../store.js'
@@ -9,8 +10,8 @@ import type { DamageGuard } from './table/table-cursor.js'
 import type { Version } from './version/version.js'
 
 /**
- * Retains the store's current memtables, version and range tombstones for a scan, so that their files stay open across
- * calls. The scan must call `release`.
+ * Retains the store's current memtables, version and range tombstones for a scan or an asynchronous read, so that
+ * their files stay open across calls. Call `release` once after use, and once for each `retain`.
  */
 export class ReadView {
   readonly #memtables: readonly Memtable[]
@@ -23,9 +24,25 @@ export class ReadView {
     this.#rangeTombstones = [log.rangeTombstones, version.rangeTombstones].filter(({ isEmpty }) => !isEmpty)
   }
 
+  retain(): this {
+    this.#version.retain()
+    for (const memtable of this.#memtables) memtable.retain()
+    return this
+  }
+
   release(): void {
     this.#version.release()
     for (const memtable of this.#memtables) memtable.release()
+  }
+
+  /** Finds a key's newest record up to `sequenceMax`, including point tombstones. See also `rangeDeletedPredicate`. */
+  find(source: Uint8Array, start: number, end: number, sequenceMax: number, target: RecordFields): boolean {
+    const hash = hashKey(source, start, end)
+    for (let i = this.#memtables.length - 1; i >= 0; i--) {
+      const memtable = this.#memtables[i]!
+      if (!memtable.isEmpty && memtable.find(hash, source, start, end, sequenceMax, target)) return true
+    }
+    return this.#version.find(hash | 0, source, start, end, sequenceMax, target)
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { RecordFields } from '../log/record.js'
 import type { BorrowedEntry, Entry } from '../store.js'
+import type { ScanLoads } from './scan-loads.js'
 
 /**
  * An iterator over a sorted run of records, ordered by ascending key (bytewise) and then by descending sequence. The
@@ -20,6 +21,11 @@ export interface RecordCursor extends RecordFields {
   last(): void
   /** Moves to the first record whose key is >= `source[start, end)`. */
   seek(source: Uint8Array, start: number, end: number): void
+  /**
+   * Starts loading what a scan needs to seek to `bound`, or without it to the scan's first record. From then on, the
+   * cursor loads ahead as it moves. Table cursors implement it. The current record is lost, so a seek must follow.
+   */
+  loadSeek?(bound: Uint8Array | undefined, loads: ScanLoads): void
   next(): void
   /**
    * Like `next`, but skips all older versions of the current key. Memtable cursors implement it, because memtables keep

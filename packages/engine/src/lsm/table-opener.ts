@@ -18,18 +18,31 @@ import { levelCount } from './version/version.js'
  */
 export const openedBytesPerStep = 16 << 20
 
+export interface TableOpenerOptions {
+  cacheBytes: number
+  mappedBytes: number
+  memoryGroup?: object
+  /**
+   * Whether the Bloom filters of mapped tables are copied, so that no lookup waits for an evicted one. A server sizes its
+   * memory without such copies.
+   */
+  copiesFilters?: boolean
+}
+
 /** Opens the tables of one store, and owns the block cache and mapping budget that they share. */
 export class TableOpener {
   readonly cache: BlockCache
   readonly mapping: MappingBudget
   readonly #storage: Storage
   readonly #directory: string
+  readonly #copiesFilters: boolean
 
-  constructor(storage: Storage, directory: string, cacheBytes: number, mappedBytes: number, group?: object) {
+  constructor(storage: Storage, directory: string, options: TableOpenerOptions) {
     this.#storage = storage
     this.#directory = directory
-    this.cache = new BlockCache(cacheBytes)
-    this.mapping = new MappingBudget(mappedBytes, group)
+    this.cache = new BlockCache(options.cacheBytes)
+    this.mapping = new MappingBudget(options.mappedBytes, options.memoryGroup)
+    this.#copiesFilters = options.copiesFilters === true
   }
 
   /** Opens all tables at startup, yielding to the event loop between steps. If it rejects, no table stays open. */
@@ -74,6 +87,8 @@ export class TableOpener {
       throw new CorruptionError(path, 0, digestMismatchMessage)
     }
     if (meta.checked) reader.markVerified()
+    if (this.#copiesFilters) reader.copyFilter()
+    if (!reader.mapped) reader.contents.blocks.setRandom(true)
     return reader
   }
 }

@@ -99,6 +99,7 @@ export class VersionSet {
     this.#version = new Version(undefined, listed, [], snapshots.distinct)
     this.#cacheBytes = this.cache.bytesMax
     this.#mapping.onShareChange = () => this.#applyBudgetShare()
+    this.#adviseAccess(listed)
     this.#reportSize()
     this.#applyBudgetShare()
   }
@@ -265,9 +266,18 @@ export class VersionSet {
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
+    this.#adviseAccess(this.#version.anyUnmapped === old.anyUnmapped ? added : this.#version.tables())
     this.guard.contain(() => old.release())
     this.#reportSize()
     this.onVersionChange?.()
+  }
+
+  /**
+   * Advises random access on the mappings of a store that exceeds its mapping budget. Its cache is full, so reading
+   * around a block would only evict others.
+   */
+  #adviseAccess(tables: Iterable<LiveTable>): void {
+    for (const { reader } of tables) if (reader.mapped) reader.contents.blocks.setRandom(this.#version.anyUnmapped)
   }
 
   #reportSize(): void {

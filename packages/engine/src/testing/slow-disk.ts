@@ -1,8 +1,10 @@
+import { MappedResidency } from '../io/mapped-residency.js'
 import { PreadFile } from '../io/node-read-file.js'
 
 /**
  * Simulates a cold, slow disk for all stores of this thread, until disposed. Every table read with pread misses the
- * page cache, and asynchronous reads complete only after `release`.
+ * page cache, and asynchronous reads complete only after `release`. With `includesMapped`, no page of a mapped file is
+ * in memory either.
  */
 export class SlowDisk implements Disposable {
   /** Number of synchronous reads, which would have blocked the thread on a real disk. */
@@ -11,7 +13,7 @@ export class SlowDisk implements Disposable {
   #isReleased = false
   readonly #restore: () => void
 
-  constructor() {
+  constructor({ includesMapped = false } = {}) {
     const methods = PreadFile.prototype
     const { read, readNow, readLater } = methods
     const disk = this
@@ -24,7 +26,19 @@ export class SlowDisk implements Disposable {
       if (!disk.#isReleased) await new Promise<void>((resolve) => disk.#held.push(resolve))
       await readLater.apply(this, args)
     }
-    this.#restore = () => Object.assign(methods, { read, readNow, readLater })
+    const mapped = MappedResidency.prototype
+    const { isResident, load } = mapped
+    if (includesMapped) {
+      mapped.isResident = () => false
+      mapped.load = async () => {
+        if (!this.#isReleased) await new Promise<void>((resolve) => this.#held.push(resolve))
+        return true
+      }
+    }
+    this.#restore = () => {
+      Object.assign(methods, { read, readNow, readLater })
+      Object.assign(mapped, { isResident, load })
+    }
   }
 
   /** Number of reads that are waiting for `release`. */

@@ -17,7 +17,7 @@ import { Stream, streamIdMax, streamIdText } from './stream.js'
  * Maximum size of a collection's members as JSON, in bytes. Reading them blocks all other clients, so larger
  * collections are returned without members.
  */
-const membersBytesMax = 1 << 20
+export const membersBytesMax = 1 << 20
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
 const text = (bytes: Buffer) => (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') })
@@ -51,9 +51,11 @@ export function withMembers(
   return { bytes, valueStart: 0, valueEnd: bytes.length, sequence, expiresAt, tag, stamp }
 }
 
+/** Whether the members may fit `membersBytesMax`, with 4 bytes for each: one character, two quotes and a comma. */
+export const mayListMembers = ({ size }: Collection): boolean => 4 * size <= membersBytesMax
+
 function membersIfSmall(collection: Collection): unknown[] | undefined {
-  // Assume at least 4 bytes of JSON per member: one character, two quotes and a comma.
-  if (4 * collection.size > membersBytesMax) return undefined
+  if (!mayListMembers(collection)) return undefined
   const members: unknown[] = []
   let bytes = 0
   for (const member of membersOf(collection)) {

@@ -1,6 +1,7 @@
 import { compareBytes, compareSlices, viewOf } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
+import { diskReads } from '../../disk-miss.js'
 import { hiddenSpace, isDerivedSpace } from '../../hidden-key-format.js'
 import { invariant } from '../../invariant.js'
 import type { SegmentFile } from '../../io/storage.js'
@@ -15,6 +16,7 @@ import {
   recordKeyStart,
   recordSequence,
   recordSpace,
+  requireRecord,
 } from '../../log/segment-record.js'
 import { SegmentWriter } from '../../log/segment-writer.js'
 import { reads } from '../../plain-reads.js'
@@ -172,6 +174,7 @@ export class Memtable extends SegmentWriter {
     sequenceMax: number,
     target: RecordFields,
   ): boolean {
+    if (diskReads.checksLoaded) this.#requireCandidates(hash)
     const verifier = reads.arePlain && !this.#verifiesPlainReads ? undefined : this.verifier
     if (verifier !== undefined) this.#verifyCandidates(hash, verifier)
     const cell = this.#cellOf(hash, source, start, end)
@@ -184,6 +187,15 @@ export class Memtable extends SegmentWriter {
     if (offset === 0) return false
     readRecord(this, offset, target)
     return true
+  }
+
+  /** Throws a `DiskMiss` if an indexed record with this hash has been evicted from memory. */
+  #requireCandidates(hash: number): void {
+    const index = this.#index
+    for (let cell = index.probe(hash); cell >= 0; cell = index.probeAfter(hash, cell)) {
+      const offset = index.offsetAt(cell)
+      if (offset !== 0) requireRecord(this.file, this.view, offset)
+    }
   }
 
   /**

@@ -1,5 +1,6 @@
 import { compareSlices } from '../../bytes/bytes.js'
 import { type RecordCursor, seekBefore } from '../record-cursor.js'
+import type { ScanLoads } from '../scan-loads.js'
 
 /**
  * A merging iterator over sorted runs, used by scans and by JavaScript compactions. It moves in one direction: forward
@@ -42,6 +43,11 @@ export class MergeCursor<Cursor extends RecordCursor = RecordCursor> {
       if (source.valid) this.#heap.push(source)
     }
     for (let i = (this.#heap.length >>> 1) - 1; i >= 0; i--) this.#siftDown(i)
+  }
+
+  /** Starts loading the blocks that `start` needs for this bound, which must be called next. */
+  loadStart(bound: Uint8Array | undefined, loads: ScanLoads): void {
+    for (const source of this.#sources) source.loadSeek?.(bound, loads)
   }
 
   /**

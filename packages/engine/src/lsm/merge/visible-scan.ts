@@ -5,6 +5,7 @@ import { kindPut, newBorrowed, type RecordFields, RecordView } from '../../log/r
 import { type KeyInterval, successor } from '../../scan-range.js'
 import type { BorrowedEntry, StoreClock } from '../../store.js'
 import type { RecordCursor } from '../record-cursor.js'
+import type { ScanLoads } from '../scan-loads.js'
 import { type EmptyRange, nextEmptyRange } from './empty-ranges.js'
 import type { MergeCursor } from './merge-cursor.js'
 
@@ -42,6 +43,8 @@ export interface VisibleScanOptions<T extends object> {
   skipped?: { add(key: Uint8Array, length: number): void }
   /** Called when `prepareStep` reaches its limit of skipped records and returns false, so that the caller can yield. */
   onPause?: () => void
+  /** Tracks the disk reads of `loadStep`. Without it, that method waits for the disk like `prepareStep`. */
+  loads?: ScanLoads
   /**
    * Whether the scan skips the `derivedKeys` range, which holds the internal change history and secondary index
    * entries.
@@ -88,7 +91,8 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
    * count carries over from one scan result to the next.
    */
   #skipsLeft = skippedPerStep
-  #started = false
+  /** The seek that the next step begins with: at first to the range's start, and later past a range to skip. */
+  #seek: { readonly bound: Uint8Array | undefined; isLoaded: boolean } | undefined
   #released = false
   /**
    * In a forward scan, whether the merge cursor still has to move past the last yielded record. That move is deferred
@@ -129,6 +133,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#merge = merge
     this.#options = options
     this.#remaining = options.limit
+    this.#seek = { bound: options.reverse ? options.range.upper : options.range.lower, isLoaded: false }
     this.#nextEmpty = options.empty.at(options.reverse ? -1 : 0)
   }
 
@@ -150,7 +155,34 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
   prepareStep(): boolean {
     if (this.#released || this.#pending !== paused) return true
     this.#pending = this.#step(this.#skipsLeft)
-    if (this.#pending !== paused) return true
+    return this.#pending !== paused || this.#pause()
+  }
+
+  /** Like `prepareStep`, but returns a promise while the step's blocks are being loaded. See `Scan.loadStep`. */
+  loadStep(): boolean | Promise<void> {
+    const { loads } = this.#options
+    if (loads === undefined || this.#remaining <= 0) return this.prepareStep()
+    while (!this.#released && this.#pending === paused) {
+      const seek = this.#seek
+      if (seek?.isLoaded === false && loads.pending === undefined) {
+        seek.isLoaded = true
+        this.#merge.loadStart(seek.bound, loads)
+      }
+      if (loads.pending !== undefined) {
+        this.#pause()
+        return loads.pending
+      }
+      this.#pending = this.#step(this.#skipsLeft, loads)
+      if (this.#pending === paused && !this.#mustLoad(loads)) return this.#pause()
+    }
+    return true
+  }
+
+  #mustLoad(loads: ScanLoads): boolean {
+    return this.#seek !== undefined || loads.pending !== undefined
+  }
+
+  #pause(): false {
     this.#skipsLeft = skippedPerStep
     this.#options.onPause?.()
     return false
@@ -172,15 +204,12 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     this.#options.release()
   }
 
-  #step(skippedMax: number): T | undefined | typeof paused {
+  /** Finds the next result. With `loads`, it also pauses before a move that would wait for the disk. */
+  #step(skippedMax: number, loads?: ScanLoads): T | undefined | typeof paused {
     if (this.#remaining <= 0) return undefined
-    const { range, reverse } = this.#options
     try {
-      if (!this.#started) {
-        this.#started = true
-        this.#merge.start(reverse ? range.upper : range.lower)
-      }
-      const entry = reverse ? this.#stepReverse(skippedMax) : this.#stepForward(skippedMax)
+      this.#finishSeek()
+      const entry = this.#options.reverse ? this.#stepReverse(skippedMax, loads) : this.#stepForward(skippedMax, loads)
       if (entry !== paused) this.#reportEmptyRange()
       return entry
     } catch (error) {
@@ -189,7 +218,25 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
     }
   }
 
-  #stepForward(skippedMax: number): T | undefined | typeof paused {
+  #finishSeek(): void {
+    const seek = this.#seek
+    if (seek === undefined) return
+    this.#seek = undefined
+    this.#sameRun = false
+    this.#merge.start(seek.bound)
+  }
+
+  /** Called after each skipped record. Returns whether the step must pause for `loads`, and otherwise seeks if due. */
+  #pausesToLoad(loads: ScanLoads | undefined, skipsLeft: number): boolean {
+    if (loads !== undefined && this.#mustLoad(loads)) {
+      this.#skipsLeft = Math.max(1, skipsLeft - 1)
+      return true
+    }
+    this.#finishSeek()
+    return false
+  }
+
+  #stepForward(skippedMax: number, loads: ScanLoads | undefined): T | undefined | typeof paused {
     const merge = this.#merge
     const { range, sequenceMax, mapRecord } = this.#options
     if (this.#needsAdvance) merge.next()
@@ -212,6 +259,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
       }
       merge.next(this.#isKeyResolved && !isNewest)
       if (isNewest) this.#skip()
+      if (this.#pausesToLoad(loads, left)) break
     }
     return paused
   }
@@ -220,7 +268,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
    * Finds the next visible record in reverse. A key's versions arrive oldest first, so the last version up to
    * `sequenceMax` wins.
    */
-  #stepReverse(skippedMax: number): T | undefined | typeof paused {
+  #stepReverse(skippedMax: number, loads: ScanLoads | undefined): T | undefined | typeof paused {
     const { range, sequenceMax, mapRecord } = this.#options
     for (let left = skippedMax; left !== 0; left--) {
       const first = this.#merge.current
@@ -237,11 +285,12 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
         return entry
       }
       this.#skip()
+      if (this.#pausesToLoad(loads, left)) break
     }
     return paused
   }
 
-  /** Skips the current key, which is invisible. If the key lies in a known empty range, seeks past that range. */
+  /** Skips the current key, which is invisible. If the key lies in a known empty range, plans a seek past it. */
   #skip(): void {
     const { reverse, hidesDerived } = this.#options
     if (hidesDerived && isDerivedKey(this.#key, 0, this.#keyLength)) {
@@ -250,8 +299,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
       // them too.
       this.#skipped = 0
       this.#jumps = 0
-      this.#merge.start(reverse ? derivedKeys.gte : derivedKeys.lt)
-      this.#sameRun = false
+      this.#seek = { bound: reverse ? derivedKeys.gte : derivedKeys.lt, isLoaded: false }
       return
     }
     if (this.#skipped++ === 0) this.#skippedFrom = ownedCopy(this.#key, 0, this.#keyLength)
@@ -261,8 +309,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
       return
     }
     this.#jumps++
-    this.#merge.start(reverse ? range.lower : range.upper)
-    this.#sameRun = false
+    this.#seek = { bound: reverse ? range.lower : range.upper, isLoaded: false }
   }
 
   #emptyRangeAtKey(): EmptyRange | undefined {

@@ -1,10 +1,11 @@
 import { viewOf } from '../../bytes/bytes.js'
+import { diskReads, throwMiss } from '../../disk-miss.js'
 import { CorruptionError } from '../../errors.js'
 import type { MappedPages, ReadFile } from '../../io/storage.js'
 import { unreadableMessage } from '../../io/unreadable.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { reads } from '../../plain-reads.js'
-import { sleep } from '../../real-timers.js'
+import type { ScanLoads } from '../scan-loads.js'
 import type { BlockCache, CachedBlock } from './block-cache.js'
 import { blockOffset, clearFlag, hasFlag, setFlag } from './block-entries.js'
 import type { BlockIndex } from './block-index.js'
@@ -12,6 +13,7 @@ import { checkBlock } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockRef, FileWindow } from './block-memory.js'
 import { PartChecksum } from './checksum.js'
+import { covers, type FileRange, firstReadaheadBytes, Readahead, readaheadBytes } from './readahead.js'
 import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 
 /**
@@ -19,7 +21,6 @@ import { checksumBytes, headerBytes, partBlock } from './table-format.js'
  * block, either after opening the table or after writing it.
  */
 const verifiedFlag = 0x80
-const readaheadBytes = 256 * 1024
 /**
  * While a scan reads blocks whose checksums were verified earlier, it requests no readahead for its first this many
  * bytes of a table. Each request makes the OS check every page in the range, which is wasteful for a short scan over
@@ -33,15 +34,12 @@ const readaheadAfterBytes = 128 * 1024
  */
 const coldShift = 4
 /**
- * While the OS reads a mapped block from disk, the store checks every millisecond whether the block is in memory yet.
- * It gives up after this many checks.
+ * With random access advised, a page fault reads one page. A blocking read therefore first requests its entire block if
+ * that is new to the process, or larger than this.
  */
-const pollsMax = 1000
-/**
- * If a mapped block is still not in memory after this many checks, the store tests whether the disk can read it at all.
- * Otherwise it would keep waiting for an unreadable block.
- */
-const pollsBeforeProbe = 20
+const unrequestedBytesMax = 64 * 1024
+/** Replaces `readaheadAfterBytes` while random access is advised. */
+const randomReadaheadAfterBytes = 16 * 1024
 /** A block's id in `BlockLoads` is `fileNumber * blocksPerTableMax + block`. */
 const blocksPerTableMax = 2 ** 24
 
@@ -57,17 +55,21 @@ export type AccessPattern = 'random' | 'sequential' | 'once'
 /** The read buffer and readahead state of one cursor, which bypasses the block cache. */
 export class BlockScratch {
   readonly pattern: AccessPattern
+  readonly readahead: Readahead
   readonly window: FileWindow
+  /** Whether the cursor calls `loadAhead`, so that it needs no other readahead of the mapping. */
+  isLoadedAhead = false
   /** File offset up to which readahead of the mapping has been requested. */
   advisedTo = 0
   /** File offset up to which the mapping's pages have been released. */
   releasedTo = 0
-  /** Total size of the mapped blocks that the cursor has entered while moving forwards. */
+  /** Total size of the mapped blocks that the cursor has entered. */
   enteredBytes = 0
 
   constructor(pattern: AccessPattern) {
     this.pattern = pattern
-    this.window = new FileWindow(pattern === 'random' ? 0 : readaheadBytes)
+    this.readahead = new Readahead(pattern === 'random' ? 0 : pattern === 'once' ? readaheadBytes : firstReadaheadBytes)
+    this.window = new FileWindow(this.readahead)
   }
 }
 
@@ -85,6 +87,8 @@ export class TableBlocks {
   readonly #fileNumber: number
   readonly #entries: Uint32Array
   readonly #count: number
+  /** The part of the file that holds the blocks. */
+  readonly #bounds: FileRange
   #unverifiedCount: number
   readonly #checksum: PartChecksum
   readonly #cache: BlockCache
@@ -101,12 +105,14 @@ export class TableBlocks {
    * flag, so that the thread's result does not mark the blocks as verified.
    */
   #isWarming = false
+  #isRandom = false
 
   constructor(file: ReadFile, fileNumber: number, index: BlockIndex, cache: BlockCache) {
     this.#file = file
     this.#fileNumber = fileNumber
     this.#entries = index.entries
     this.#count = index.blocks
+    this.#bounds = { from: headerBytes, to: this.offsetOf(index.blocks) }
     this.#unverifiedCount = index.blocks
     this.#checksum = new PartChecksum(fileNumber)
     this.#cache = cache
@@ -122,10 +128,12 @@ export class TableBlocks {
   /**
    * Points `blockRef` at a block for a point read, either in the mapping or in the block cache. `blockRef` stays valid
    * until the next read of any table that shares the cache. Pass `isPlain` if the result is only returned to a client:
-   * a mapped block that was verified earlier is then not verified again.
+   * a mapped block that was verified earlier is then not verified again. A non-blocking read may throw a `DiskMiss`.
    */
   read(block: number, blockRef: BlockRef, isPlain: boolean): void {
     if (this.#mapping !== undefined) {
+      if (!diskReads.mayBlock) this.#requireResident(block)
+      else if (this.#isRandom) this.#requestBlock(block)
       this.#readInPlace(block, this.#mapping, blockRef, isPlain)
       return
     }
@@ -147,21 +155,6 @@ export class TableBlocks {
   }
 
   /**
-   * Starts fetching a block from disk ahead of `read`. Only `read` reports an unreadable block.
-   * - In an unmapped table, it returns a promise that resolves once the block is cached, or `undefined` if it already
-   *   is.
-   * - In a mapped table, it requests readahead unless the block was verified earlier, and returns `undefined`.
-   */
-  fetch(block: number): Promise<void> | undefined {
-    if (this.#mapping !== undefined) {
-      if (!hasFlag(this.#entries, block, verifiedFlag))
-        this.#file.advise(this.offsetOf(block), this.storedBytes(block), 'will-need')
-      return undefined
-    }
-    return this.#cache.find(this.#cached, block) === undefined ? this.#fetchAsync(block) : undefined
-  }
-
-  /**
    * Starts loading a block if `read` would have to wait for the disk, and returns a promise for that load. Returns
    * `undefined` if there is nothing to wait for.
    *
@@ -179,14 +172,17 @@ export class TableBlocks {
     const number = this.#fileNumber * blocksPerTableMax + block
     const pending = loads.pending(number)
     if (pending !== undefined) return pending
-    if (!isMapped) return this.#fetchIfResident(block) ? undefined : loads.begin(number, () => this.#fetchAsync(block))
+    if (!isMapped) {
+      const needsNoLoad = this.#file.readNow === undefined || this.#fetchIfResident(block) !== undefined
+      return needsNoLoad ? undefined : loads.begin(number, () => this.#fetchAsync(block))
+    }
     if (this.#isResident(block)) return undefined
     // Also read the neighbouring blocks, as the kernel does on a page fault. A store that fits in memory is then loaded
     // with few disk reads.
     const around = mayBeEvicted ? 0 : readaheadBytes / 2
     const from = Math.max(0, this.offsetOf(block) - around)
     this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
-    return loads.begin(number, () => this.#untilResident(block))
+    return loads.begin(number, () => this.#loadMapped(block, false))
   }
 
   /** Whether a mapped block is marked as verified, and so assumed to be resident, but has been evicted from memory. */
@@ -200,33 +196,86 @@ export class TableBlocks {
   }
 
   #isResident(block: number): boolean {
-    return this.#file.isResident?.(this.offsetOf(block), this.storedBytes(block) + checksumBytes) ?? true
+    return this.#file.residency?.isResident(this.offsetOf(block), this.storedBytes(block) + checksumBytes) ?? true
   }
 
-  async #untilResident(block: number): Promise<void> {
-    for (let polls = 0; polls < pollsMax && !this.#isResident(block); polls++) {
-      const length = this.storedBytes(block) + checksumBytes
-      if (polls === pollsBeforeProbe && (await this.#file.isReadableLater?.(this.offsetOf(block), length)) === false)
-        throw this.damaged(block, unreadableMessage)
-      await sleep(1)
+  /** Loads a mapped block. An unreadable one loses its verified flag, so that no read touches it and raises SIGBUS. */
+  async #loadMapped(block: number, mayReadAround: boolean): Promise<void> {
+    const length = this.storedBytes(block) + checksumBytes
+    if (!(await this.#file.residency!.load(this.offsetOf(block), length, mayReadAround)))
+      throw this.damaged(block, unreadableMessage)
+  }
+
+  /** Throws a `DiskMiss` if a mapped block is not in memory. */
+  #requireResident(block: number): void {
+    const isVerified = hasFlag(this.#entries, block, verifiedFlag)
+    if ((isVerified && !diskReads.checksLoaded && !this.#isWarming) || this.#isResident(block)) return
+    this.#throwMiss(block, isVerified && !this.#isWarming)
+  }
+
+  #throwMiss(block: number, wasEvicted: boolean): void {
+    throwMiss(this.#file.path, this.offsetOf(block), this.storedBytes(block), wasEvicted, (mayReadAround) =>
+      this.#mapping === undefined
+        ? this.#fetchAsync(block)
+        : this.#loadMapped(block, mayReadAround && !this.#isRandom && !this.#isWarming),
+    )
+  }
+
+  /** Turns the kernel's readahead off, or on again for a mapped table. Without it, scans request their own. */
+  setRandom(isRandom: boolean): void {
+    if (isRandom === this.#isRandom) return
+    this.#isRandom = isRandom
+    this.#file.advise(0, this.#file.size, isRandom ? 'random' : 'normal')
+  }
+
+  /** Requests all pages of a block at once, before a blocking read that would fault them in one by one. */
+  #requestBlock(block: number): void {
+    const length = this.storedBytes(block) + checksumBytes
+    if (length > unrequestedBytesMax || !hasFlag(this.#entries, block, verifiedFlag))
+      this.#file.advise(this.offsetOf(block), length, 'will-need')
+  }
+
+  /** Makes sure that a cursor can later enter the blocks `first` to `last` without waiting for the disk. */
+  loadAhead(first: number, last: number, scratch: BlockScratch, loads: ScanLoads): void {
+    const file = this.#file
+    const from = this.offsetOf(first)
+    const to = this.offsetOf(last + 1)
+    if (this.#mapping === undefined) {
+      const loading = scratch.window.loadNext(file, from, to, this.#bounds, loads.backward)
+      if (loading !== undefined) loads.add(loading)
+      return
     }
+    const { residency } = file
+    const { readahead } = scratch
+    if (residency === undefined) return
+    scratch.isLoadedAhead = true
+    if (covers(readahead, from, to)) return
+    let wasLoaded = !this.#isWarming
+    for (let block = first; block <= last; block++) wasLoaded &&= hasFlag(this.#entries, block, verifiedFlag)
+    if (wasLoaded && !loads.evictions.shouldCheck()) return
+    readahead.advance(from, to, this.#bounds, loads.backward)
+    if (!residency.isResident(readahead.from, readahead.to - readahead.from)) {
+      if (wasLoaded && !residency.isResident(from, to - from)) loads.evictions.recordEviction()
+      loads.add(residency.load(readahead.from, readahead.to - readahead.from, false))
+    }
+    readahead.requestFollowing(file)
   }
 
   /**
-   * Copies a block from the OS page cache into the block cache without blocking. Returns false if that would need a
-   * disk read.
+   * Copies a block from the OS page cache into the block cache without blocking. Returns `undefined` if that would
+   * need a disk read.
    */
-  #fetchIfResident(block: number): boolean {
-    if (this.#file.readNow === undefined) return true
+  #fetchIfResident(block: number): CachedBlock | undefined {
+    if (this.#file.readNow === undefined) return undefined
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     try {
-      if (!this.#file.readNow(content.bytes, 0, length + checksumBytes, this.offsetOf(block))) return false
+      if (!this.#file.readNow(content.bytes, 0, length + checksumBytes, this.offsetOf(block))) return undefined
     } catch (error) {
       throw this.#readError(block, error)
     }
     this.#verifyAndCache(block, content)
-    return true
+    return content
   }
 
   #verifyAndCache(block: number, content: CachedBlock): void {
@@ -253,7 +302,7 @@ export class TableBlocks {
    */
   readUncached(block: number, blockRef: BlockRef, scratch: BlockScratch, backward: boolean): void {
     if (this.#mapping !== undefined) {
-      if (scratch.pattern !== 'random' && !backward) this.#advise(block, scratch)
+      if (!scratch.isLoadedAhead) this.#readAhead(block, scratch, backward)
       this.#readInPlace(block, this.#mapping, blockRef, reads.arePlain && scratch.pattern === 'random')
       return
     }
@@ -374,6 +423,11 @@ export class TableBlocks {
    * which is not used again.
    */
   #fetch(block: number): CachedBlock {
+    if (!diskReads.mayBlock) {
+      const resident = this.#fetchIfResident(block)
+      if (resident !== undefined) return resident
+      this.#throwMiss(block, false)
+    }
     const length = this.storedBytes(block)
     const content = this.#cache.reserve(length + checksumBytes)
     try {
@@ -386,10 +440,8 @@ export class TableBlocks {
   }
 
   #load(block: number, window: FileWindow, backward: boolean): number {
-    const start = this.offsetOf(block)
-    const length = this.offsetOf(block + 1) - start
     try {
-      return window.load(this.#file, start, length, headerBytes, this.offsetOf(this.#count), backward)
+      return window.load(this.#file, this.offsetOf(block), this.offsetOf(block + 1), this.#bounds, backward)
     } catch (error) {
       throw this.#readError(block, error)
     }
@@ -412,6 +464,24 @@ export class TableBlocks {
     if (this.#mapping === undefined) return
     setFlag(this.#entries, block, verifiedFlag)
     this.#unverifiedCount--
+  }
+
+  /** Requests the pages of the mapping that a cursor is about to read with blocking page faults. */
+  #readAhead(block: number, scratch: BlockScratch, backward: boolean): void {
+    if (!this.#isRandom) {
+      if (scratch.pattern !== 'random' && !backward) this.#advise(block, scratch)
+    } else if (scratch.pattern === 'random') this.#requestBlock(block)
+    else {
+      const { readahead } = scratch
+      const from = this.offsetOf(block)
+      const to = this.offsetOf(block + 1)
+      scratch.enteredBytes += to - from
+      const isShort = scratch.enteredBytes <= randomReadaheadAfterBytes && hasFlag(this.#entries, block, verifiedFlag)
+      if (isShort || covers(readahead, from, to)) return
+      readahead.advance(from, to, this.#bounds, backward)
+      this.#file.advise(readahead.from, readahead.to - readahead.from, 'will-need')
+      readahead.requestFollowing(this.#file)
+    }
   }
 
   #advise(block: number, scratch: BlockScratch): void {

@@ -6,6 +6,7 @@ import { RecordView } from '../../log/record.js'
 import type { BorrowedEntry, Entry } from '../../store.js'
 import type { DamagedBlock } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
+import type { ScanLoads } from '../scan-loads.js'
 import type { BlockIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, getUint48, offsetAt } from './block-layout.js'
 import { newBlockRef } from './block-memory.js'
@@ -64,6 +65,10 @@ export class TableCursor extends RecordView implements RecordCursor {
   #baseSequence = 0
   #offsets = 0
   #offsetBytes = 2
+  /** Set once the cursor loads ahead for an asynchronous scan. */
+  #loads: ScanLoads | undefined
+  /** The adjacent table whose nearest block was loaded ahead, with the buffers for reading that table. */
+  #adjacent: { readonly table: TableContents; readonly scratch: BlockScratch } | undefined
 
   constructor(table: TableContents, pattern: AccessPattern, guard?: DamageGuard) {
     super()
@@ -78,7 +83,8 @@ export class TableCursor extends RecordView implements RecordCursor {
   protected switchTable(table: TableContents): void {
     if (table === this.#table) return
     this.#table = table
-    this.#scratch = new BlockScratch(this.#pattern)
+    this.#scratch = this.#adjacent?.table === table ? this.#adjacent.scratch : new BlockScratch(this.#pattern)
+    this.#adjacent = undefined
     this.#baseStamp = table.sections.properties.baseStamp
     this.#decoder = undefined
     this.#block = -1
@@ -90,6 +96,37 @@ export class TableCursor extends RecordView implements RecordCursor {
    */
   protected switchToNextTable(_step: 1 | -1): boolean {
     return false
+  }
+
+  /** A hook for subclasses, which return the table to which `switchToNextTable` would switch. */
+  protected adjacentTable(_step: 1 | -1): TableContents | undefined {
+    return undefined
+  }
+
+  loadSeek(bound: Uint8Array | undefined, loads: ScanLoads): void {
+    this.#loads = loads
+    const { index, blocks } = this.#table
+    const { backward } = loads
+    const last = index.blocks - 1
+    const block = bound === undefined ? (backward ? last : 0) : index.locate(bound, 0, bound.length)
+    // A seek may end in the block after the one that it searches, and in reverse it then steps back.
+    blocks.loadAhead(backward ? Math.max(0, block - 1) : block, Math.min(last, block + 1), this.#scratch, loads)
+    if (backward && block === 0) this.#loadAfter(block, loads)
+  }
+
+  /** Loads the block that follows `block` in the scan's direction. */
+  #loadAfter(block: number, loads: ScanLoads): void {
+    const step = loads.backward ? -1 : 1
+    const next = block + step
+    if (next >= 0 && next < this.#table.index.blocks) {
+      this.#table.blocks.loadAhead(next, next, this.#scratch, loads)
+      return
+    }
+    const table = this.adjacentTable(step)
+    if (table === undefined) return
+    if (this.#adjacent?.table !== table) this.#adjacent = { table, scratch: new BlockScratch(this.#pattern) }
+    const nearest = loads.backward ? table.index.blocks - 1 : 0
+    table.blocks.loadAhead(nearest, nearest, this.#adjacent.scratch, loads)
   }
 
   first(): void {
@@ -249,6 +286,7 @@ export class TableCursor extends RecordView implements RecordCursor {
     this.#offsetBytes = bytes[start + 2]!
     this.#baseSequence = getUint48(bytes, start + 4) + this.#table.sequenceShift
     this.#offsets = start + blockHeaderBytes + this.#entries
+    if (this.#loads !== undefined) this.#loadAfter(block, this.#loads)
     return true
   }
 

@@ -31,14 +31,14 @@ const scratchRecord = new RecordView()
 export class TableReader {
   readonly #file: ReadFile
   readonly #fileNumber: number
-  readonly #sections: TableSections
-  readonly #filter: Uint8Array
+  #sections: TableSections
+  #filter: Uint8Array
   /**
    * Number of Bloom filter bits that a lookup tests. 0 disables the filter, because the table has none or it is
    * corrupt.
    */
   #filterProbes: number
-  readonly #filterChecksums: FilterChecksums | undefined
+  #filterChecksums: FilterChecksums | undefined
   readonly #baseStamp: number
   /**
    * An offset that is added to every stored sequence, because an ingested table is written before its sequence is
@@ -111,6 +111,20 @@ export class TableReader {
     this.#contents = { blocks: this.#blocks, index: this.#index, sections: this.#sections, sequenceShift }
   }
 
+  /**
+   * Moves the Bloom filter of a mapped table into the process's own memory, from which the system cannot evict it. Call
+   * it before the first read.
+   */
+  copyFilter(): void {
+    if (!this.mapped) return
+    const { filter, filterOffset } = this.#sections
+    this.#filter = new Uint8Array(filter)
+    this.#filterChecksums = undefined
+    this.#sections = { ...this.#sections, filter: this.#filter }
+    this.shiftSequences(this.#sequenceShift)
+    this.#file.advise(filterOffset, filter.length, 'dont-need')
+  }
+
   get summary(): TableSummary {
     return this.#sections.properties
   }
@@ -132,11 +146,6 @@ export class TableReader {
 
   get index(): BlockIndex {
     return this.#index
-  }
-
-  /** Starts fetching a key's block from disk ahead of `find`. Returns `undefined` if there is nothing to wait for. */
-  fetch(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
-    return this.#blocks.fetch(this.#index.locate(source, start, end))
   }
 
   /**

@@ -1,5 +1,6 @@
+import type { ScanLoads } from '../scan-loads.js'
 import type { AccessPattern } from '../table/table-blocks.js'
-import { type DamageGuard, TableCursor } from '../table/table-cursor.js'
+import { type DamageGuard, type TableContents, TableCursor } from '../table/table-cursor.js'
 import type { LiveTable } from './live-table.js'
 import { tableFor } from './table-search.js'
 
@@ -23,6 +24,17 @@ export class LevelCursor extends TableCursor {
     this.#at = at
     this.switchTable(table.reader.contents)
     return true
+  }
+
+  protected override adjacentTable(step: 1 | -1): TableContents | undefined {
+    return this.#tables[this.#at + step]?.reader.contents
+  }
+
+  override loadSeek(bound: Uint8Array | undefined, loads: ScanLoads): void {
+    const { length } = this.#tables
+    const at = bound === undefined ? (loads.backward ? length : 0) : tableFor(this.#tables, bound, 0, bound.length)
+    if (this.#switchToTableAt(at)) super.loadSeek(bound, loads)
+    else if (loads.backward && this.#switchToTableAt(length - 1)) super.loadSeek(undefined, loads)
   }
 
   override first(): void {
