@@ -37,6 +37,8 @@ const calls: Record<string, Call> = {
   'a for await that is left at once': (db) => first(db.entries()),
   indexes: (db) => db.indexes(),
   history: (db) => db.history(),
+  diskUsage: (db) => db.diskUsage(),
+  compact: (db) => db.compact(),
 }
 
 test.for(Object.entries(calls))('100 callers of %s yield after about 1,000 calls', async ([, call]) => {

@@ -446,7 +446,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     this.#checkOpen()
     const { directory, liveBytes } = this.#store
     const diskBytes = directory === ':memory:' ? 0 : await allocatedBytes(directory)
-    return { diskBytes, liveBytes: Math.min(Math.round(liveBytes), diskBytes) }
+    return yieldIfDue({ diskBytes, liveBytes: Math.min(Math.round(liveBytes), diskBytes) }, 1)
   }
 
   async compact(options?: CompactOptions): Promise<void> {
@@ -457,6 +457,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     try {
       await deleteOrphans(envOf(this.#store), this.#collector, signal)
       await this.#store.compactRange({ signal })
+      await threadTurn.spend(1)
     } catch (error) {
       signal?.throwIfAborted()
       this.#checkOpen()

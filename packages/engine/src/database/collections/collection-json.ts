@@ -4,6 +4,7 @@ import { type Collection, type CollectionRecords, collectionTypeOf } from './col
 import { decodeHead } from './collection-format.js'
 import { scoreJson } from './member-preview.js'
 import { Fields, Members } from './members.js'
+import { mayListMembers, membersBytesMax } from './members-limit.js'
 import { SortedMembers } from './sorted-members.js'
 import { storedCollection } from './stored-collections.js'
 import { Stream, streamIdMax, streamIdText } from './stream.js'
@@ -12,12 +13,6 @@ import { Stream, streamIdMax, streamIdText } from './stream.js'
  * JSON summaries that ordinary reads return for a collection's key, in place of the binary root (head) record stored
  * there. See docs/engine/collections.md#what-other-readers-see.
  */
-
-/**
- * Maximum size of a collection's members as JSON, in bytes. Reading them blocks all other clients, so larger
- * collections are returned without members.
- */
-export const membersBytesMax = 1 << 20
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))
 const text = (bytes: Buffer) => (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') })
@@ -50,9 +45,6 @@ export function withMembers(
   const bytes = json({ type: collection.type, size: collection.size, members: membersIfSmall(collection) })
   return { bytes, valueStart: 0, valueEnd: bytes.length, sequence, expiresAt, tag, stamp }
 }
-
-/** Whether the members may fit `membersBytesMax`, with 4 bytes for each: one character, two quotes and a comma. */
-export const mayListMembers = ({ size }: Collection): boolean => 4 * size <= membersBytesMax
 
 function membersIfSmall(collection: Collection): unknown[] | undefined {
   if (!mayListMembers(collection)) return undefined

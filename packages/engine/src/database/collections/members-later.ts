@@ -3,7 +3,8 @@ import { borrowPlain } from '../../plain-reads.js'
 import { isOfCollection } from '../../spaces.js'
 import type { BorrowedRecord } from '../../store.js'
 import type { Collection } from './collection.js'
-import { mayListMembers, membersBytesMax, withMembers } from './collection-json.js'
+import { withMembers } from './collection-json.js'
+import { mayListMembers, membersBytesMax } from './members-limit.js'
 import { storedCollection } from './stored-collections.js'
 
 /** Number of a collection's pages that are loaded concurrently. */
