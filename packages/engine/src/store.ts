@@ -364,6 +364,8 @@ export interface Store extends AsyncDisposable {
    *
    * With `checksNow`, the function measures the free space immediately. Otherwise it uses the store's last measurement,
    * which is made about once per 256 KiB written.
+   *
+   * Because a replica writes more slowly, the store then also gives each write more room in its memtables.
    */
   keepMargin?(): (checksNow?: boolean) => Error | undefined
   /**

@@ -377,6 +377,7 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   keepMargin(): (checksNow?: boolean) => CaskadeError | undefined {
     this.#space.hasMargin = true
+    this.sizer.isReplica = true
     return (checksNow) => {
       if (this.isClosed) return undefined
       if (checksNow === true && !this.log.inAtomic) this.checkSpace()

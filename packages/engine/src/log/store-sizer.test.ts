@@ -47,6 +47,16 @@ test('segments are full-size before the first write and in a load, and shrink wi
   expect(sizes).toEqual([64, 64, 20, 10, 20])
 })
 
+test('a replica gets the segments of a store that has four times its writes', () => {
+  const sizes = [false, true].map((isReplica) => {
+    const { sizer, write, segmentMiB } = sizerOf(5)
+    sizer.isReplica = isReplica
+    write(4, { writes: 30_000 })
+    return segmentMiB()
+  })
+  expect(sizes).toEqual([14, 48])
+})
+
 test('deletions and expiry do not shrink a segment below its share of the live data', () => {
   const { write, segmentMiB } = sizerOf(80)
   write(1, { newMiB: -50 })

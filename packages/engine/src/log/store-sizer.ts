@@ -47,12 +47,19 @@ export interface SizerDeps extends SizingOptions {
 const untickedMsMax = 1500
 /** No record is smaller. It bounds the count of writes, because sequence numbers can jump. */
 const recordBytesMin = 16
+/**
+ * Each write of a replica counts this many times. Replication takes most of its time, so it is at full speed with that
+ * many times fewer writes a second, and should then have full-size segments too.
+ */
+const replicaWriteWeight = 4
 
 /**
  * Applies `sizing-policy.ts` to a running store. It measures the write rate and the share of writes that are new data,
  * and derives the segment size and the write delay for garbage. Each backend owns one, and `LogStore` drives it.
  */
 export class StoreSizer {
+  /** Whether the store belongs to a replica. See `replicaWriteWeight`. */
+  isReplica = false
   readonly #deps: SizerDeps
   /** The log's position when the current measurement of the write rate began. */
   #second: { atMs: number; bytes: number; sequence: number }
@@ -145,7 +152,8 @@ export class StoreSizer {
     const bytes = bytesWritten - this.#second.bytes
     invariant(bytes >= 0, 'the bytes that a log has written must not fall, but fell by %s', -bytes)
     const writes = Math.min(Math.max(sequence - this.#second.sequence, 0), bytes / recordBytesMin)
-    return rateBytesOf(bytes / seconds, writes / seconds, this.#deps)
+    const weight = this.isReplica ? replicaWriteWeight : 1
+    return rateBytesOf(bytes / seconds, (weight * writes) / seconds, this.#deps)
   }
 
   /**
