@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Collection, Members, newEncryptionKey, type Store } from '@caskade/engine'
-import { SlowDisk } from '@caskade/engine/testing'
+import { callsPerTurnMax, SlowDisk } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type EmbeddedDatabase, type OpenOptions, open } from './index.js'
 import { KeyvCaskade } from './keyv.js'
@@ -148,6 +148,14 @@ describe.for(stores)('%s on a slow disk', ([, options]) => {
     })
     await expect(batch).rejects.toThrow('roll back')
     expect([await reading, disk.waitingReads]).toEqual([[contentOf(1), 'new'], 0])
+  })
+
+  test('3,000 callers that wait for one load resume in several turns', async () => {
+    const { db, disk } = await coldDatabase()
+    const key = keyOf(3)
+    const most = callsPerTurnMax(3000, 3000, (i) => (i % 2 === 0 ? db.get(key) : db.getMany([key])))
+    disk.release()
+    expect(await most).toBeLessThanOrEqual(2000)
   })
 
   test('Keyv reads without blocking', async () => {

@@ -33,6 +33,7 @@ import {
   prefetchAt,
   threadTurn,
   withMembersLater,
+  yieldAfter,
   yieldIfDue,
 } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
@@ -141,7 +142,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
       return this.#value(key, options)
     }
     const values = this.#reads.many(keys, read, (cold) => this.#valuesLater(cold, options))
-    return (Array.isArray(values) ? yieldIfDue(values, keys.length) : values) as T[]
+    return (Array.isArray(values) ? yieldIfDue(values, keys.length) : yieldAfter(values, keys.length)) as T[]
   }
 
   async getEntry<T>(key: Key, options?: AsBytes): Promise<T> {
@@ -420,15 +421,15 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   // Calls that manage and query secondary indexes.
 
   createIndex<T>(name: string, options: IndexOptions<T>): Promise<void> {
-    return counted(createIndex(this.#indexes, name, options as IndexOptions))
+    return yieldAfter(createIndex(this.#indexes, name, options as IndexOptions), 1)
   }
 
   dropIndex(name: string): Promise<boolean> {
-    return counted(this.#indexes.drop(name))
+    return yieldAfter(this.#indexes.drop(name), 1)
   }
 
   indexes(): Promise<IndexState[]> {
-    return counted(this.#indexes.list())
+    return yieldAfter(this.#indexes.list(), 1)
   }
 
   query<T>(index: string, options?: QueryOptions & Encodings): QueryResults<Entry<T, K>> {
@@ -472,7 +473,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   // Calls that configure the change history, copy the database and close it.
 
   history(options?: HistoryOptions | boolean): Promise<HistoryState> {
-    return counted(changeHistory(this.rawHistory, options))
+    return yieldAfter(changeHistory(this.rawHistory, options), 1)
   }
 
   /** The underlying store, through which `@caskade/backup` reaches the raw records of all Redis databases. */
@@ -499,10 +500,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   }
 }
 
-const only = async <T>(results: Promise<T[]>): Promise<T> => (await results)[0]!
-
-/** Counts a call as one operation, because its promise may resolve without a turn of the event loop. */
-const counted = <T>(call: Promise<T>): Promise<T> => call.then((result) => yieldIfDue(result, 1))
+/** Returns the result of a read of one key from disk, and counts that read as an operation. */
+const only = async <T>(results: Promise<T[]>): Promise<T> => yieldIfDue((await results)[0]!, 1)
 
 /**
  * Resolves to `result` after all `waits`. Inlining this closure would make the callers allocate a context on every

@@ -8,7 +8,7 @@ import type { BorrowedRecord, ReadOptions, Store } from './store.js'
 export const notLoaded: unique symbol = Symbol('not loaded')
 
 /** Maximum number of keys that one call loads concurrently. */
-const concurrentKeysMax = 256
+const concurrentKeysMax = 64
 /** After this many misses, `many` takes its remaining keys for cold, because each miss costs several warm reads. */
 const missesMax = 32
 

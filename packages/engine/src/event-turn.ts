@@ -43,5 +43,9 @@ export function yieldIfDue<T>(result: T, operations: number): T | Promise<T> {
   return turn === undefined ? result : resolveAfter(turn, result)
 }
 
+/** Like `yieldIfDue`, for the result of a call that is still running. */
+export const yieldAfter = <T>(call: Promise<T>, operations: number): Promise<T> =>
+  call.then((result) => yieldIfDue(result, operations))
+
 /** Inlining this closure would make `yieldIfDue` allocate a context on every call. */
 const resolveAfter = <T>(turn: Promise<void>, result: T): Promise<T> => turn.then(() => result)

@@ -25,6 +25,7 @@ import {
   prefetchAt,
   threadTurn,
   withMembersLater,
+  yieldAfter,
   yieldIfDue,
 } from '@caskade/engine/internal'
 import {
@@ -440,7 +441,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       return read(key, options)
     }
     const results = this.#reads.many(keys, readAt, readLater)
-    return Array.isArray(results) ? yieldIfDue(results, keys.length) : results
+    return Array.isArray(results) ? yieldIfDue(results, keys.length) : yieldAfter(results, keys.length)
   }
 
   protected _has(key: Encoded, options: ReadContext): MaybePromise<boolean> {
@@ -686,7 +687,8 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 }
 
-const only = async <T>(results: Promise<T[]>): Promise<T> => (await results)[0]!
+/** Returns the result of a read of one key from disk, and counts that read as an operation. */
+const only = async <T>(results: Promise<T[]>): Promise<T> => yieldIfDue((await results)[0]!, 1)
 
 const copyValue = (
   { bytes, valueStart, valueEnd }: Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'>,

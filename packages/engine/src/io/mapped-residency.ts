@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
 import { CorruptionError } from '../errors.js'
-import { sleep } from '../real-timers.js'
+import { nextTurn, sleep } from '../real-timers.js'
 import { Descriptor } from './descriptor.js'
 import { adviseFile } from './file-advice.js'
 import type { Residency } from './storage.js'
@@ -54,6 +54,9 @@ export class MappedResidency implements Residency {
 
   async load(offset: number, length: number, mayReadAround: boolean): Promise<boolean> {
     this.#request(offset, Math.max(length, pageBytes), mayReadAround)
+    // A fast disk needs no thread. The turn also keeps a loop of such loads from starving the event loop.
+    await nextTurn()
+    if (this.isResident(offset, length)) return true
     if (running < runningMax) running++
     else await new Promise<void>((resolve) => queued.push(resolve))
     try {

@@ -106,6 +106,8 @@ export class TableBlocks {
    */
   #isWarming = false
   #isRandom = false
+  /** The block that `load` last found in memory, whose pages need not be requested. */
+  #residentBlock = -1
 
   constructor(file: ReadFile, fileNumber: number, index: BlockIndex, cache: BlockCache) {
     this.#file = file
@@ -176,13 +178,19 @@ export class TableBlocks {
       const needsNoLoad = this.#file.readNow === undefined || this.#fetchIfResident(block) !== undefined
       return needsNoLoad ? undefined : loads.begin(number, () => this.#fetchAsync(block))
     }
-    if (this.#isResident(block)) return undefined
+    if (this.#isResident(block)) {
+      this.#residentBlock = block
+      return undefined
+    }
     // Also read the neighbouring blocks, as the kernel does on a page fault. A store that fits in memory is then loaded
     // with few disk reads.
     const around = mayBeEvicted ? 0 : readaheadBytes / 2
     const from = Math.max(0, this.offsetOf(block) - around)
     this.#file.advise(from, this.offsetOf(block + 1) + around - from, 'will-need')
-    return loads.begin(number, () => this.#loadMapped(block, false))
+    return loads.begin(number, async () => {
+      // The block has often arrived while its load was queued.
+      if (!this.#isResident(block)) await this.#loadMapped(block, false)
+    })
   }
 
   /** Whether a mapped block is marked as verified, and so assumed to be resident, but has been evicted from memory. */
@@ -230,6 +238,7 @@ export class TableBlocks {
 
   /** Requests all pages of a block at once, before a blocking read that would fault them in one by one. */
   #requestBlock(block: number): void {
+    if (block === this.#residentBlock) return
     const length = this.storedBytes(block) + checksumBytes
     if (length > unrequestedBytesMax || !hasFlag(this.#entries, block, verifiedFlag))
       this.#file.advise(this.offsetOf(block), length, 'will-need')
