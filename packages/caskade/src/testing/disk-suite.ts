@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Database } from '../database.js'
 
-export interface DiskSuiteOptions {
+interface DiskSuiteOptions {
   /** The data directory of each node. Every node has a replica of every record. */
   directories: readonly string[]
   /** Whether `compact` deletes the entries of dropped indexes. */
