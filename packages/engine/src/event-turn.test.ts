@@ -23,3 +23,9 @@ test('waiting callers resume in the order of their calls, and a later call need 
   await Promise.all(spent.map((operations, i) => turn.spend(operations)!.then(() => order.push(i))))
   expect([order, turn.spend(1)]).toEqual([[0, 1, 2, 3, 4, 5], undefined])
 })
+
+test('the thousandth operation is the first that waits', async () => {
+  const turn = new EventTurn()
+  expect(turn.spend(999)).toBeUndefined()
+  await expect(turn.spend(1)).resolves.toBeUndefined()
+})

@@ -358,8 +358,8 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   /**
-   * Waits for pending reads and writes, closes the database and releases its lock. If the database is still waiting for the lock,
-   * that wait is cancelled.
+   * Waits for pending reads and writes, closes the database and releases its lock. If the database is still waiting
+   * for the lock, that wait is cancelled.
    */
   override close(): Promise<void> {
     // Cancel the lock wait here, because abstract-level calls `_close` only after `_open` has finished.

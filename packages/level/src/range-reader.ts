@@ -100,7 +100,7 @@ export class RangeReader<Item> {
     return wait === undefined ? page.items : this.#readAsync(wait, page)
   }
 
-  /** Fills a page after `first`, waiting as needed. With a signal, every read takes this path, so that it can be aborted. */
+  /** Awaits `first`, and fills a page. With a signal, every read takes this path, so that it can be aborted. */
   async #readAsync(first: Promise<void> | undefined, page: Page<Item>): Promise<Item[]> {
     let wait = first
     do {

@@ -23,7 +23,7 @@ export function sizeForMemory(bytes: number, limitBytes: number = memoryLimitByt
 /** Memory that a process reserves for its heap, memtables and log. */
 const reservedBytes = 700 * 2 ** 20
 /**
- * Fraction of its memory that a process additionally reserves for block indexes and the outputs of a running compaction.
+ * Fraction of its memory that a process also reserves for block indexes and the outputs of a running compaction.
  */
 const reservedShare = 1 / 32
 

@@ -23,8 +23,8 @@ export interface TableOpenerOptions {
   mappedBytes: number
   memoryGroup?: object
   /**
-   * Whether the Bloom filters of mapped tables are copied, so that no lookup waits for an evicted one. A server sizes its
-   * memory without such copies.
+   * Whether the Bloom filters of mapped tables are copied, so that no lookup waits for an evicted one. A server sizes
+   * its memory without such copies.
    */
   copiesFilters?: boolean
 }
