@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { RepairHistory } from '../../testing/repair-bugs.js'
 import { append, settled, startTime } from '../../testing/scripted-messages.js'
-import { type ScriptOptions, scriptedFollower } from '../../testing/scripted-node.js'
+import { ScriptedNode, type ScriptOptions, scriptedFollower } from '../../testing/scripted-node.js'
 import type { StrongHistoryOptions } from '../../testing/strong-history.js'
 
 // The model counts log records instead of bytes. A log file has 16 of them, and `writeMany` is a high write rate.
@@ -98,6 +98,7 @@ type Follower = ReturnType<typeof follower>
 test.each<[string, (follower: Follower) => unknown, number]>([
   ['all have all entries', ({ report }) => report(3, 31), 30],
   ['a replica lags', ({ report }) => report(3, 20), 20],
+  ['both others lag', ({ report }) => [report(1, 20), report(3, 25)], 20],
   ['a replica lags so far that no file would be freed', ({ report }) => report(3, 2), 0],
   ['a replica is receiving a snapshot', ({ report }) => report(3, 0), 0],
   ['a replica has never responded', () => {}, 0],
@@ -105,9 +106,19 @@ test.each<[string, (follower: Follower) => unknown, number]>([
   ['a learner has never responded', ({ script, report }) => [script.adopt([settled(1, 1)], [4]), report(3, 31)], 0],
 ])('if %s, a follower trims only applied entries that no member needs', (_, steps, count) => {
   const each = follower()
-  steps(each)
   each.report(1, 31)
+  steps(each)
   expect(each.trimmed()).toBe(count)
+})
+
+test('a partition whose configuration is not known yet keeps its entries', () => {
+  const script = new ScriptedNode(2, { protocol: 8, ...sizes })
+  script.run(100)
+  script.receive(1, append(1, '0/0', Array(30).fill(1), { commit: 30 }))
+  for (const member of [1, 3]) script.receive(member, { kind: 'positionsResponse', applied: [0, 30] })
+  expect(script.run(idleMs).filter((line) => line.endsWith('trim'))).toEqual([])
+  script.adopt([settled(1, 1)])
+  expect(script.run(300).filter((line) => line.endsWith('trim'))).toHaveLength(1)
 })
 
 test('before protocol 8, the log keeps its fixed sizes', () => {
