@@ -78,6 +78,18 @@ describe.for(stores)('%s on a slow disk', ([, options]) => {
     if (process.platform === 'linux') expect(readFileSync('/proc/self/maps', 'latin1')).not.toContain(directory)
   })
 
+  test('a read of a new record that was evicted finds it, although its log segment is flushed meanwhile', async () => {
+    const { db, disk } = await coldDatabase()
+    db.putSync('new', 0)
+    const reading = db.get('new')
+    for (let round = 1; round <= 3; round++) {
+      await storeOf(db).flush()
+      db.putSync('other', round)
+    }
+    disk.release()
+    expect(await reading).toBe(0)
+  })
+
   test('a read sees the deletions and puts before its call, also of keys on disk', async () => {
     const { db, disk, time } = await coldDatabase((filled) => filled.put('short', 1, { ttl: 10 }))
     disk.release()

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { newEncryptionKey } from '@caskade/engine'
+import { newEncryptionKey, type Store } from '@caskade/engine'
 import { canEvict, diskCost, evictFiles } from '@caskade/engine/testing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type EmbeddedDatabase, type OpenOptions, open } from './index.js'
@@ -21,9 +21,12 @@ async function filledDatabase(options: OpenOptions, reopens = true) {
   onTestFinished(() => db.close().then(() => rmSync(directory, { recursive: true })))
   for (let i = 0; i < count; i++) db.putSync(keyOf(i), contentOf(i))
   if (reopens) {
-    await (db as unknown as { rawStore: { compactRange(): Promise<void> } }).rawStore.compactRange()
+    await db.compact()
     await db.close()
     db = await open(directory, options)
+  } else {
+    const store = (db as unknown as { rawStore: Store }).rawStore
+    await expect.poll(() => store.stats().details['lsm.memtables'], { timeout: 30_000 }).toBe(1)
   }
   const coldCost = (run: () => unknown) => {
     evictFiles(directory)

@@ -496,7 +496,7 @@ export class LsmBackground extends BackgroundWork {
             ...this.#retentionEdit(memtable),
           })
           this.#log.drop([memtable])
-          this.#log.pooledCells.recycle(memtable.cells)
+          if (memtable.indexPins === 0) this.#log.pooledCells.recycle(memtable.cells)
           memtable.release()
           this.counters.flushes++
           for (const { fileBytes, entries, byKernel } of written) {

@@ -189,6 +189,7 @@ export class LsmReads {
     const sequenceMax = Math.min(this.#log.sequence, this.#sequenceMax(options))
     const now = this.#clock.now()
     const view = new ReadView(this.#log, this.#versionSet.version)
+    const unpinIndexes = view.pinIndexes()
     const isDeleted = view.rangeDeletedPredicate(sequenceMax)
     const record = this.#foundRecord
     const find = (source: Uint8Array, start: number, end: number): boolean => {
@@ -206,7 +207,10 @@ export class LsmReads {
         const hasExpired = record.expiresAt !== 0 && this.#clock.hasExpired(record.expiresAt, now)
         return hasExpired ? undefined : record.fillBorrowed(this.#borrowed)
       },
-      release: () => this.#versionSet.guard.contain(() => view.release()),
+      release: () => {
+        unpinIndexes()
+        this.#versionSet.guard.contain(() => view.release())
+      },
     }
   }
 

@@ -35,7 +35,18 @@ export class ReadView {
     for (const memtable of this.#memtables) memtable.release()
   }
 
-  /** Finds a key's newest record up to `sequenceMax`, including point tombstones. See also `rangeDeletedPredicate`. */
+  /** Keeps the memtables' hash indexes, which a flush would otherwise reuse, until the returned function is called. */
+  pinIndexes(): () => void {
+    for (const memtable of this.#memtables) memtable.indexPins++
+    return () => {
+      for (const memtable of this.#memtables) memtable.indexPins--
+    }
+  }
+
+  /**
+   * Finds a key's newest record up to `sequenceMax`, including point tombstones. It needs `pinIndexes`, and the caller
+   * must check `rangeDeletedPredicate`.
+   */
   find(source: Uint8Array, start: number, end: number, sequenceMax: number, target: RecordFields): boolean {
     const hash = hashKey(source, start, end)
     for (let i = this.#memtables.length - 1; i >= 0; i--) {

@@ -9,7 +9,10 @@ const tmpfsMagic = 0x0102_1994
 export const canEvict = (): boolean =>
   available() && fs.existsSync('/proc/self/io') && fs.statfsSync(tmpdir()).type !== tmpfsMagic
 
-/** Drops a store's tables, segments and data files from the page cache, also those that this process has mapped. */
+/**
+ * Drops a store's tables, segments and data files from the page cache, also those that this process has mapped. The
+ * store must have no background job running, whose mappings could end meanwhile.
+ */
 export function evictFiles(directory: string): void {
   const isData = (path: string) => /\.(sst|log|data)$/.test(path)
   const real = fs.realpathSync(directory)

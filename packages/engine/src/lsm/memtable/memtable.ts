@@ -71,6 +71,8 @@ export class Memtable extends SegmentWriter {
   readonly #batches: number[] = []
   verifier: MemtableVerifier = new MemtableVerifier(this, this.#batches)
   #verifiesPlainReads = false
+  /** Number of pending reads that may still call `find` after the flush. The hash index must not be reused then. */
+  indexPins = 0
   #references = 1
   #prefetched = 0
 
