@@ -75,13 +75,13 @@ export class RequestIntake {
 
   /**
    * Starts a write. If this node is a replica of the key, it first loads the key's current record from disk, because it
-   * needs that record to assign the write's version or to merge the write.
+   * needs that record to assign the write's version or to merge the write. It also waits for a throttled store.
    */
   #write(id: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {
     const { routes, loads, self, store } = this.#deps
-    if (store.needsLoads && now.monotonicMs < deadlineMs) {
+    if ((store.needsLoads || loads.isThrottling) && now.monotonicMs < deadlineMs) {
       const partition = partitionOf(key, routes.topology.partitions)
-      if (routes.route(partition, bucket.n).members.includes(self) && loads.mustWait(partition, key)) {
+      if (routes.route(partition, bucket.n).members.includes(self) && loads.mustWaitToWrite(partition, key)) {
         const resume = (later: Now): void => this.#write(id, bucket, key, write, deadlineMs, later)
         loads.postpone(key, variableBytesOf(write), deadlineMs, resume)
         return

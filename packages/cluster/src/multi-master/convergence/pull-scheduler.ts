@@ -35,6 +35,8 @@ const burstMs = 100
 const responseTimeoutMs = 1000
 /** Retry delay if either replica's hash tree is not ready. */
 const busyRetryMs = 50
+/** A request waits for a throttled store only this long, so that busy clients cannot stop a move or a repair. */
+const throttledMsMax = 1000
 /** An anti-entropy exchange fails after this long without progress, so that queued exchanges can run. */
 const stallTimeoutMs = 5000
 /** Maximum number of received keys that are checked for resurrected values concurrently. */
@@ -83,6 +85,8 @@ interface PassState extends PullSource {
   requestId: number | undefined
   wakeAtMs: number
   deadlineMs: number | undefined
+  /** When the next request began to wait for the throttled store. */
+  throttledAtMs?: number | undefined
 }
 
 /**
@@ -261,7 +265,7 @@ export class PullScheduler {
       const buckets = routes.topology.buckets.filter(isWanted).map(({ number }) => number)
       pass.steps = pullPass(tree, buckets)
       this.#advance(pass, pass.steps.next())
-    } else if (this.#deps.store.isThrottled()) pass.wakeAtMs = nowMs + busyRetryMs
+    } else if (this.#waitsForStore(pass, nowMs)) pass.wakeAtMs = nowMs + busyRetryMs
     else {
       // A resent request keeps its id, so that a slow response to the first attempt still counts.
       pass.requestId ??= this.#nextRequestId++ >>> 0
@@ -269,6 +273,13 @@ export class PullScheduler {
       const body = encodePullRequest({ requestId: pass.requestId, partition, replicaEpoch, n, ...pass.query })
       this.#send(routes.member(member)!.id, messageType.pull, body)
     }
+  }
+
+  #waitsForStore(pass: PassState, nowMs: number): boolean {
+    const sinceMs = pass.throttledAtMs ?? nowMs
+    const waits = nowMs - sinceMs < throttledMsMax && this.#deps.store.isThrottled()
+    pass.throttledAtMs = waits ? sinceMs : undefined
+    return waits
   }
 
   #advance(pass: PassState, step: IteratorResult<PullQuery, void>): void {

@@ -89,15 +89,35 @@ test('throttled replicas mint forwarded writes after their pause, in order', () 
   expect(valuesOf(of.get(4, 'key'))).toEqual(['second'])
 })
 
-test('a throttled replica lets 1 MiB of writes wait, and gets the others as hints', () => {
+test('a throttled replica lets 8 MiB of writes wait, and gets the others as hints', () => {
   const of = new SmallCluster()
   const endPause = throttle(of, 3)
   const { ticket } = of.stores[3]!
-  const keys = ['a', 'b', 'c', 'd']
+  const keys = [...'abcdefghijklmnop']
   for (const key of keys) of.put(1, key, 'x'.repeat(600 << 10))
   endPause()
   of.run(2)
-  expect(of.stores[3]!.ticket - ticket).toBe(2)
+  expect(of.stores[3]!.ticket - ticket).toBe(14)
   of.run(5000)
   for (const key of keys) expect(valuesOf(of.get(3, key, { level: 'one' }))).toHaveLength(1)
+})
+
+test('the writes of clients and of other nodes all get their turn while the store is throttled', () => {
+  const of = new SmallCluster()
+  const store = of.stores[3]!
+  let throttledFrom = store.ticket
+  store.isThrottled = () => store.ticket >= throttledFrom
+  const put = (through: number, key: string) => {
+    const id = of.request(through, { type: 'put', key: text(key), value: text('new'), level: 'all' })
+    of.run(5)
+    return id
+  }
+  const { ticket } = store
+  const writes = [put(3, 'own'), put(1, 'remote'), put(3, 'own too')]
+  expect(store.ticket).toBe(ticket)
+  for (let pauses = 0; pauses < 8; pauses++) {
+    throttledFrom = store.ticket + 1
+    put(3, `later ${pauses}`)
+  }
+  expect(writes.map((id) => of.results.get(id)?.status)).toEqual(['ok', 'ok', 'ok'])
 })

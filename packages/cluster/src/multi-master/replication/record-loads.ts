@@ -8,7 +8,7 @@ import type { ReplicaStore } from '../../store/replica-store.js'
  */
 const waitingBytesMax = 16 << 20
 /** While the store is throttled, other nodes' new writes are rejected beyond this many bytes of waiting requests. */
-const throttledBytesMax = 1 << 20
+const throttledBytesMax = waitingBytesMax / 2
 /** Estimated memory use of a waiting request, excluding its key and value. */
 const overheadBytes = 512
 
@@ -20,8 +20,8 @@ interface Waiter {
 
 /**
  * Defers requests whose record must be loaded from disk, so that the event loop does not block. `GetCoordinator`,
- * `Minter` and `Replica` call `mustWait` before they access a record. The writes of other nodes also wait here while the
- * store is throttled.
+ * `Minter` and `Replica` call `mustWait` before they access a record. While the store is throttled, the writes of
+ * clients and of other nodes wait here too, in one queue, so that neither starves the other.
  *
  * Requests for one key keep their order: while any of them waits, later ones queue behind it.
  */
@@ -36,6 +36,7 @@ export class RecordLoads {
   #loaded: string[] = []
   /** The names in `#waiting` that wait for the end of the store's pause, instead of a disk read. */
   readonly #throttled: string[] = []
+  #isResuming = false
   #bytes = 0
   #earliestDeadlineMs = Number.POSITIVE_INFINITY
 
@@ -51,15 +52,20 @@ export class RecordLoads {
     return this.#throttled.length > 0 && !this.#store.isThrottled()
   }
 
+  /** Whether a new write must wait for the store's pause, or behind writes that do. */
+  get isThrottling(): boolean {
+    return (this.#throttled.length > 0 && !this.#isResuming) || this.#store.isThrottled()
+  }
+
   /** Whether the store is throttled, and so many requests wait already that a replica should reject further writes. */
   get isOverloaded(): boolean {
-    return this.#bytes > throttledBytesMax && this.#store.isThrottled()
+    return this.#bytes > throttledBytesMax && !this.#isResuming && this.#throttled.length > 0
   }
 
   /** Like `mustWait`, but also returns true while the store is throttled. */
   mustWaitToWrite(partition: number, key: Uint8Array): boolean {
     if (this.mustWait(partition, key)) return true
-    if (this.#bytes > waitingBytesMax || !this.#store.isThrottled()) return false
+    if (this.#bytes > waitingBytesMax || !this.isThrottling) return false
     const name = nameOf(key)
     this.#waiting.set(name, [])
     this.#throttled.push(name)
@@ -95,13 +101,27 @@ export class RecordLoads {
 
   onTimer(now: Now): void {
     const due = now.monotonicMs >= this.#earliestDeadlineMs ? this.#takeOverdue(now) : []
-    if (this.#hasPauseEnded) this.#loaded = this.#loaded.concat(this.#throttled.splice(0))
-    for (const name of this.#loaded) {
-      for (const waiter of this.#waiting.get(name)!) due.push(waiter)
-      this.#waiting.delete(name)
-    }
-    this.#loaded = []
+    for (const name of this.#loaded.splice(0)) for (const waiter of this.#take(name)) due.push(waiter)
     this.#wakeAtMs = this.#earliestDeadlineMs
+    this.#isResuming = true
+    let count = 0
+    try {
+      this.#resume(due, now)
+      while (count < this.#throttled.length && !this.#store.isThrottled())
+        this.#resume(this.#take(this.#throttled[count++]!), now)
+    } finally {
+      this.#isResuming = false
+      this.#throttled.splice(0, count)
+    }
+  }
+
+  #take(name: string): Waiter[] {
+    const waiters = this.#waiting.get(name)!
+    this.#waiting.delete(name)
+    return waiters
+  }
+
+  #resume(due: readonly Waiter[], now: Now): void {
     for (const { bytes } of due) this.#bytes -= bytes
     invariant(
       this.#waiting.size === 0 ? this.#bytes === 0 : this.#bytes >= 0,

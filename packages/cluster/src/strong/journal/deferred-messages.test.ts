@@ -1,5 +1,14 @@
 import { expect, test } from 'vitest'
-import { append, appendAck, block, blockAck, chunk, heartbeat, writesOf } from '../../testing/scripted-messages.js'
+import {
+  append,
+  appendAck,
+  block,
+  blockAck,
+  chunk,
+  heartbeat,
+  settled,
+  writesOf,
+} from '../../testing/scripted-messages.js'
 import { type ScriptedNode, scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
 
 /** Lets the store take this many more writes before it is throttled. */
@@ -94,3 +103,16 @@ test.each([5, 6] as const)(
     expect(applied(script.run(10))).toEqual(['apply 4/1', 'answer 3 ok'])
   },
 )
+
+test('a leader commits its own entries in the first turn after a pause, before the waiting messages of other leaders', () => {
+  const script = scriptedLeader({ retryMs: 480, leaseMs: 5000 })
+  script.adopt([settled(1, 3)], [], 2)
+  script.write('a')
+  allow(script, 0)
+  script.receive(2, appendAck(1, 2))
+  script.receive(3, append(1, '0/0', [1, 1], { commit: 2, partition: 2 }))
+  script.run(5)
+  allow(script, 1)
+  expect(script.node.wakeAtMs).toBe(0)
+  expect(applied(script.turn())).toContain('answer 1 ok')
+})

@@ -121,6 +121,8 @@ export class StrongNode {
   readonly #scheduler: ReplicaScheduler
   readonly #queues: MessageQueues
   readonly #deferred: DeferredMessages
+  /** Whether the store was throttled at the end of the last turn. */
+  #wasThrottled = false
   readonly #startupTimes: readonly number[]
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
@@ -757,7 +759,7 @@ export class StrongNode {
   get wakeAtMs(): number {
     const { leaseMs } = this.#deps.config
     const isThrottled = this.#deps.store.isThrottled()
-    if (this.#scheduler.hasInput || (this.#deferred.bytes > 0 && !isThrottled)) return 0
+    if (this.#scheduler.hasInput || ((this.#wasThrottled || this.#deferred.bytes > 0) && !isThrottled)) return 0
     const passAtMs =
       this.refusals.isPausing || this.isHealing || isThrottled
         ? Number.POSITIVE_INFINITY
@@ -889,7 +891,10 @@ export class StrongNode {
     this.#deps.now = now
     const { config, storage, store } = this.#deps
     const isThrottled = store.isThrottled()
-    if (!this.refusals.isPausing && !this.isHealing && !isThrottled) this.refusals.attempt(() => this.#scan())
+    // After a pause, this node's own commits go first. Other writes could throttle the store again and starve them.
+    const followsPause = this.#wasThrottled && !isThrottled
+    if (followsPause) this.#scheduler.markActiveDirty()
+    else if (!isThrottled) this.#scanIfAllowed()
     if (this.#healing.hasWork) this.refusals.attempt(() => this.#healing.work())
     const { syncedLsn } = storage
     this.#scheduler.pollActive(syncedLsn)
@@ -900,11 +905,17 @@ export class StrongNode {
     const needsSync = this.#scheduler.endTurn(isLogWritten, syncedLsn)
     // Deferred messages come after this node's own commits, but make progress even if those have throttled the store.
     if (!isThrottled) this.#deferred.resume()
+    if (followsPause) this.#scanIfAllowed()
+    this.#wasThrottled = store.isThrottled()
     this.#tickHeartbeat()
     this.refusals.attempt(() => this.#data.trimLog())
     if (!this.refusals.attempt(() => storage.commit())) return
     const isUnsynced = this.#data.isReserving || (storage.lsn > storage.syncedLsn && config.durability === 'machine')
     if (this.#queues.flush() || isUnsynced || needsSync) storage.sync()
+  }
+
+  #scanIfAllowed(): void {
+    if (!this.refusals.isPausing && !this.isHealing) this.refusals.attempt(() => this.#scan())
   }
 
   /**
