@@ -47,14 +47,14 @@ test('segments are full-size before the first write and in a load, and shrink wi
   expect(sizes).toEqual([64, 64, 20, 10, 20])
 })
 
-test('a replica gets the segments of a store that has four times its writes', () => {
+test('a replica gets the segments of a store that has 16 times its writes', () => {
   const sizes = [false, true].map((isReplica) => {
     const { sizer, write, segmentMiB } = sizerOf(5)
     sizer.isReplica = isReplica
-    write(4, { writes: 30_000 })
+    write(4, { writes: 7500 })
     return segmentMiB()
   })
-  expect(sizes).toEqual([14, 48])
+  expect(sizes).toEqual([6, 48])
 })
 
 test('deletions and expiry do not shrink a segment below its share of the live data', () => {

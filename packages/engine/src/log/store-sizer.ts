@@ -51,7 +51,7 @@ const recordBytesMin = 16
  * Each write of a replica counts this many times. Replication takes most of its time, so it is at full speed with that
  * many times fewer writes a second, and should then have full-size segments too.
  */
-const replicaWriteWeight = 4
+const replicaWriteWeight = 16
 
 /**
  * Applies `sizing-policy.ts` to a running store. It measures the write rate and the share of writes that are new data,
