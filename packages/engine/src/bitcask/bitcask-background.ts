@@ -5,6 +5,7 @@ import type { JobRunner } from '../jobs/job-runner.js'
 import { BackgroundWork, type BackgroundWorkOptions } from '../log/background-work.js'
 import type { StoreRunners } from '../log/log-store.js'
 import type { ReadWindow } from '../log/segment-reader.js'
+import { largeBytesFor, type SizingLimits } from '../log/sizing-policy.js'
 import type { StoreUsage } from '../log/store-sizer.js'
 import { dataPath, hintPath } from '../manifest/file-names.js'
 import type { LiveFiles } from '../manifest/live-files.js'
@@ -26,7 +27,7 @@ import {
   type MergePolicyOptions,
 } from './merge-policy.js'
 
-export interface BitcaskBackgroundOptions extends BackgroundWorkOptions {
+export interface BitcaskBackgroundOptions extends BackgroundWorkOptions, SizingLimits {
   directory: string
   storage: Storage
   window: ReadWindow
@@ -254,7 +255,12 @@ export class BitcaskBackground extends BackgroundWork {
     const outputs = this.#merging?.repointedTo ?? []
     const inputs = this.#merging?.repointedTo === undefined ? [] : this.#merging.merge.inputs
     const listed = [...this.#files].filter((file) => segments.has(file.number) && !outputs.includes(file))
-    return usageOf([...listed, ...inputs], changesBytes > 0 ? this.retainedFiles() : [], clock())
+    return usageOf(
+      [...listed, ...inputs],
+      changesBytes > 0 ? this.retainedFiles() : [],
+      clock(),
+      largeBytesFor(this.#options),
+    )
   }
 
   *#finalized(): IterableIterator<DataFile> {

@@ -1,4 +1,3 @@
-import { largeStoreBytes } from '../log/sizing-policy.js'
 import type { StoreUsage } from '../log/store-sizer.js'
 import type { DataFile } from './data-file.js'
 
@@ -13,7 +12,12 @@ export function expiredBytesOf({ summary, liveBytes }: DataFile, now: number): n
  * Sums up the live data and the garbage of a store's data `files`. The dead records of the `retained` files are not
  * garbage, because no merge can free them.
  */
-export function usageOf(files: Iterable<DataFile>, retained: readonly DataFile[], now: number): StoreUsage {
+export function usageOf(
+  files: Iterable<DataFile>,
+  retained: readonly DataFile[],
+  now: number,
+  largeBytes: number,
+): StoreUsage {
   let liveBytes = 0
   let garbageBytes = 0
   const deadBytesOf = (file: DataFile): number =>
@@ -23,5 +27,5 @@ export function usageOf(files: Iterable<DataFile>, retained: readonly DataFile[]
     garbageBytes += deadBytesOf(file)
   }
   for (const file of retained) garbageBytes -= deadBytesOf(file)
-  return { liveBytes, garbageBytes, grownBytes: liveBytes, isLarge: liveBytes >= largeStoreBytes }
+  return { liveBytes, garbageBytes, grownBytes: liveBytes, isLarge: liveBytes >= largeBytes }
 }

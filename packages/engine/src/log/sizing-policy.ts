@@ -11,8 +11,9 @@ export interface SizingLimits {
 }
 
 export const defaultSizingLimits = { garbageRatio: 0.7, segmentGarbageMin: 4 << 20 } as const satisfies SizingLimits
-/** A store with this much live data uses full-size files, and only its other throttles limit its garbage. */
-export const largeStoreBytes: number = 2 ** 31
+
+/** Returns the live data, 2 GiB, from which a store uses full-size files, and only its other throttles limit garbage. */
+export const largeBytesFor = ({ segmentGarbageMin }: SizingLimits): number => Math.min(512 * segmentGarbageMin, 2 ** 31)
 
 /** Returns `segmentGarbageMin` for a store that retains `changesBytes` of its log, which must fit into some 512 files. */
 export function segmentGarbageMinFor(changesBytes = 0): number {

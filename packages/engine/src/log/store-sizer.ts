@@ -17,7 +17,7 @@ export interface StoreUsage {
   readonly garbageBytes: number
   /** A running total of the growth of the live data. Only its changes are meaningful. */
   readonly grownBytes: number
-  /** Whether the store has reached `largeStoreBytes`. */
+  /** Whether the store has reached the size that `largeBytesFor` returns. */
   readonly isLarge: boolean
 }
 

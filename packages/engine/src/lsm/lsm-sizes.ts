@@ -18,7 +18,7 @@ export class LsmSizes {
   constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number, options: GrowthOptions & SizingOptions) {
     this.#versionSet = versionSet
     this.#options = options
-    this.liveData = new LiveData(log, versionSet, clock, options.segmentGarbageMin)
+    this.liveData = new LiveData(log, versionSet, clock, options)
     log.sampler = this.liveData
     const usage = () => this.liveData.usage
     this.sizer = new StoreSizer({ ...options, log, liveShare, usage, fullBytes: () => this.full.memtableBytes })

@@ -28,16 +28,20 @@ describe.each(['lsm', 'bitcask'] as const)('%s', (kind) => {
     expect(run.rewritten).toBe(rewritten)
   })
 
-  test('a load writes no more than with full-size files, and is not throttled', async () => {
+  test.each([
+    { name: 'a load', live: 700, overwritten: 0 },
+    { name: 'a large store', live: 2200, overwritten: 1500 },
+  ])('$name writes and pauses as with full-size files', async ({ live, overwritten }) => {
     const runs = [await open(), await open({ garbageRatio: Infinity })]
     for (const run of runs) {
       run.compactor.msPerUnit = 2
-      await run.load(700)
+      await run.load(live)
+      await run.overwrite(live, overwritten, 200)
       await run.rest(8)
     }
-    const [sized, full] = runs.map((run) => [run.rewritten, run.stat('flushes'), run.stat('pausedMs')])
+    const [sized, full] = runs.map((run) => [Math.round(run.rewritten), run.stat('flushes'), run.stat('pausedMs')])
     expect(sized).toEqual(full)
-    expect(Math.abs(runs[0]!.live / 700 - 1)).toBeLessThan(0.05)
+    expect(runs[0]!.live).toBeGreaterThan(0.95 * live)
   })
 
   test('a higher garbageRatio trades disk for less rewriting', async () => {

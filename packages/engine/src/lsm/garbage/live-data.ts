@@ -2,7 +2,7 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors.js'
 import { kindPut, RecordView } from '../../log/record.js'
-import { largeStoreBytes } from '../../log/sizing-policy.js'
+import { largeBytesFor, type SizingLimits } from '../../log/sizing-policy.js'
 import type { StoreUsage } from '../../log/store-sizer.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { MemtableLog, WriteSampler } from '../memtable-log.js'
@@ -20,7 +20,8 @@ interface NewKey {
 
 /** The totals of one `Version`, in bytes. */
 interface TableTotals {
-  readonly isLarge: boolean
+  /** Whether the last level alone makes the store large. */
+  readonly isLastLarge: boolean
   /** The tables below level 0 on disk, and before compression. */
   readonly belowOnDisk: number
   readonly below: number
@@ -40,7 +41,7 @@ const uncompressedBytes = ({ fileBytes, valueBytes }: TableMeta): number => Math
  * count as garbage, except for new keys.
  *
  * New keys are found by sampling the writes by size, and looking their keys up in the memtables and Bloom filters. A
- * sample is dropped once its key is deleted or has expired, or once it has left level 0. In a large store nothing is
+ * sample is dropped once its key is deleted or has expired, or once it has left level 0. Above a large last level nothing is
  * sampled, because its filters may not be in memory, and all data counts as live.
  */
 export class LiveData implements WriteSampler {
@@ -48,21 +49,25 @@ export class LiveData implements WriteSampler {
   readonly #versionSet: VersionSet
   readonly #clock: () => number
   readonly #memtableBytesMin: number
+  readonly #largeBytes: number
   /** Writes up to this sequence were made before the store was opened. */
   readonly #openedSequence: number
   readonly #record = new RecordView()
   #newKeys: NewKey[] = []
+  /** The live bytes when the store was opened. */
+  #openedBytes: number | undefined
   #grownBytes = 0
   /** The log's `bytesWritten` at the end of the last sampled write. */
   #sampledTo = 0
   #checkedDeletion = 0
   #cached: { version: Version; totals: TableTotals } | undefined
 
-  constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number, memtableBytesMin: number) {
+  constructor(log: MemtableLog, versionSet: VersionSet, clock: () => number, limits: SizingLimits) {
     this.#log = log
     this.#versionSet = versionSet
     this.#clock = clock
-    this.#memtableBytesMin = memtableBytesMin
+    this.#memtableBytesMin = limits.segmentGarbageMin
+    this.#largeBytes = largeBytesFor(limits)
     this.#openedSequence = log.sequence
   }
 
@@ -70,7 +75,7 @@ export class LiveData implements WriteSampler {
     const { nextSequence: sequence, active } = this.#log
     const bytes = writtenTo - this.#sampledTo
     this.#sampledTo = writtenTo
-    if (this.#totals.isLarge) this.#grownBytes += bytes
+    if (this.#totals.isLastLarge) this.#grownBytes += bytes
     else if (kind === kindPut && this.#isNew(hash, key)) {
       this.#newKeys.push({ key: keptCopy(key, 0, key.length), hash, sequence, expiresAt, bytes })
       this.#grownBytes += bytes
@@ -121,10 +126,15 @@ export class LiveData implements WriteSampler {
   }
 
   get usage(): StoreUsage {
-    const { below, level0, isLarge } = this.#totals
+    const { below, level0, isLastLarge } = this.#totals
+    const grownBytes = this.#grownBytes
     const upper = level0 + sumOf([...this.#log.sealed, this.#log.active], ({ end }) => end)
-    const newBytes = isLarge ? upper : Math.min(this.#newBytesBefore(Infinity) + this.#replayedBytes, upper)
-    return { liveBytes: below + newBytes, garbageBytes: upper - newBytes, grownBytes: this.#grownBytes, isLarge }
+    const newBytes = isLastLarge ? upper : Math.min(this.#newBytesBefore(Infinity) + this.#replayedBytes, upper)
+    const liveBytes = below + newBytes
+    // The sorted runs hold garbage too, so it takes new keys to make the store large before its last level is.
+    this.#openedBytes ??= liveBytes
+    const isLarge = isLastLarge || Math.min(liveBytes, this.#openedBytes + grownBytes) >= this.#largeBytes
+    return { liveBytes, garbageBytes: upper - newBytes, grownBytes, isLarge }
   }
 
   /** Like `usage.liveBytes`, but after compression. */
@@ -163,15 +173,15 @@ export class LiveData implements WriteSampler {
     const { levels, metasByLevel } = version
     const level0 = levels[0]!.bytes
     const belowOnDisk = version.bytes - level0
-    if (levels.at(-1)!.bytes >= largeStoreBytes)
-      return { isLarge: true, belowOnDisk, below: belowOnDisk, level0, unsampledNew: 0 }
-    const isLarge = sumOf(metasByLevel.at(-1)!, uncompressedBytes) >= largeStoreBytes
+    if (levels.at(-1)!.bytes >= this.#largeBytes)
+      return { isLastLarge: true, belowOnDisk, below: belowOnDisk, level0, unsampledNew: 0 }
+    const isLastLarge = sumOf(metasByLevel.at(-1)!, uncompressedBytes) >= this.#largeBytes
     const below = sumOf(metasByLevel.slice(1).flat(), uncompressedBytes)
     const unsampledNew = sumOf([...metasByLevel[0]!.entries()], ([age, meta]) => {
       const isSampled = meta.smallestSequence > this.#openedSequence && meta.sequenceShift === undefined
-      return isSampled || isLarge ? 0 : meta.fileBytes * newShareOf(meta, age, version)
+      return isSampled || isLastLarge ? 0 : meta.fileBytes * newShareOf(meta, age, version)
     })
-    return { isLarge, belowOnDisk, below, level0, unsampledNew }
+    return { isLastLarge, belowOnDisk, below, level0, unsampledNew }
   }
 }
 
