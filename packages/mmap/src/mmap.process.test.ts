@@ -17,7 +17,16 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { adviseFile, available, fallocate, flock, type MapOptions, map, readCached, unavailableReason } from './index.js'
+import {
+  adviseFile,
+  available,
+  fallocate,
+  flock,
+  type MapOptions,
+  map,
+  readCached,
+  unavailableReason,
+} from './index.js'
 
 const run = promisify(execFile)
 const page = 64 * 1024
