@@ -313,6 +313,15 @@ describe('the pull scheduler', () => {
     expect([rig.run(11_000), rig.run(12_000), rig.outcomes]).toEqual([[2], [], [false]])
   })
 
+  test('holds back each request while the store is throttled, for a second at most', () => {
+    const rig = new Rig().pull('fill')
+    rig.store.isThrottled = () => true
+    expect([1000, 1950, 2000].map((ms) => rig.run(ms))).toEqual([[], [], [2]])
+    expect([rig.respond({ [a]: x }, 'ok', { hasMore: true }), rig.run(2050)]).toEqual([[], []])
+    rig.store.isThrottled = () => false
+    expect([rig.run(2099), rig.run(2100)]).toEqual([[], [2]])
+  })
+
   test('ignores responses with another id or from another member, and waits 50 ms for a busy source or tree', () => {
     const rig = new Rig().pull('repair')
     rig.store.sortStepsLeft = 2

@@ -77,8 +77,8 @@ export class Replica {
   }
 
   /**
-   * Defers the message until its record has been loaded from disk, or the store's pause has ended. The key is copied, because it points into the
-   * network receive buffer.
+   * Defers the message until its record has been loaded from disk, or the store's pause has ended. The key is copied,
+   * because it points into the network receive buffer.
    */
   #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
     const message = { ...received, key: new Uint8Array(received.key) }
