@@ -5,6 +5,7 @@ import { map } from '@caskade/mmap'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type OpenOptions, openStore, type Store } from '../index.js'
 import { SlowDisk } from '../testing/slow-disk.js'
+import type { LsmStore } from './lsm-store.js'
 
 const keyOf = (i: number) => Buffer.from(`key${String(i).padStart(4, '0')}`)
 const contentOf = (i: number) => Buffer.from(`value ${i} `.repeat(10))
@@ -45,6 +46,30 @@ test('keys in memory can be read while the disk works on others, and no read blo
   for (const i of [10, 11, 12, 13]) expect([load(store, i), store.getSync(keyOf(i))]).toEqual([undefined, contentOf(i)])
   expect(disk.blockingReads).toBe(0)
   expect(store.stats().details['lsm.loads']).toBe(4)
+})
+
+test('the garbage check waits for the block of each table that it searches', async () => {
+  // Without filters, each lookup reads all tables. With an infinite ratio, no compaction merges them.
+  const store = await coldStore({
+    mappedBytes: 0,
+    bloomBitsPerKey: 0,
+    compression: 'none',
+    softDeletes: true,
+    garbageRatio: Infinity,
+  })
+  for (const first of [0, 1]) {
+    for (let i = first; i < 400; i += 2) store.putSync(keyOf(i), Buffer.alloc(12_000))
+    await store.flush()
+  }
+  const { reclaimer } = store as LsmStore
+  using disk = new SlowDisk()
+  disk.release()
+  for (let second = 0; second < 10; second++) {
+    reclaimer.tick()
+    await reclaimer.running
+  }
+  expect(store.stats().details['lsm.loads']).toBeGreaterThan(0)
+  expect(disk.blockingReads).toBe(0)
 })
 
 test('a block in the page cache needs no wait', async () => {

@@ -135,7 +135,7 @@ export class TableGarbage {
   }
 
   async #checkTable(meta: TableMeta, signal: AbortSignal, isAwaited: boolean): Promise<void> {
-    const { versionSet, loader } = this.#deps
+    const { versionSet } = this.#deps
     const samples = this.#tables.get(meta.number) ?? (await this.#sample(meta, isAwaited))
     const garbage = new Set<SampledRecord>()
     for (const sample of samples.live) {
@@ -144,13 +144,19 @@ export class TableGarbage {
       const table = versionSet.table(meta.number)
       if (table === undefined) return
       const searchesTables = this.#mayHaveNewer(table, key)
-      if (searchesTables) await loader.load(key, 0, key.length)
+      if (searchesTables) await this.#loadBlocks(key)
       signal.throwIfAborted()
       if (withPlainReads(true, () => this.#isGarbage(sample, meta, searchesTables))) garbage.add(sample)
       else if (sample.expiresAt !== 0) this.#nextExpiry = Math.min(this.#nextExpiry, sample.expiresAt)
     }
     samples.live = samples.live.filter((sample) => !garbage.has(sample))
     samples.garbage.push(...garbage)
+  }
+
+  /** Loads the key's block of each table that a lookup searches. One call of `load` fetches only the next one. */
+  async #loadBlocks(key: Uint8Array): Promise<void> {
+    const load = () => this.#deps.loader.load(key, 0, key.length)
+    for (let loading = load(); loading !== undefined; loading = load()) await loading
   }
 
   async #sample({ number, fileBytes, sequenceShift = 0 }: TableMeta, isAwaited: boolean): Promise<TableSamples> {
