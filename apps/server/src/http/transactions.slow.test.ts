@@ -122,6 +122,7 @@ describe.each(deployments)('transactions $where', ({ api }) => {
     const clients = await api()
     await clients[0]!.transact(keys.map((key) => put(key, 100)))
     let transfers = 0
+    const expected = new Map(keys.map((key) => [key, 100]))
     const transfer = async (client: Client, turn: number) => {
       const [from, to] = [keys[turn % 4]!, keys[(turn + 1 + (turn % 3)) % 4]!]
       for (;;) {
@@ -133,6 +134,7 @@ describe.each(deployments)('transactions $where', ({ api }) => {
         if (status === 200) break
         expect(status).toBe(412)
       }
+      expected.set(from, expected.get(from)! - 1).set(to, expected.get(to)! + 1)
       transfers++
     }
     const watch = async (client: Client) => {
@@ -149,7 +151,7 @@ describe.each(deployments)('transactions $where', ({ api }) => {
       }),
     )
     await Promise.all([...work, ...clients.map(watch)])
-    expect(new Set(await valuesOf(clients[0]!, ...keys)).size).toBeGreaterThan(1)
+    expect(await valuesOf(clients[0]!, ...keys)).toEqual([...expected.values()])
   })
 
   test('a batch read with atomic=false has the same items, and is no transaction', async () => {
