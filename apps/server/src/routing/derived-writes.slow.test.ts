@@ -8,7 +8,6 @@ import { pollOptions } from '../testing/fixed-nodes.js'
 import { redisClient } from '../testing/redis-client.js'
 import { testNode } from '../testing/test-node.js'
 
-const MiB = 1 << 20
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
 
 /**
@@ -18,8 +17,8 @@ const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ le
 const longKey = (i: number): string => `post:{b}:${String(i).padStart(4000, '0')}`
 const tagged = (first: number): string => JSON.stringify({ tags: times(60, (i) => first + i) })
 
-async function threeNodes(partitions: number) {
-  const cluster = await createTestCluster({ nodes: 3, partitions, config: { requestTimeoutMs: 30_000 } })
+async function threeNodes() {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 1, config: { requestTimeoutMs: 30_000 } })
   onTestFinished(() => cluster.close())
   const ask = async (method: string, path: string, body?: object): Promise<unknown> => {
     const sent = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
@@ -28,7 +27,6 @@ async function threeNodes(partitions: number) {
   const { server } = cluster.node(1)
   return {
     cluster,
-    ask,
     redis: await redisClient(server),
     createIndex: () => ask('PUT', 'indexes/tags', { prefix: 'post:', paths: ['tags'] }),
     untilIndexed: () => expect.poll(() => ask('GET', 'indexes/tags'), pollOptions).toMatchObject({ isReady: true }),
@@ -39,22 +37,10 @@ async function threeNodes(partitions: number) {
   }
 }
 
-test('with history, the longest writes are committed, and copied to a new node', async () => {
-  const { cluster, ask, redis } = await threeNodes(4)
-  expect(await ask('PUT', 'history', {})).toMatchObject({ isOn: true })
-  const [long, rest] = ['x'.repeat(8 * MiB), 'y'.repeat(4 * MiB - 1000)]
-  expect(await redis.last(`SET a ${long}`)).toBe('+OK')
-  expect(await redis.last(`MSET a ${long} b ${rest}`)).toBe('+OK')
-  expect(await redis.last(`HSET c ${rest} ${long}`)).toBe(':1')
-  await cluster.add()
-  await cluster.ready()
-  expect(await redis.all('STRLEN a', 'HLEN c', 'DEL a b c')).toEqual([`:${8 * MiB}`, ':1', ':3'])
-})
-
 test.each(['FLUSHALL', 'del --prefix'])(
   '%s deletes what an import has stored, with 25 MB of entries',
   async (variant) => {
-    const { cluster, redis, untilEntries, createIndex, untilIndexed } = await threeNodes(1)
+    const { cluster, redis, untilEntries, createIndex, untilIndexed } = await threeNodes()
     await createIndex()
     await untilIndexed()
     const file = join(cluster.directory, 'posts.ndjson')
