@@ -107,3 +107,18 @@ test('writers that ask for a pause but do not await it are blocked after a secon
   throttle.throttle(2 << 20)
   expect(waits).toHaveLength(1)
 })
+
+test('the long delay of a large write ends once background work has caught up, without a further write', () => {
+  let delay = 1000
+  const throttle = new WriteThrottle({
+    everyBytes: 16 << 20,
+    owedPauseMsMax: 10,
+    areWritersAsync: true,
+    delayPerMiB: () => delay,
+    wait: () => {},
+  })
+  throttle.throttle(16 << 20)
+  expect(throttle.owedMs).toBeGreaterThan(15_000)
+  delay = 0
+  expect([throttle.pause(), throttle.owedMs]).toEqual([undefined, 0])
+})

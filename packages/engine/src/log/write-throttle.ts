@@ -90,6 +90,9 @@ export class WriteThrottle {
   /** Returns a pause for the writer to await, or `undefined` if no delay has accumulated. */
   pause(): Promise<void> | undefined {
     this.#owedMsMax = asyncOwedMsMax
+    // A node holds back all writes until their delay is paid, so `throttle` cannot notice that the delay has ended.
+    if (this.#owedMs > asyncOwedMsMax && this.#options.areWritersAsync === true && this.#options.delayPerMiB() === 0)
+      this.#owedMs = 0
     if (this.#sharedPause !== undefined || this.#owedMs + this.#spaceOwedMs < owedPauseMsMin) return this.#sharedPause
     // Many writers add more delay between two pauses than a short pause pays. Pay what could soon block the thread.
     const pauseMsMin = Math.max(this.#spaceOwedMs, Math.min(this.#owedMs - asyncOwedMsMax / 4, sharedPauseMsMax))
