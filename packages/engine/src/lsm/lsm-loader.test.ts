@@ -49,7 +49,7 @@ test('keys in memory can be read while the disk works on others, and no read blo
 })
 
 test('the garbage check waits for the block of each table that it searches', async () => {
-  // Without filters, each lookup reads all tables. With an infinite ratio, no compaction merges them.
+  // Without filters, each lookup reads both tables. The newer one is too small to trigger a compaction.
   const store = await coldStore({
     mappedBytes: 0,
     bloomBitsPerKey: 0,
@@ -57,10 +57,10 @@ test('the garbage check waits for the block of each table that it searches', asy
     softDeletes: true,
     garbageRatio: Infinity,
   })
-  for (const first of [0, 1]) {
-    for (let i = first; i < 400; i += 2) store.putSync(keyOf(i), Buffer.alloc(12_000))
-    await store.flush()
-  }
+  for (let i = 0; i < 400; i++) store.putSync(keyOf(i), Buffer.alloc(12_000))
+  await store.compactRange()
+  for (const key of ['a', 'z']) store.putSync(Buffer.from(key), contentOf(0))
+  await store.flush()
   const { reclaimer } = store as LsmStore
   using disk = new SlowDisk()
   disk.release()
