@@ -1,5 +1,6 @@
 // `npm run audit -- [OPTIONS OF NPM AUDIT]`: checks the third-party packages inside our bundles for advisories, in the
-// versions of the lockfile. A user's `npm audit` does not see them.
+// versions of the lockfile. A user's `npm audit` does not see them. It also checks the packages that the server pins,
+// which a user cannot update.
 // `pnpm audit` cannot do this: pnpm 10 calls an endpoint that npm has retired, and with `--prod` it omits bundled
 // development dependencies such as the AWS SDK.
 import './node-version.mjs'
@@ -33,6 +34,12 @@ for (const [path, pattern] of Object.entries(notices)) {
   for (const [, name, version] of matches) bundled.set(`${name}-${version}`, { name, version })
 }
 
+// The server loads these from its dependencies at run time: llhttp from undici, and Lua.
+for (const name of ['undici', 'wasmoon-lua5.1']) {
+  const { version } = JSON.parse(readFileSync(join(root, 'apps/server/node_modules', name, 'package.json'), 'utf8'))
+  bundled.set(`${name}-${version}`, { name, version })
+}
+
 const entries = [...bundled]
 const dependencies = Object.fromEntries(entries.map(([alias, { name, version }]) => [alias, `npm:${name}@${version}`]))
 const packages = Object.fromEntries(entries.map(([alias, entry]) => [`node_modules/${alias}`, entry]))
@@ -42,7 +49,7 @@ writeFileSync(
   join(cwd, 'package-lock.json'),
   JSON.stringify({ lockfileVersion: 3, packages: { '': { dependencies }, ...packages } }),
 )
-console.error(`Auditing ${bundled.size} bundled packages.`)
+console.error(`Auditing ${bundled.size} bundled or pinned packages.`)
 // After `npm run -s`, npm would not print its report.
 process.exitCode = status('npm', ['audit', '--loglevel=warn', ...process.argv.slice(2)], { cwd })
 rmSync(cwd, { recursive: true })

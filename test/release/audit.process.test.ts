@@ -13,7 +13,7 @@ const root = new URL('../../../', import.meta.url)
 const installedVersion = (directory: string, name: string) =>
   JSON.parse(readFileSync(new URL(`${directory}/node_modules/${name}/package.json`, root), 'utf8')).version
 
-test('the audit sends the bundled versions to the registry, and fails if one has an advisory', async () => {
+test('the audit sends the bundled and pinned versions to the registry, and fails if one has an advisory', async () => {
   let asked: Record<string, string[]> = {}
   let advisories: object = {}
   // Implements only npm's bulk advisory endpoint.
@@ -36,6 +36,8 @@ test('the audit sends the bundled versions to the registry, and fails if one has
   expect(asked).toMatchObject({
     fastify: [installedVersion('apps/server', 'fastify')],
     preact: [installedVersion('apps/server', 'preact')],
+    undici: [installedVersion('apps/server', 'undici')],
+    'wasmoon-lua5.1': [installedVersion('apps/server', 'wasmoon-lua5.1')],
     '@aws-sdk/client-s3': [installedVersion('packages/backup', '@aws-sdk/client-s3')],
   })
   expect(asked).not.toHaveProperty('vitest')
