@@ -78,6 +78,7 @@ export class HttpPort {
       const { socket } = request
       const isBridged = socket instanceof SocketBridge
       const excess = isBridged ? undefined : this.excessOf(socket)
+      if ((request as IncomingRequest).offersUpgrade) response.setHeader('connection', 'close')
       this.openConnections.queue(request, response, () =>
         excess === undefined ? this.#route(request, response) : this.#serveExcess(excess, request, response),
       )

@@ -10,8 +10,24 @@ const unreadChunksMax = 16
  * chunk, however small.
  */
 export class IncomingRequest extends IncomingMessage {
+  /**
+   * Whether the parser took the request for an offer to upgrade the protocol. It then drops the rest of the input that
+   * it was given, and reports no error in the next request's headers, so the connection must not be used again.
+   */
+  declare offersUpgrade: boolean
   #unreadChunks = 0
   #joined: Buffer[] | undefined
+  declare private isUpgrade: boolean | null
+
+  get upgrade(): boolean | null {
+    return this.isUpgrade
+  }
+
+  /** node:http sets this to the parser's verdict, and clears it again before it passes the request on. */
+  set upgrade(isUpgrade: boolean | null) {
+    this.isUpgrade = isUpgrade
+    this.offersUpgrade ||= isUpgrade === true
+  }
 
   override push(input: Buffer | null): boolean {
     // Copy a chunk that is a view into a larger buffer, because that buffer may be reused. This is a precaution: Node

@@ -25,13 +25,13 @@ async function bridged() {
   await nextTurn()
   const begin = (headers = {}) => {
     const request = { headers, complete: false }
-    const response = Object.assign(new EventEmitter(), { shouldKeepAlive: true })
+    const response = new EventEmitter()
     bridge.track(request as IncomingMessage, response as unknown as ServerResponse)
     return { request, response }
   }
   /** Feeds `input`, whose request ends with the slice at the index `last`. */
-  const feedRequest = (input: string, last: number, headers = {}) => {
-    const exchange = begin(headers)
+  const feedRequest = (input: string, last: number) => {
+    const exchange = begin()
     const index = slices.length + last
     parser.onSlice = (each) => Object.assign(exchange.request, each === index && { complete: true })
     bridge.feed(Buffer.from(input))
@@ -140,16 +140,6 @@ describe('the bridge becomes idle', () => {
     bridge.destroy()
     expect([socket.isPaused(), socket.destroyed]).toEqual([true, false])
   })
-})
-
-test.each([
-  [0, { connection: 'Upgrade', upgrade: 'h2c' }, false],
-  [1, { connection: 'Upgrade', upgrade: 'h2c' }, true],
-  [0, { connection: 'Upgrade' }, true],
-  [0, { upgrade: 'h2c' }, true],
-])('a request that ends in slice %i with %j keeps the connection: %s', async (last, headers, keeps) => {
-  const { feedRequest } = await bridged()
-  expect(feedRequest('abc', last, headers).response.shouldKeepAlive).toBe(keeps)
 })
 
 test('writes reach the client in order, and destroySoon closes the socket after them', async () => {

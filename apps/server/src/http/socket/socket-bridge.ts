@@ -41,7 +41,6 @@ export class SocketBridge extends Duplex {
   #bytesParsed = 0
   /** Lower bound of the input offset at which the latest request's body ends. */
   #bodyEnd = 0
-  #latestResponse: ServerResponse | undefined
   #openResponses = 0
   #isIdle = false
 
@@ -100,7 +99,6 @@ export class SocketBridge extends Duplex {
     this.hasCompleteRequest ||= this.request !== undefined
     this.request = request
     this.#bodyEnd = this.#bytesParsed + Number(request.headers['content-length'] ?? 0)
-    this.#latestResponse = response
     this.#openResponses++
     response.once('close', () => {
       this.#openResponses--
@@ -116,10 +114,6 @@ export class SocketBridge extends Duplex {
     if (!hasJustCompleted) return
     this.#completed = request
     this.hasCompleteRequest = true
-    // Close the connection if more input may have followed an upgrade request in the same piece. node:http drops that
-    // input, so later responses would not match their requests.
-    if (sliceBytes > 1 && /upgrade/i.test(request.headers.connection ?? '') && 'upgrade' in request.headers)
-      this.#latestResponse!.shouldKeepAlive = false
     this.#releaseIfIdle()
   }
 

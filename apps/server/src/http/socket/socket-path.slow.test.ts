@@ -95,13 +95,43 @@ test('the start of a request that came with the end of another stays with node:h
   expect(await client.responses(2)).toEqual([200, 400])
 })
 
-test('a request that is pipelined behind an offer to upgrade does not get the answer of a later one', async () => {
-  const { node } = await testNode()
-  const client = await RawHttpClient.connect(node.http.port)
-  await client.send(offeringUpgrade(get) + put(1), get)
-  await client.closed
-  expect(client.received).toMatch(/^HTTP\/1.1 404 .*Connection: close/s)
-  expect(client.statuses).toEqual([404])
+describe.each([true, false])('an offer to upgrade that node:http serves, with the socket path: %s', (hasSocketPath) => {
+  const list = head('GET /api/v1/kv?prefix=a')
+  const chunked = `${head('PUT /api/v1/kv/b', octets, 'transfer-encoding: chunked')}1\r\nx\r\n0\r\n\r\n`
+  const malformed = head('GET /api/v1/kv/a', 'bad name: 1')
+
+  test.each([
+    'connection: upgrade\r\nupgrade: h2c',
+    'proxy-connection: upgrade\r\nupgrade: h2c',
+    'upgrade: websocket\r\nconnection: keep-alive\r\nconnection: x, UPGRADE',
+  ])('is the last request of its connection: %#', async (fields) => {
+    const { node } = await testNode({ httpLimits: { hasSocketPath } })
+    const offering = (text: string) => text.replace('\r\n\r\n', `\r\n${fields}\r\n\r\n`)
+    for (const [statuses, ...pieces] of [
+      [[200], offering(list), malformed],
+      [[200], offering(list), put(1)],
+      [[200], offering(chunked), malformed],
+      [[200], offering(chunked) + put(1), get],
+      [[404], offering(get) + put(1), get],
+      [[404, 404], get + offering(get) + malformed, put(1)],
+    ] as [number[], ...string[]][]) {
+      const client = await RawHttpClient.connect(node.http.port)
+      await client.send(...pieces)
+      expect(await client.responses(statuses.length)).toEqual(statuses)
+      expect(client.received).toMatch(/connection: close/i)
+      await client.closed
+      expect(client.statuses).toEqual(statuses)
+    }
+    expect(node.store.getEntry(Buffer.from('a'))).toBeUndefined()
+  })
+
+  test('needs both headers', async () => {
+    const { node } = await testNode({ httpLimits: { hasSocketPath } })
+    const requests = ['connection: upgrade', 'upgrade: h2c'].map((field) => head('GET /livez', field))
+    const client = await RawHttpClient.connect(node.http.port)
+    await client.send(requests.join('') + malformed)
+    expect(await client.responses(3)).toEqual([200, 200, 400])
+  })
 })
 
 describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
