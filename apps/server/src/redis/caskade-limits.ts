@@ -14,6 +14,10 @@ import type { ReplyWriter } from './reply-writer.js'
 /** Maximum length of a Redis string, in bytes. */
 export const redisValueBytesMax: number = 512 << 20
 
+/** Appended to Redis's own error text if `value-bytes-max` is the cause. */
+export const valueLimitHint = (valueBytesMax: number): string =>
+  `: a value has at most ${valueBytesMax} bytes (setting value-bytes-max)`
+
 class LimitReplyError extends ReplyError {}
 
 const v8LimitMessage = /^(?:Maximum call stack|Array buffer allocation|Invalid [\w ]+ length$|\w+ maximum size)/
@@ -34,6 +38,15 @@ export function isCaskadeFailure(error: unknown): boolean {
 export function limitReply(out: ReplyWriter, message: string, isCaskadeLimit = true): void {
   if (isCaskadeLimit && out.canRollBack) throw new LimitReplyError(message)
   out.error(message)
+}
+
+/**
+ * Writes the error reply for a command that needs a value of `bytes`, which exceeds `valueBytesMax`. `message` is
+ * Redis's text for its own limit.
+ */
+export function valueLimitReply(out: ReplyWriter, message: string, bytes: number, valueBytesMax: number): void {
+  if (bytes > redisValueBytesMax) out.error(message)
+  else limitReply(out, message + valueLimitHint(valueBytesMax))
 }
 
 export const execAbort = (reason: string): string =>

@@ -47,6 +47,36 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
     expect(await exec(`SETRANGE text ${512 * MiB} x`)).toMatch(/^\*4 :3 :1 -ERR string exceeds .* :0$/)
   })
 
+  test('an error names value-bytes-max if Redis would have run the command, and is that of Redis otherwise', async () => {
+    const { redis } = await setUp()
+    const badOffset = '-ERR bit offset is not an integer or out of range'
+    const tooLong = '-ERR string exceeds maximum allowed size (proto-max-bulk-len)'
+    const hint = ': a value has at most 8388608 bytes (setting value-bytes-max)'
+    const atBit = (bit: number | string) =>
+      redis.all(`SETBIT k ${bit} 1`, `GETBIT k ${bit}`, `BITFIELD k INCRBY u1 #${bit} 1`, `BITFIELD_RO k GET u1 ${bit}`)
+    for (const bit of [64 * MiB, 2 ** 32 - 1]) expect(await atBit(bit)).toEqual(Array(4).fill(badOffset + hint))
+    for (const bit of [2 ** 32, -1, 'x']) expect(await atBit(bit)).toEqual(Array(4).fill(badOffset))
+    expect(await redis.all(...[8 * MiB, 512 * MiB - 1, 512 * MiB].map((at) => `SETRANGE k ${at} x`))).toEqual([
+      tooLong + hint,
+      tooLong + hint,
+      tooLong,
+    ])
+    expect(await redis.all(`SETBIT k ${64 * MiB - 1} 1`, 'APPEND k x', 'LCS text text')).toEqual([
+      ':0',
+      tooLong + hint,
+      `-ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len${hint}`,
+    ])
+    expect(await redis.last(`EVAL redis.call('set','k',('x'):rep(${8 * MiB + 1})) 1 k`)).toContain('value-bytes-max')
+  })
+
+  test('LCS of a collection fails with the text of Redis, which undoes nothing', async () => {
+    const { redis } = await setUp()
+    const error = '-ERR The specified keys must contain string values'
+    await redis.all('RPUSH list x')
+    expect(await redis.all('LCS list a', 'LCS none set', 'LCS a list junk')).toEqual([error, error, error])
+    expect(await redis.last('MULTI', 'INCR a', 'LCS list b', 'EXEC')).toBe(`*2 :2 ${error}`)
+  })
+
   test('it undoes a script, and no pcall catches it', async () => {
     const { redis, expectNoEffect } = await setUp()
     const run = (call: string, words: string) =>

@@ -1,7 +1,7 @@
 import { LimitError, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyPermission } from '../acl-checks.js'
-import { redisValueBytesMax } from '../caskade-limits.js'
+import { redisValueBytesMax, valueLimitHint } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { lookupString } from '../command-replies.js'
@@ -29,8 +29,9 @@ function fieldAt(args: CommandArguments, at: number, bitsMax: number): Pick<Fiel
   const isIndex = args.text(at + 1)[0] === '#'
   const offset = readInteger(args.bytes, args.start(at + 1) + Number(isIndex), args.end(at + 1)) * (isIndex ? bits : 1)
   if (offset >= 0 && offset < bitsMax) return { isSigned: sign === 'i', bits, offset }
+  const message = 'bit offset is not an integer or out of range'
   const isLimit = offset >= 0 && offset < 8 * redisValueBytesMax
-  throw new (isLimit ? LimitError : RangeError)('bit offset is not an integer or out of range')
+  throw isLimit ? new LimitError(message + valueLimitHint(bitsMax / 8)) : new RangeError(message)
 }
 
 function fieldsOf(args: CommandArguments, bitsMax: number): Field[] {

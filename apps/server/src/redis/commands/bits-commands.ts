@@ -1,6 +1,6 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { limitReply, redisValueBytesMax } from '../caskade-limits.js'
+import { valueLimitReply } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { integerArgument, lookupString, syntaxError } from '../command-replies.js'
@@ -22,7 +22,8 @@ const onesOf = Uint8Array.from({ length: 256 }, (_, byte) => {
 function bitOffset(context: CommandContext, args: CommandArguments, out: ReplyWriter): number {
   const offset = readInteger(args.bytes, args.start(2), args.end(2))
   if (offset >= 0 && offset < context.valueBytesMax * 8) return offset
-  limitReply(out, badOffset, offset >= 0 && offset < redisValueBytesMax * 8)
+  if (offset >= 0) valueLimitReply(out, badOffset, Math.floor(offset / 8) + 1, context.valueBytesMax)
+  else out.error(badOffset)
   return Number.NaN
 }
 

@@ -42,6 +42,8 @@ function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   const sub = String(words[1] ?? '').toLowerCase()
   // Caskade rejects expiry times after the year 287396.
   if (/invalid expire time/.test(ours) && words.some((word) => /^\d{16,}$/.test(String(word)))) return true
+  // The reference Redis has the same value limit. Caskade adds the name of its setting to the error.
+  if (theirs === ours.replaceAll(': a value has at most 8388608 bytes (setting value-bytes-max)', '')) return true
   // The reference Redis has no replicas.
   if (name === 'wait') return theirs === ':0\r\n' && ours === ':1\r\n'
   if (name === 'randomkey') return theirs[0] === ours[0]

@@ -2,7 +2,7 @@ import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { QuorumAccess } from '../../routing/buckets/quorum-run.js'
 import { keyPermission } from '../acl-checks.js'
-import { limitReply, redisValueBytesMax } from '../caskade-limits.js'
+import { valueLimitReply } from '../caskade-limits.js'
 import { type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { prefetchLaterKeys } from '../command-prefetch.js'
@@ -17,7 +17,7 @@ import {
 } from '../command-replies.js'
 import { wrongArity } from '../error-replies.js'
 import { fitsInteger64, readInteger, readInteger64 } from '../integer-text.js'
-import { typeOfTag } from '../record-type.js'
+import { ReplyError, typeOfTag } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { type ExpireUnit, positiveExpireTime } from './expire-time.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './long-double.js'
@@ -296,7 +296,7 @@ function append(context: CommandContext, args: CommandArguments, out: ReplyWrite
   const { valueStart, valueEnd, expiresAt } = record
   const old = valueEnd - valueStart
   if (old + added > context.valueBytesMax) {
-    limitReply(out, stringTooLong)
+    valueLimitReply(out, stringTooLong, old + added, context.valueBytesMax)
     return
   }
   const value = Buffer.allocUnsafe(old + added)
@@ -339,7 +339,7 @@ function setrange(context: CommandContext, args: CommandArguments, out: ReplyWri
     return
   }
   if (offset + added > context.valueBytesMax) {
-    limitReply(out, stringTooLong, offset + added <= redisValueBytesMax)
+    valueLimitReply(out, stringTooLong, offset + added, context.valueBytesMax)
     return
   }
   const value = Buffer.alloc(Math.max(old, offset + added))
@@ -415,8 +415,8 @@ function incrbyfloat(context: CommandContext, args: CommandArguments, out: Reply
 }
 
 function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const a = readOwnedString(context, args, 1)
-  const b = readOwnedString(context, args, 2)
+  const a = lcsOperand(context, args, 1)
+  const b = lcsOperand(context, args, 2)
   let lengthOnly = false
   let indexes = false
   let withLengths = false
@@ -439,11 +439,8 @@ function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   }
   const tableBytes = (a.length + 1) * (b.length + 1) * 4
   if (tableBytes > context.valueBytesMax) {
-    limitReply(
-      out,
-      'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
-      tableBytes <= redisValueBytesMax,
-    )
+    const message = 'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len'
+    valueLimitReply(out, message, tableBytes, context.valueBytesMax)
     return
   }
   const common = longestCommonSubsequence(a, b)
@@ -471,9 +468,11 @@ function lcs(context: CommandContext, args: CommandArguments, out: ReplyWriter):
   }
 }
 
-function readOwnedString(context: CommandContext, args: CommandArguments, index: number): Uint8Array {
-  const record = lookupString(context, args, index)
-  return record === undefined ? Buffer.alloc(0) : ownValue(record)
+function lcsOperand(context: CommandContext, args: CommandArguments, index: number): Uint8Array {
+  const record = lookup(context, args, index)
+  if (record === undefined) return Buffer.alloc(0)
+  if (typeOfTag(record.tag) !== 'string') throw new ReplyError('ERR The specified keys must contain string values')
+  return ownValue(record)
 }
 
 const key1 = [1, 1, 1] as const

@@ -46,7 +46,7 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
   let bytes = 0
   for (let i = 0; i < args.count; i++) {
     if (args.length(i) > valueBytesMax)
-      return `ERR an argument has at most ${valueBytesMax} bytes, not ${args.length(i)}`
+      return `ERR an argument has at most ${valueBytesMax} bytes (setting value-bytes-max), not ${args.length(i)}`
     bytes += args.length(i)
   }
   return bytes > limits.queryBytesMax
