@@ -296,6 +296,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       connectionBudget,
       keyspaceEvents: config.keyspaceEvents,
       sentinelName: config.sentinelName,
+      slotMap: config.respSlotMap,
       onEvent: (level, message, fields) => respLog(level, fields, message),
       info: () => ({
         caskade_version: version,

@@ -42,6 +42,7 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
       userRisks: resp.users.risks,
       transit: nodeTransitWarnings(node),
       partitionNotes: partitionNotes?.report(),
+      rueidisSeenAt: resp.rueidisSeenAt,
     }),
   }
 }

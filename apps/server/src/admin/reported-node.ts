@@ -34,6 +34,7 @@ export interface ReportedNode {
   readonly connections: ConnectionStats
   readonly resp: RespStats & {
     readonly runId: string
+    readonly rueidisSeenAt: number | undefined
     readonly users: Pick<Users, 'needsLogin' | 'risks'>
     readonly addresses: ClientAddresses | undefined
   }

@@ -132,6 +132,12 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   respPort: number
   /**
+   * Who gets the slot map on the Redis port: all clients (`on`), none (`off`), or all but the libraries that would
+   * mistake the port for a cluster (`auto`). With several nodes, `auto` still gives it to rueidis and valkey-go.
+   * @default 'auto'
+   */
+  respSlotMap?: 'auto' | 'on' | 'off' | undefined
+  /**
    * Port on `respHost` for Redis clients in cluster mode. 0 picks any free port.
    * @default `respPort` + 500, or any free port if that one is in use or `respPort` is 0
    */
@@ -478,6 +484,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     valueBytesMax: config.number('value-bytes-max'),
     respHost: config.text('resp-host'),
     respPort: config.number('resp-port'),
+    respSlotMap: config.text('resp-slot-map') as NodeConfig['respSlotMap'],
     clusterClientPort: config.optionalNumber('cluster-client-port'),
     httpHost: config.text('http-host'),
     httpPort: config.number('http-port'),

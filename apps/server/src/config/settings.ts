@@ -221,6 +221,13 @@ export const settings = [
   { name: 'resp-host', type: 'text', default: '127.0.0.1', help: 'Redis listen address', commands: server },
   { name: 'resp-port', type: 'port', default: 7379, help: 'Redis port', commands: ['server', 'bench', 'demo'] },
   {
+    name: 'resp-slot-map',
+    type: { oneOf: ['auto', 'on', 'off'] },
+    default: 'auto',
+    help: 'give the slot map on the Redis port to all clients (on), to none (off), or by their library (auto)',
+    commands: server,
+  },
+  {
     name: 'cluster-client-port',
     type: 'port',
     unset: 'resp-port + 500',

@@ -36,6 +36,7 @@ import { Monitors } from '../redis/sessions/monitors.js'
 import { ScriptSession } from '../redis/sessions/script-session.js'
 import type { RespNode } from '../redis/sessions/session.js'
 import { closeForbidden } from '../redis/sessions/session-acl.js'
+import { SlotMapAccess } from '../redis/slot-map-access.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { latencyKindOf, ReplyStatistics } from '../redis/statistics/reply-statistics.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
@@ -92,6 +93,8 @@ export interface RespServerOptions {
   keyspaceEvents?: string
   /** The master name that Redis Sentinel clients ask for. Default: `mymaster`. */
   sentinelName?: string
+  /** Who gets the slot map on the Redis port. Default: `auto`. */
+  slotMap?: 'auto' | 'on' | 'off' | undefined
   onEvent?: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
   /** Returns the fields of the `Caskade` section of INFO. */
   info?: () => Record<string, string | number>
@@ -216,6 +219,7 @@ export class RespServer {
       clientBytes: 0,
       evict: () => this.#evict(),
       slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
+      slotMapAccess: new SlotMapAccess(options.slotMap ?? 'auto', machineClock),
       runningCounts: new Map(),
       dbsizeCache: new Map(),
       databaseUses: 1,
@@ -265,6 +269,10 @@ export class RespServer {
 
   get sentinel(): Sentinel {
     return this.#node.sentinel
+  }
+
+  get rueidisSeenAt(): number | undefined {
+    return this.#node.slotMapAccess.rueidisSeenAt
   }
 
   get runId(): string {

@@ -60,11 +60,24 @@ export function findingsOf(
       ...checkups.flatMap((checkup) => [...openFileFindings(checkup)]),
       ...machines.flatMap((machine) => [...machineFindings(machine, inspections)]),
     ],
-    programs: partitionWarnings({
-      isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
-      notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
-    }).map(({ text, advice }) => warning(text, advice)),
+    programs: [
+      ...partitionWarnings({
+        isFixed: checkups.some(({ partitionNotes }) => partitionNotes?.isFixed),
+        notes: checkups.flatMap(({ partitionNotes }) => partitionNotes?.notes ?? []),
+      }).map(({ text, advice }) => warning(text, advice)),
+      ...slotMapFindings(checkups),
+    ],
   }
+}
+
+function* slotMapFindings(checkups: readonly Checkup[]): Generator<Finding> {
+  const times = checkups.flatMap(({ rueidisSeenAt }) => rueidisSeenAt ?? [])
+  if (times.length === 0) return
+  const day = new Date(Math.max(...times)).toISOString().slice(0, 10)
+  yield warning(
+    `rueidis or valkey-go uses the Redis port in cluster mode, where it panics at MGET across slots, and SCAN returns the keys of one node. Last seen on ${day}.`,
+    'Set ForceSingleClient in the program, or start all nodes with --resp-slot-map off. Give programs that need cluster mode, or have several addresses, the cluster client port first.',
+  )
 }
 
 function* clusterFindings({

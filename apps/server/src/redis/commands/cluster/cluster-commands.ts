@@ -61,6 +61,16 @@ const slotMapSubcommand = (name: string, summary: string, write: WriteSlotMap): 
   run: (session, _, out) => write(out, session.node.slotMap(session.isTls), session),
 })
 
+/** Wraps a reply that tells a client that it has reached a cluster. Clients recognize the refusal by Redis's text. */
+const ifGranted =
+  (write: WriteSlotMap): WriteSlotMap =>
+  (out, map, session) => {
+    const { isClusterClient, libraryName, node } = session
+    if (isClusterClient || node.slotMapAccess.grant(libraryName, node.partitions?.node.topology))
+      write(out, map, session)
+    else out.error('ERR This instance has cluster support disabled')
+  }
+
 const searchSpec = {
   flags: 'stale',
   isWholeKeyspace: true,
@@ -72,12 +82,15 @@ const searchSpec = {
 }
 
 const subcommands: readonly SessionCommandSpec[] = [
-  slotMapSubcommand('info', 'Show the state of the cluster', writeInfo),
+  slotMapSubcommand('info', 'Show the state of the cluster', ifGranted(writeInfo)),
   { ...slotMapSubcommand('myid', 'Show the id of this node', writeMyId), tips: undefined },
-  slotMapSubcommand('nodes', 'List the nodes with their slots, as text', writeNodes),
-  { ...slotMapSubcommand('slots', 'List the runs of slots with their nodes', writeSlots), flags: 'loading stale' },
+  slotMapSubcommand('nodes', 'List the nodes with their slots, as text', ifGranted(writeNodes)),
   {
-    ...slotMapSubcommand('shards', 'List the nodes with their slots', writeShards),
+    ...slotMapSubcommand('slots', 'List the runs of slots with their nodes', ifGranted(writeSlots)),
+    flags: 'loading stale',
+  },
+  {
+    ...slotMapSubcommand('shards', 'List the nodes with their slots', ifGranted(writeShards)),
     flags: 'loading stale',
     since: '7.0.0',
   },
@@ -123,7 +136,8 @@ export const clusterCommands: readonly CommandSpec[] = [
     since,
     complexity: 'Depends on subcommand.',
     summary: 'Tell cluster clients which node leads which keys',
-    differs: 'shows each node as a master without replicas: see [cluster clients](cluster-clients.md)',
+    differs:
+      'shows each node as a master without replicas, and refuses some libraries: see [cluster clients](cluster-clients.md)',
     subcommands: [
       ...subcommands,
       {
