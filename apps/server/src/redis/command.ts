@@ -144,6 +144,8 @@ export interface BlockingSpec {
    * destination key. By default the command blocks on all its keys.
    */
   readonly keyCount?: number
+  /** Returns the index of the argument that names the consumer group, if there is one. The consumer's name follows it. */
+  groupAt?(args: CommandArguments): number | undefined
   /**
    * Returns the timeout, which may be `Infinity`, or `undefined` if these arguments do not make the command block. For
    * a command such as BLPOP, this method must validate all arguments and throw if one is invalid. In a cluster, the

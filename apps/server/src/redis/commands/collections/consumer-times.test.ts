@@ -27,3 +27,17 @@ test('a consumer is idle since its last try, and inactive since its last pending
   }
   expect(await last('XINFO STREAM s FULL')).toContain(`seen-time :${now} active-time :${now - 4400}`)
 })
+
+test('blocked consumers stay seen, unless they are deleted', async () => {
+  let now = 4e12
+  const { node } = await testNode({ clock: () => now })
+  const { last } = await redisClient(node)
+  await last('XGROUP CREATE s g $ MKSTREAM')
+  for (const name of 'abc')
+    (await redisClient(node)).last(`XREADGROUP GROUP g ${name} BLOCK 0 STREAMS s >`).catch(Boolean)
+  await expect.poll(() => last('INFO clients')).toContain('blocked_clients:3')
+  await last('XGROUP DELCONSUMER s g b')
+  now += 60_000
+  const consumers = async () => (await last('XINFO CONSUMERS s g')).match(/(?<=name )\w|(?<=idle :)\d+/g)
+  await expect.poll(consumers, { timeout: 30_000 }).toEqual(['a', '0', 'c', '0'])
+})

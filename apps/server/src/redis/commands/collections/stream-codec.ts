@@ -102,12 +102,14 @@ export function saveStream(call: CollectionCall, stream: Stream, event?: string,
   call.save(stream.collection, event, secondEvent)
 }
 
+/** Interval at which the last-seen time of a blocked consumer is updated. */
+export const blockedSeenIntervalMs = 5000
+
 /**
  * Returns whether to update the last-seen time of a stream consumer whose read found no entries. The update is a write,
- * and wakes all clients blocked on the stream. It is therefore made at most once per 5 s for a blocking read, or else
- * per 100 ms. These intervals start at the same clock times for all consumers, so that they do not keep waking each
- * other.
+ * and wakes clients blocked on the stream. It is therefore made at most once per 5 s for a blocking read, or else per
+ * 100 ms. These intervals start at the same clock times for all consumers, so that they do not keep waking each other.
  */
 export function isSeenTimeStale(consumer: Consumer | undefined, nowMs: number, isBlocking = false): boolean {
-  return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? 5000 : 100))
+  return consumer === undefined || consumer.seenMs < nowMs - (nowMs % (isBlocking ? blockedSeenIntervalMs : 100))
 }

@@ -18,6 +18,11 @@ interface ReadOptions {
   isRetry?: boolean
   /** Index of the group name argument. The consumer name follows it. */
   groupAt?: number
+  /**
+   * Indexes of the consumer names in earlier GROUP options. A rerun lists in this way other blocked consumers, whose
+   * last-seen times it updates too.
+   */
+  otherConsumers: number[]
   noAck: boolean
   /** Indexes of the key arguments. The ids follow the last key. */
   keys: number[]
@@ -25,7 +30,7 @@ interface ReadOptions {
 
 function readOptions(args: CommandArguments): ReadOptions {
   const isGroup = args.is(0, 'xreadgroup')
-  const options: ReadOptions = { limit: Number.POSITIVE_INFINITY, noAck: false, keys: [] }
+  const options: ReadOptions = { limit: Number.POSITIVE_INFINITY, noAck: false, keys: [], otherConsumers: [] }
   const requireGroup = (option: string) => {
     if (!isGroup)
       throw new RangeError(`The ${option} option is only supported by XREADGROUP. You called XREAD instead.`)
@@ -47,6 +52,7 @@ function readOptions(args: CommandArguments): ReadOptions {
       options.keys = indexesFrom(i + 1, left / 2)
     } else if (left > 1 && args.is(i, 'group')) {
       requireGroup('GROUP')
+      if (options.groupAt !== undefined) options.otherConsumers.push(options.groupAt + 1)
       options.groupAt = i + 1
       i += 2
     } else if (args.is(i, 'noack')) {
@@ -121,7 +127,7 @@ function xread(call: CollectionCall): void {
 
 function xreadgroup(call: CollectionCall): void {
   const { args, context } = call
-  const { keys, limit, groupAt, noAck, timeoutMs, isRetry } = readOptions(args)
+  const { keys, limit, groupAt, noAck, timeoutMs, isRetry, otherConsumers } = readOptions(args)
   const consumer = args.view(groupAt! + 1)
   const deliveredMs = context.clock()
   // An error for a later key rolls back the changes to earlier keys.
@@ -139,11 +145,19 @@ function xreadgroup(call: CollectionCall): void {
       )
     const seenId = args.is(at, '>') ? undefined : idAt(args, at)
     const fresh = seenId === undefined ? entriesAfter(stream, group.lastId, limit) : []
+    let hasSeenOthers = false
+    for (const other of isRetry === true ? otherConsumers : []) {
+      const known = group.consumer(args.view(other))
+      if (known === undefined || !isSeenTimeStale(known, deliveredMs, true)) continue
+      group.see(args.view(other), deliveredMs)
+      hasSeenOthers = true
+    }
     if (seenId === undefined && fresh.length === 0) {
       const known = group.consumer(consumer)
       const wasDeleted = isRetry === true && known === undefined
       if (!wasDeleted && isSeenTimeStale(known, deliveredMs, timeoutMs !== undefined))
         saveStream(call, stream, group.see(consumer, deliveredMs) ? 'xgroup-createconsumer' : undefined)
+      else if (hasSeenOthers) saveStream(call, stream)
       call.closeLast()
       return []
     }
@@ -172,7 +186,11 @@ const readSpec = {
   findKeys: streamKeys,
   keyFlags: ['RO access'],
   since: '5.0.0',
-  blocking: { type: 'stream', timeoutMs: (args: CommandArguments) => readOptions(args).timeoutMs },
+  blocking: {
+    type: 'stream',
+    groupAt: (args: CommandArguments) => readOptions(args).groupAt,
+    timeoutMs: (args: CommandArguments) => readOptions(args).timeoutMs,
+  },
 } as const
 
 export const streamReads: readonly CollectionSpec[] = [

@@ -81,6 +81,37 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect((await Promise.all(replies)).map((reply) => /\d+-\d+/.exec(reply)![0]).sort()).toEqual(added.sort())
   })
 
+  test('a write makes only the first waiter of each kind run, and the next one after each winner', async () => {
+    const { admin, blocked } = await start()
+    await admin.all('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE s h $')
+    const waits = ['GROUP g NAME COUNT 1', 'GROUP h NAME COUNT 2'].map((how) => `XREADGROUP ${how} BLOCK 0 STREAMS s >`)
+    const replies: string[] = []
+    for (let i = 0; i < 30; i++)
+      for (const wait of [...waits, 'XREAD BLOCK 0 STREAMS s 99'])
+        (await blocked(wait.replace('NAME', `c${i}`))).reply.then((reply) => replies.push(reply), Boolean)
+    // A node counts the runs on its own keys. test/simulator/many-waiters.slow.test.ts counts those in a cluster.
+    const runs = async () => {
+      const stats = await admin.last('INFO commandstats')
+      return [...stats.matchAll(/cmdstat_xread(?:group)?:calls=(\d+)/g)].reduce((sum, [, n]) => sum + Number(n), 0)
+    }
+    const before = await runs()
+    await admin.last('MULTI', 'XADD s 1 f v', 'XADD s 2 f v', 'XADD s 3 f v', 'EXEC')
+    await expect.poll(() => replies.length, pollOptions).toBe(3 + 2)
+    expect((await runs()) - before).toBeLessThan(60)
+    await admin.last('XGROUP DESTROY s g')
+    await expect.poll(() => replies.filter((reply) => reply.startsWith('-NOGROUP')).length, pollOptions).toBe(27)
+    await admin.last('FLUSHALL')
+    await expect.poll(() => replies.length, pollOptions).toBe(60)
+  })
+
+  test('a reader with another stream of the wrong type holds up no other reader', async () => {
+    const { admin, blocked } = await start()
+    await blocked('XREAD BLOCK 0 STREAMS s other 0 0')
+    const { reply } = await blocked('XREAD BLOCK 0 STREAMS s 0')
+    await admin.all('SET other text', 'XADD s 1-1 f v')
+    expect(await reply).toBe('*1 *2 s *1 *2 1-1 *2 f v')
+  })
+
   test('a wait ends with its time, with CLIENT UNBLOCK, and at once inside MULTI or after wrong arguments', async () => {
     const { node, admin } = await start()
     expect(await admin.all('BLPOP a 0.01', 'BRPOPLPUSH a b 0.01', 'BLPOP a -1', 'MULTI', 'BLPOP a 0', 'EXEC')).toEqual([

@@ -22,6 +22,26 @@ type KeysRead = { readonly versions: readonly number[] } | { readonly error: unk
 const isUnavailable = (error: unknown): boolean => error instanceof RequestError && error.code === 'CASKADE_UNAVAILABLE'
 
 /**
+ * Sends one linearizable read to each partition of the keys (as stored, in latin1). Returns, for each key, its read and
+ * its index in that read.
+ */
+export function readVersions(
+  partitions: Partitions,
+  keys: readonly string[],
+): { read: Promise<KeysRead>; index: number }[] {
+  const stored = keys.map((key) => Buffer.from(key, 'latin1'))
+  const reads = new Array(keys.length)
+  for (const [partition, indexes] of byPartition(keys.keys(), (i) => partitions.of(stored[i]!, 0, keys[i]!.length))) {
+    const read = partitions
+      .execute(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
+      .then(({ reply }) => ({ versions: decodeVersions(reply) }))
+      .catch((error: unknown) => ({ error }))
+    for (const [index, i] of indexes.entries()) reads[i] = { read, index }
+  }
+  return reads
+}
+
+/**
  * Polls the leaders of a blocked client's keys, by running the non-blocking form of its command:
  * docs/server/blocking.md#how-it-works.
  *
@@ -36,6 +56,8 @@ export class LeaderPoller {
   readonly #partitions: Partitions
   readonly #keys: readonly string[]
   #isFirst = false
+  /** Whether a leader was unavailable during the running poll. */
+  #isIncomplete = false
 
   constructor(waiter: Waiter, keySubscriptions: KeySubscriptions) {
     this.#waiter = waiter
@@ -44,27 +66,31 @@ export class LeaderPoller {
     this.#keys = [...waiter.keys.keys()]
   }
 
-  /**
-   * Polls the leaders for the first time, even if the command's timeout has already expired. Any error reply is passed
-   * to the client.
-   */
-  async firstAttempt(): Promise<void> {
+  /** Replaces each `$` of an XREAD by the id of the stream's last entry. Returns false if the wait has ended first. */
+  async resolveIds(): Promise<boolean> {
     const waiter = this.#waiter
-    this.#isFirst = true
     for (const { at, args } of waiter.lastEntryRequests) {
       let reply: Uint8Array | undefined
       do reply = await this.#run(waiter.session.node.commands.named('xrevrange')!, args)
       while (reply === undefined && !waiter.isDone)
-      if (reply === undefined) return
+      if (reply === undefined) return false
       waiter.resolveId(at, reply)
     }
-    await (waiter.readsStreams ? this.#tryStreams() : this.#tryPops())
+    return true
   }
 
-  retry(): Promise<void> {
-    this.#isFirst = false
-    this.#keySubscriptions.subscribe(this.#keys)
-    return this.#waiter.readsStreams ? this.#tryStreams() : this.#tryPops()
+  /**
+   * Polls the leaders once. The first poll runs even if the command's timeout has already expired, and passes any error
+   * reply to the client.
+   */
+  async poll(isFirst: boolean): Promise<void> {
+    const waiter = this.#waiter
+    this.#isFirst = isFirst
+    this.#isIncomplete = false
+    waiter.pollingSinceMs ??= this.#partitions.runtime.nowMs()
+    if (!isFirst) this.#keySubscriptions.subscribe(this.#keys)
+    await (waiter.readsStreams ? this.#tryStreams() : this.#tryPops())
+    if (!this.#isIncomplete) waiter.pollingSinceMs = undefined
   }
 
   get #mayRun(): boolean {
@@ -122,7 +148,7 @@ export class LeaderPoller {
   async #readAndPop(keys: readonly string[]): Promise<boolean> {
     if (!this.#mayRun) return true
     this.#keySubscriptions.subscribe(keys)
-    const reads = this.#read(keys)
+    const reads = readVersions(this.#partitions, keys)
     let unavailable: unknown
     // Await the reads in key order, so that a pop waits only for the partitions of its own key and earlier keys.
     for (const [i, key] of keys.entries()) {
@@ -138,21 +164,6 @@ export class LeaderPoller {
     // read while the subscription went to the old leader, so no notification would arrive.
     else if (!keys.every((key) => this.#keySubscriptions.isSubscribed(key))) await this.#wakeLater()
     return false
-  }
-
-  /** Sends one linearizable read to each partition. Returns, for each key, its read and its index in that read. */
-  #read(keys: readonly string[]): { read: Promise<KeysRead>; index: number }[] {
-    const partitions = this.#partitions
-    const stored = keys.map((key) => Buffer.from(key, 'latin1'))
-    const reads = new Array(keys.length)
-    for (const [partition, indexes] of byPartition(keys.keys(), (i) => partitions.of(stored[i]!, 0, keys[i]!.length))) {
-      const read = partitions
-        .execute(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
-        .then(({ reply }) => ({ versions: decodeVersions(reply) }))
-        .catch((error: unknown) => ({ error }))
-      for (const [index, i] of indexes.entries()) reads[i] = { read, index }
-    }
-    return reads
   }
 
   /**
@@ -208,6 +219,7 @@ export class LeaderPoller {
     // Fail if this node is cut off from the majority. Otherwise a queue worker would block here until the network
     // heals, while other nodes have jobs for it.
     if (this.#partitions.isInMinority) throw error
+    this.#isIncomplete = true
     await this.#wakeLater()
   }
 

@@ -3,6 +3,7 @@ import { argumentsOf, type CommandArguments } from '../../../keyspace/command-ar
 import { keyName, storedKey } from '../../../keyspace/keys.js'
 import { type Command, keyIndexes } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
+import type { WaitQueue } from './wait-queue.js'
 
 /** The longest delay that a timer supports. */
 const timerMsMax = 2 ** 31 - 1
@@ -41,9 +42,18 @@ export class Waiter {
   readonly keys = new Map<string, number>()
   /** The outcome of the wait. Once it is set, the command is not retried. An undefined `reply` means a timeout. */
   result: { readonly reply: Uint8Array | undefined } | undefined
+  /** The waiter's queue on each of its keys. */
+  readonly queues: WaitQueue[] = []
+  /** Whether the waiter has been woken, and has not gone back to sleep after finding nothing. */
+  isAwake = false
+  /** Whether it is awake because the waiter before it was served. */
+  followsWinner = false
+  /** When the running poll began, or the first of the latest polls that did not reach all their leaders. */
+  pollingSinceMs: number | undefined
+  /** Index of the group's name in the arguments of an XREADGROUP. */
+  readonly #groupAt: number | undefined
   readonly #runtime: Runtime
   readonly #deadlineMs: number
-  #retryArgs: CommandArguments | undefined
   #isWoken = false
   #endSleep: (() => void) | undefined
 
@@ -53,6 +63,7 @@ export class Waiter {
     this.command = command
     this.database = session.database
     this.args = args
+    this.#groupAt = command.blocking!.groupAt?.(args)
     this.#runtime = session.node.router.runtime
     this.#deadlineMs = this.#runtime.nowMs() + timeoutMs
     for (const at of keyIndexes(command, args).slice(0, command.blocking!.keyCount)) {
@@ -63,6 +74,19 @@ export class Waiter {
 
   get readsStreams(): boolean {
     return this.command.blocking!.type === 'stream'
+  }
+
+  get group(): string | undefined {
+    return this.#groupAt === undefined ? undefined : this.args.text(this.#groupAt)
+  }
+
+  /** Waiters on a key share a `WaitQueue` if this name is the same. Read it after `resolveId`. */
+  get queueName(): string {
+    const { command, args, group } = this
+    if (group !== undefined) return `group ${group}`
+    if (!this.readsStreams) return command.blocking!.type
+    const streamsAndIds = argumentList(args, keyIndexes(command, args)[0])
+    return JSON.stringify(streamsAndIds.map((argument) => keyName(argument)))
   }
 
   /** Whether the wait has ended, so that no element may be popped for this client any more. */
@@ -87,12 +111,14 @@ export class Waiter {
   /**
    * Returns the arguments with which to retry the blocked command for the key at argument `at`. A retried XREADGROUP
    * must not recreate a consumer that was deleted meanwhile. A second BLOCK option tells the leader that it is a retry,
-   * in a syntax that the previous release also accepts.
+   * and further GROUP options name the consumers whose last-seen time is due. Earlier releases accept this syntax too.
    */
   retryArguments(at: number): CommandArguments {
-    if (this.command.name !== 'xreadgroup') return this.argumentsFor(at)
-    this.#retryArgs ??= argumentsOf(['xreadgroup', 'block', '0', ...argumentList(this.args, 1)])
-    return this.#retryArgs
+    if (this.#groupAt === undefined) return this.argumentsFor(at)
+    const unseen = new Set(this.queues.flatMap((queue) => queue.takeUnseen()))
+    unseen.delete(this)
+    const others = [...unseen].flatMap((other) => ['group', '', other.args.view(other.#groupAt! + 1)])
+    return argumentsOf(['xreadgroup', 'block', '0', ...others, ...argumentList(this.args, 1)])
   }
 
   /**
@@ -137,15 +163,19 @@ export class Waiter {
     this.wake()
   }
 
-  wake(): void {
+  wake(followsWinner = false): void {
     this.#isWoken = true
+    this.isAwake = true
+    this.followsWinner ||= followsWinner
     this.#endSleep?.()
   }
 
-  /** Sleeps until `wake`, the deadline or `msMax`. Returns immediately if `wake` was called since the last sleep. */
-  async sleep(msMax: number): Promise<void> {
-    if (!this.#isWoken && !this.isDone) {
-      const ms = Math.min(msMax, Math.ceil(this.#deadlineMs - this.#runtime.nowMs()), timerMsMax)
+  /** Sleeps until `wake` or the deadline. Returns immediately if `wake` was called since the last sleep. */
+  async sleep(): Promise<void> {
+    while (!this.#isWoken && !this.isDone) {
+      this.isAwake = false
+      this.followsWinner = false
+      const ms = Math.min(Math.ceil(this.#deadlineMs - this.#runtime.nowMs()), timerMsMax)
       let cancel!: () => void
       await new Promise<void>((resolve) => {
         this.#endSleep = resolve

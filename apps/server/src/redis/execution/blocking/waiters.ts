@@ -3,21 +3,27 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keyName, storedKey } from '../../../keyspace/keys.js'
 import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
 import { type Command, keyIndexes, type Reply } from '../../command.js'
+import { blockedSeenIntervalMs } from '../../commands/collections/stream-codec.js'
 import { runOnKeys } from '../../host/body-run.js'
 import { ReplyWriter } from '../../reply-writer.js'
 import type { BlockedClients, RespNode, Session } from '../../sessions/session.js'
-import { LeaderPoller } from './leader-poller.js'
+import { LeaderPoller, readVersions } from './leader-poller.js'
+import { WaitQueue } from './wait-queue.js'
 import { Waiter } from './waiter.js'
 
 /**
- * Interval at which a blocked client's command is retried without a notification, in case the key's leader has changed
- * or FLUSHALL has run.
+ * Interval at which the versions of all awaited keys are checked. The check finds changes without a notification, such
+ * as a deletion, an expiry, FLUSHALL, or a write at a new leader.
  */
-const retryMs = 1000
-/** Retry interval for a blocked client that is queued behind other blocked clients on all its keys. */
-const queuedRetryMs = 5000
+const checkIntervalMs = 1000
+/** The most keys in one subscription message or read of that check. */
+const checkedKeysMax = 4096
+/** Time after which a waiter that cannot finish its poll no longer holds up the waiters behind it. */
+const stuckMs = 1000
 /** Estimated memory that a waiter needs per key, besides its arguments. */
 const keyBytes = 300
+
+const noRecord = { tag: -1, sequence: 0 }
 
 const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * args.bytes.length + keyBytes * keyCount
 
@@ -26,7 +32,8 @@ const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * ar
  *
  * `dispatch` passes blocking commands to `wait`. On a standalone node, writes mark their keys as ready, and the waiters
  * on those keys are served, oldest first, before the next command runs. In a cluster, each waiter polls the leaders
- * through a `LeaderPoller`, and key subscriptions wake it early.
+ * through a `LeaderPoller` when it is woken. Either way, a write costs one attempt per `WaitQueue` and per winner,
+ * however many clients wait.
  */
 export class Waiters implements BlockedClients {
   /** The blocked clients whose command has been tried at least once and found no data. */
@@ -35,8 +42,13 @@ export class Waiters implements BlockedClients {
   standaloneCount = 0
   /** Keys that have been written and whose waiters have not been served yet. Used only on a standalone node. */
   readonly #readyKeys = new Set<string>()
-  /** The waiters on each key (as stored, in latin1), oldest first. */
-  readonly #byKey = new Map<string, Set<Waiter>>()
+  /** The queues on each key (as stored, in latin1), by `Waiter.queueName`. */
+  readonly #byKey = new Map<string, Map<string, WaitQueue>>()
+  /** The keys whose periodic read has not been answered yet. */
+  readonly #checkingKeys = new Set<string>()
+  #cancelCheck: (() => void) | undefined
+  /** The number of the `blockedSeenIntervalMs` in which the last check ran. */
+  #seenInterval = 0
   readonly #node: () => RespNode
   readonly #keySubscriptions: KeySubscriptions
   #out: ReplyWriter | undefined
@@ -49,7 +61,9 @@ export class Waiters implements BlockedClients {
   constructor(node: () => RespNode, keySubscriptions: KeySubscriptions) {
     this.#node = node
     this.#keySubscriptions = keySubscriptions
-    keySubscriptions.onWritten = (key) => this.#wake(key)
+    keySubscriptions.onWritten = (key) => {
+      for (const queue of this.#queuesOn(key)) queue.first?.wake()
+    }
   }
 
   /**
@@ -61,11 +75,11 @@ export class Waiters implements BlockedClients {
     session.setPendingBytes(waiterBytes(args, keyIndexes(command, args).length))
     if (session.closed) return (out) => out.nullArray()
     const waiter = new Waiter(session, command, args, timeoutMs)
-    const isLocal = this.#keySubscriptions.isLocal
-    this.#add(waiter)
+    session.waiter = waiter
+    session.runningRead = { command, args }
+    session.setPendingBytes(waiterBytes(args, waiter.keys.size))
     try {
-      if (isLocal) await this.#waitStandalone(waiter)
-      if (!isLocal || !waiter.isDone) await this.#waitInCluster(waiter, !isLocal)
+      await (this.#keySubscriptions.isLocal ? this.#waitStandalone(waiter) : this.#waitInCluster(waiter))
     } finally {
       this.#remove(waiter)
     }
@@ -81,28 +95,52 @@ export class Waiters implements BlockedClients {
     }
   }
 
-  #add(waiter: Waiter): void {
-    const { session, command, args, keys } = waiter
-    session.waiter = waiter
-    session.runningRead = { command, args }
-    for (const key of keys.keys()) this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(waiter))
-    session.setPendingBytes(waiterBytes(args, keys.size))
+  #queuesOn(key: string): Iterable<WaitQueue> {
+    return this.#byKey.get(key)?.values() ?? []
+  }
+
+  #enqueue(waiter: Waiter): void {
+    const { queueName, group } = waiter
+    for (const key of waiter.keys.keys()) {
+      const queues = this.#byKey.get(key) ?? new Map<string, WaitQueue>()
+      const queue = queues.get(queueName) ?? new WaitQueue(key, queueName, group)
+      this.#byKey.set(key, queues.set(queueName, queue))
+      queue.waiters.add(waiter)
+      waiter.queues.push(queue)
+    }
+    this.#cancelCheck ??= this.#checkLater()
   }
 
   #remove(waiter: Waiter): void {
-    const { session, keys } = waiter
+    const { session } = waiter
     if (session.waiter !== waiter) return
     this.blocked.delete(waiter)
     session.waiter = undefined
     session.runningRead = undefined
     if (!session.closed) session.setPendingBytes(0)
-    for (const key of keys.keys()) {
-      const others = this.#byKey.get(key)!
-      others.delete(waiter)
-      if (others.size === 0) this.#byKey.delete(key)
-      // Wake the next waiter, because the key may have more elements.
-      else if (!waiter.readsStreams && !this.#keySubscriptions.isLocal) this.#wake(key)
+    for (const queue of waiter.queues) {
+      queue.waiters.delete(waiter)
+      if (queue.waiters.size === 0) {
+        const queues = this.#byKey.get(queue.key)!
+        queues.delete(queue.name)
+        if (queues.size === 0) this.#byKey.delete(queue.key)
+      } else if (waiter.isAwake && !this.#keySubscriptions.isLocal) queue.passTurn(waiter)
     }
+    if (this.#byKey.size > 0) return
+    this.#cancelCheck?.()
+    this.#cancelCheck = undefined
+  }
+
+  #checkLater(): () => void {
+    return this.#node().router.runtime.after(checkIntervalMs, () => {
+      this.#cancelCheck = this.#checkLater()
+      const seenInterval = Math.floor(this.#node().clock() / blockedSeenIntervalMs)
+      if (seenInterval !== this.#seenInterval)
+        for (const queues of this.#byKey.values()) for (const queue of queues.values()) queue.markUnseen()
+      this.#seenInterval = seenInterval
+      if (this.#keySubscriptions.isLocal) this.#checkStandalone()
+      else this.#checkInCluster()
+    })
   }
 
   // Waiting on a standalone node, where blocked clients are served directly after a write
@@ -113,14 +151,24 @@ export class Waiters implements BlockedClients {
     try {
       for (const { at, args } of waiter.lastEntryRequests)
         waiter.resolveId(at, this.#run(waiter, this.#node().commands.named('xrevrange')!, args))
-      while (!waiter.isDone && this.#keySubscriptions.isLocal) {
-        await waiter.sleep(retryMs)
-        if (waiter.command.name !== 'xreadgroup' || !this.#keySubscriptions.isLocal) continue
-        for (const key of waiter.keys.keys()) this.#serve(waiter, key)
-      }
+      this.#enqueue(waiter)
+      do await waiter.sleep()
+      while (!waiter.isDone && this.#keySubscriptions.isLocal)
     } finally {
       this.standaloneCount--
     }
+    if (waiter.isDone) return
+    // The node has joined a cluster.
+    waiter.wake()
+    await this.#pollUntilDone(waiter, new LeaderPoller(waiter, this.#keySubscriptions))
+  }
+
+  #checkStandalone(): void {
+    for (const [key, queues] of this.#byKey) {
+      const version = this.#recordOf(key)?.sequence
+      for (const queue of queues.values()) if (queue.check(version)) this.#serveQueue(queue)
+    }
+    this.serveReadyKeys()
   }
 
   /**
@@ -149,39 +197,35 @@ export class Waiters implements BlockedClients {
     for (const key of this.#readyKeys) {
       this.#readyKeys.delete(key)
       if (!this.#keySubscriptions.isLocal) continue
-      for (const waiter of this.#byKey.get(key) ?? []) if (!this.#serve(waiter, key)) break
+      for (const queue of this.#queuesOn(key)) this.#serveQueue(queue)
     }
   }
 
-  /** Tries to serve one waiter from `key`. Returns false if the key has nothing for later waiters either. */
-  #serve(waiter: Waiter, key: string): boolean {
-    if (waiter.isDone) return true
-    const { command } = waiter
-    const bytes = Buffer.from(key, 'latin1')
-    let reply: Uint8Array | undefined
-    const tag = this.#tagOf(bytes)
-    if (
-      tag === undefined ||
-      command.name === 'xreadgroup' ||
-      (tag >= 0 && collectionTypeOf(tag) === command.blocking!.type)
-    )
-      reply = waiter.replyFor(this.#run(waiter, command, waiter.retryArguments(waiter.keys.get(key)!)))
-    if (reply !== undefined) {
+  /** Serves the waiters of a queue, oldest first, until one finds nothing. */
+  #serveQueue({ key, waiters }: WaitQueue): void {
+    for (const waiter of waiters) {
+      if (waiter.isDone) continue
+      const { command } = waiter
+      const tag = this.#recordOf(key)?.tag
+      const hasType = tag === undefined || (tag >= 0 && collectionTypeOf(tag) === command.blocking!.type)
+      // A consumer gets an error if its stream is gone.
+      if (!hasType && command.name !== 'xreadgroup') return
+      const reply = waiter.replyFor(this.#run(waiter, command, waiter.retryArguments(waiter.keys.get(key)!)))
+      if (reply === undefined) return
       waiter.end(reply)
       this.#remove(waiter)
       // The command has moved an element to another key, which may have waiters too.
       if (command.blocking!.keyCount !== undefined) this.signalKeysAsReady(command, waiter.args, waiter.database)
     }
-    return tag !== -1 || waiter.readsStreams
   }
 
   /**
-   * Returns the type code (`valueTag`) of the key's record, or -1 if there is no record. Returns `undefined` if the
-   * store fails. The caller then runs the blocked command, which reports the failure to the client.
+   * Returns the type code (`valueTag`) and sequence number of the key's record. Returns `undefined` if the store fails.
+   * The caller then runs the blocked command, which reports the failure to the client.
    */
-  #tagOf(key: Buffer): number | undefined {
+  #recordOf(key: string): { readonly tag: number; readonly sequence: number } | undefined {
     try {
-      return this.#node().store.borrow(key, 0, key.length)?.tag ?? -1
+      return this.#node().store.borrow(Buffer.from(key, 'latin1'), 0, key.length) ?? noRecord
     } catch {
       return undefined
     }
@@ -203,32 +247,51 @@ export class Waiters implements BlockedClients {
 
   // Waiting in a cluster, where blocked clients poll the leaders of their keys
 
-  async #waitInCluster(waiter: Waiter, isFirst: boolean): Promise<void> {
+  async #waitInCluster(waiter: Waiter): Promise<void> {
     const poller = new LeaderPoller(waiter, this.#keySubscriptions)
-    const keys = [...waiter.keys.keys()]
-    if (isFirst) await poller.firstAttempt()
-    else waiter.wake()
-    this.blocked.add(waiter)
-    while (!waiter.isDone) {
-      const isNext = waiter.readsStreams || keys.some((key) => this.#byKey.get(key)!.values().next().value === waiter)
-      await waiter.sleep(isNext ? retryMs : queuedRetryMs)
-      if (!waiter.isDone) await poller.retry()
+    if (waiter.command.name !== 'xread' || (await poller.resolveIds())) {
+      this.#enqueue(waiter)
+      await poller.poll(true)
+      this.blocked.add(waiter)
+      await this.#pollUntilDone(waiter, poller)
     }
     // A command's call statistics are normally updated by the leader that runs it. If the blocking command was never
     // sent to a leader, count one call on this node instead.
     if (!poller.hasRunCommand) this.#node().statistics.add(waiter.command.number, 0)
   }
 
-  /**
-   * Wakes all stream readers that are blocked on the key, and the oldest waiter for each other collection type. That
-   * waiter wakes the next one when its wait ends.
-   */
-  #wake(key: string): void {
-    const woken = new Set<string>()
-    for (const waiter of this.#byKey.get(key) ?? []) {
-      const { type } = waiter.command.blocking!
-      if (type === 'stream' || !woken.has(type)) waiter.wake()
-      woken.add(type)
+  async #pollUntilDone(waiter: Waiter, poller: LeaderPoller): Promise<void> {
+    while (!waiter.isDone) {
+      await waiter.sleep()
+      if (!waiter.isDone) await poller.poll(false)
+    }
+  }
+
+  /** Renews the subscriptions, and wakes the first waiter of each queue whose key has changed since the last check. */
+  #checkInCluster(): void {
+    const partitions = this.#node().partitions!
+    const nowMs = partitions.runtime.nowMs()
+    for (const queues of this.#byKey.values())
+      for (const { first, waiters } of queues.values()) {
+        // The first waiter may be held up by another of its keys, which the others do not need. On an isolated node,
+        // all waiters must get their error.
+        const isStuck = nowMs - (first?.pollingSinceMs ?? nowMs) >= stuckMs
+        if (isStuck || partitions.isInMinority) for (const waiter of waiters) waiter.wake()
+      }
+    const awaited = [...this.#byKey.keys()]
+    for (let start = 0; start < awaited.length; start += checkedKeysMax) {
+      const keys = awaited.slice(start, start + checkedKeysMax)
+      this.#keySubscriptions.subscribe(keys)
+      const due = keys.filter((key) => !this.#checkingKeys.has(key))
+      for (const [i, { read, index }] of readVersions(partitions, due).entries()) {
+        const key = due[i]!
+        this.#checkingKeys.add(key)
+        void read.then((result) => {
+          this.#checkingKeys.delete(key)
+          const version = 'versions' in result ? result.versions[index] : undefined
+          for (const queue of this.#queuesOn(key)) if (queue.check(version)) queue.first?.wake()
+        })
+      }
     }
   }
 }
