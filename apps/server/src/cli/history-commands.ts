@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryStatus } from '@caskade/engine'
 import { percentEncode } from '../keyspace/percent-bytes.js'
 import { clockText, historyText } from '../number-text.js'
-import type { Command, CommandContext } from './command-context.js'
+import type { Command, CommandContext, Output } from './command-context.js'
 import { durationOf } from './duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
 import { type HttpRequest, NodeClient } from './node-client.js'
 import { recordText } from './record-text.js'
-import { printable } from './terminal-text.js'
+import { printable, warn } from './terminal-text.js'
 
 const path = '/api/v1/history'
 const retryMs = 500
@@ -46,18 +46,29 @@ async function show({ config, out }: CommandContext, request: HttpRequest): Prom
   }
 }
 
+/** Parses a date or time. Without a zone, a date is in UTC and a time is local, so this warns if the two differ. */
+function timeOf(text: string, err: Output): number {
+  const [, day, rest = ''] = /^(\d{4}-\d\d-\d\d)(.*)/s.exec(text) ?? []
+  const time = new Date(text)
+  // Check the day, because `Date` rolls February 30 over into March.
+  if (day === undefined || !(time.getTime() > 0) || !new Date(day).toJSON()?.startsWith(day))
+    throw new CliError(
+      exitCode.usage,
+      `--since takes a cursor, an age such as 10m, a time such as 2027-01-31T12:00Z, or snapshot, not ${JSON.stringify(text)}`,
+    )
+  if (!/Z|UT|GMT|[CEMP][DS]T|[+-]\d/i.test(rest) && time.getTimezoneOffset() !== 0)
+    warn(err, [
+      `--since has no zone, and is read as ${time.toISOString()}: write a time with its zone, such as ${day}T12:00Z or ${day}T12:00+01:00`,
+    ])
+  return time.getTime()
+}
+
 /** Converts `--since` to the node's `since` parameter: a cursor, a Unix time in milliseconds, or `snapshot`. */
 async function sinceOf({ config, err }: CommandContext, client: NodeClient): Promise<string | undefined> {
   const given = config.optionalText('since')
   if (given === undefined || /^(snapshot|\d{5,}(-\d+)?)$/.test(given)) return given
   const agoMs = durationOf(given)
-  if (agoMs === undefined) {
-    if (/^\d{4}-\d\d-\d\d/.test(given) && Date.parse(given) > 0) return String(Date.parse(given))
-    throw new CliError(
-      exitCode.usage,
-      `--since takes a cursor, a time such as 10m, a date such as 2027-01-31T12:00Z, or snapshot, not ${JSON.stringify(given)}`,
-    )
-  }
+  if (agoMs === undefined) return String(timeOf(given, err))
   const history = await client.json<HistoryStatus>(path)
   if (!history.isOn) return undefined
   if (agoMs < history.keptMs) return String(Number.parseInt(history.newest, 10) - agoMs)

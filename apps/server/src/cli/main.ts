@@ -6,6 +6,8 @@ import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { createProgram, exitCodeOf, type ProgramStreams } from './program.js'
 import { escapingOutput } from './terminal-text.js'
 
+export { standardStreams } from './standard-streams.js'
+
 function listenErrorMessage(error: NodeJS.ErrnoException & { address?: string; port?: number }): string | undefined {
   if (error.syscall !== 'listen') return undefined
   const address = `${error.address ?? ''}:${error.port ?? ''}`
@@ -33,6 +35,11 @@ export function describeError(error: unknown): { message: string; code: ExitCode
   if (code === 'EMFILE')
     return {
       message: `the limit of open files is too low: raise it (ulimit -n, or LimitNOFILE with systemd). ${error.message}`,
+      code: exitCode.failed,
+    }
+  if (code === 'ENOSPC' || code === 'EDQUOT')
+    return {
+      message: `the disk is full: free space, or write to another disk. ${error.message}`,
       code: exitCode.failed,
     }
   const message = listenErrorMessage(error) ?? ('syscall' in error ? error.message : (error.stack ?? error.message))

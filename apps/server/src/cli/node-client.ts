@@ -170,8 +170,13 @@ export class NodeClient {
 
   /** Returns the message to show for an error response. */
   refusal({ status, body }: HttpResponse): string {
-    if (status === 401)
+    const { user } = this.access
+    if (status === 401 && user?.includes(':'))
+      return `the user ${user} cannot log in over HTTP, because its name has a colon: use another user`
+    if (status === 401 && this.#password === undefined)
       return `${this.url.origin} needs a password: give it with --password-file FILE, and its user with --user NAME`
+    if (status === 401)
+      return `${this.url.origin} does not take this password for the user ${user ?? 'default'}: the password is wrong, or the user is unknown or off (--user NAME)`
     try {
       const { error } = JSON.parse(body.toString()) as { error: { code: string; message: string } }
       return `${error.message} (${error.code})`

@@ -3,6 +3,7 @@ import { loadConfig } from '../config/load-config.js'
 import { describeType } from '../config/setting-type.js'
 import { type Setting, settings, variableOf } from '../config/settings.js'
 import { version } from '../version.js'
+import { checkEncoding } from './argument-encoding.js'
 import type { CommandContext } from './command-context.js'
 import { type CommandDefinition, commandDefinitions } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
@@ -90,6 +91,7 @@ export function createProgram(
           environment,
           command.opts<{ config?: string }>().config ?? environment.CASKADE_CONFIG,
         )
+        checkEncoding(definition, command.args, config)
         const run = await definition.load()
         const out = definition.isFullScreen ? streams.out : escapingOutput(streams.out)
         finish(await run({ config, args: command.args, ...streams, out }))

@@ -3,7 +3,7 @@ import type { Config } from '../config/resolve-config.js'
 import { percentEncode } from '../keyspace/percent-bytes.js'
 import { type Command, type CommandContext, write } from './command-context.js'
 import { deletePrefix } from './delete-prefix.js'
-import { CliError, exitCode } from './exit-code.js'
+import { CliError, type ExitCode, exitCode } from './exit-code.js'
 import { NodeClient } from './node-client.js'
 import { pageText, recordText } from './record-text.js'
 import { printable } from './terminal-text.js'
@@ -21,7 +21,7 @@ export const keyInPath = (key: string, config: Config): string => percentEncode(
 
 function queryOf(config: Config, extraParameters: Record<string, number | undefined>): string {
   return Object.entries({ consistency: config.optionalText('consistency'), ...extraParameters })
-    .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${value}`]))
+    .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
     .join('&')
 }
 
@@ -32,7 +32,17 @@ function keyPath(key: string, config: Config, extraParameters: Record<string, nu
 
 function contextHeaders(config: Config): Record<string, string> {
   const context = config.optionalText('context')
-  return context === undefined ? {} : { 'caskade-context': context }
+  if (context === undefined) return {}
+  if (/[^\t -~]/.test(context))
+    throw new CliError(
+      exitCode.usage,
+      `--context takes the context that get has printed, not ${JSON.stringify(context)}`,
+    )
+  return { 'caskade-context': context }
+}
+
+function missingRecord(config: Config, message: string): CliError {
+  return new CliError(config.number('missing-exit-code') as ExitCode, message)
 }
 
 /**
@@ -57,7 +67,11 @@ export const get: Command = async ({ config, args, out }) => {
         headers: { ...contextHeaders(config), accept },
         accept: [404, 406],
       })
-    const { status, body } = await request(isTable ? 'application/octet-stream' : 'application/json')
+    const response = await request(isTable ? 'application/octet-stream' : 'application/json')
+    const { status, body } = response
+    // A 404 from a proxy or another server says nothing about the record.
+    if (status === 404 && !body.includes('"CASKADE_NOT_FOUND"'))
+      throw new CliError(exitCode.failed, client.refusal(response))
     if (status === 406) {
       const { type } = JSON.parse((await request('application/json')).body.toString())
       if (type === undefined) throw new CliError(exitCode.failed, `${args[0]} has just been replaced: try again`)
@@ -65,7 +79,7 @@ export const get: Command = async ({ config, args, out }) => {
       await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
       return exitCode.ok
     }
-    if (status === 404) throw new CliError(exitCode.failed, `there is no record under ${args[0]}`)
+    if (status === 404) throw missingRecord(config, `there is no record under ${args[0]}`)
     if (status === 300 && isTable) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
     if (!isTable) await write(out, Buffer.concat([body, Buffer.from('\n')]))
     else if (out.isTTY !== true) await write(out, body)
@@ -105,7 +119,7 @@ export const put: Command = async (context) => {
           ? value
           : type === 'json'
             ? Buffer.concat([Buffer.from('{"value":'), value, Buffer.from('}')])
-            : textBody(value),
+            : JSON.stringify({ value: value.toString() }),
     })
     const { version } = JSON.parse(body.toString()) as { version: number }
     out.write(config.text('output') === 'table' ? `stored, version ${version}\n${siblingsText(body)}` : `${body}\n`)
@@ -115,6 +129,7 @@ export const put: Command = async (context) => {
   }
 }
 
+/** Returns the value's bytes, which are valid for its `--type`. */
 async function readValue({ config, args, input }: CommandContext): Promise<Buffer> {
   const file = config.optionalText('file')
   const value = args[1]
@@ -123,13 +138,9 @@ async function readValue({ config, args, input }: CommandContext): Promise<Buffe
       exitCode.usage,
       'give the value as an argument, or name a file that contains it with --file (- is standard input)',
     )
-  if (value !== undefined) return Buffer.from(value)
-  return (await import('./files/value-file.js')).readValueFile(file!, input, config)
-}
-
-function textBody(value: Buffer): string {
-  if (!isUtf8(value)) throw new CliError(exitCode.usage, 'the value is not UTF-8 text: store it with --type binary')
-  return JSON.stringify({ value: value.toString() })
+  if (value !== undefined && config.text('type') !== 'json') return Buffer.from(value)
+  const { readJsonArgument, readValueFile } = await import('./files/value-file.js')
+  return value === undefined ? readValueFile(file!, input, config) : readJsonArgument(value, config)
 }
 
 /**
@@ -167,12 +178,8 @@ export const del: Command = async (context) => {
     if (status === 412) {
       const { version } = JSON.parse(body.toString()) as { version: number }
       const hint = args[0]!.endsWith('*') ? `: --prefix ${args[0]!.slice(0, -1)} deletes the keys that start so` : ''
-      throw new CliError(
-        exitCode.failed,
-        version === 0
-          ? `there is no record under ${args[0]}${hint}`
-          : `the record is at version ${version}, not ${ifVersion}`,
-      )
+      if (version === 0) throw missingRecord(config, `there is no record under ${args[0]}${hint}`)
+      throw new CliError(exitCode.failed, `the record is at version ${version}, not ${ifVersion}`)
     }
     out.write(config.text('output') === 'table' ? `deleted\n${siblingsText(body)}` : `${body}\n`)
     return exitCode.ok

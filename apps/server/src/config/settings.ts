@@ -831,6 +831,15 @@ export const settings = [
     commands: ['put', 'del', 'bucket put'],
   },
   {
+    name: 'missing-exit-code',
+    type: 'integer',
+    default: 1,
+    min: 0,
+    max: 125,
+    help: 'exit code if there is no such record, to tell that from other failures',
+    commands: ['get', 'del'],
+  },
+  {
     name: 'if-not-exists',
     type: 'boolean',
     default: false,
@@ -862,7 +871,7 @@ export const settings = [
     name: 'since',
     type: 'text',
     unset: 'now',
-    help: 'starting point: a cursor, an age such as 10m, a date, or snapshot (all records first)',
+    help: 'starting point: a cursor, an age such as 10m, a time with its zone, or snapshot (all records first)',
     commands: ['watch'],
   },
   {

@@ -17,6 +17,7 @@ import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
 import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
+import { badLineText } from './json-errors.js'
 import { jsonRecords } from './json-records.js'
 import type { BadLine, ImportRules, RecordReader } from './line-writes.js'
 import { recordTextBytesMax } from './long-records.js'
@@ -44,8 +45,6 @@ interface Outcome {
   expired: number
   badLines: number
 }
-
-const badLineText = ({ line, column, cause }: BadLine) => printable(`line ${line}, column ${column}: ${cause}`)
 
 function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   if (format !== undefined) return format === 'csv'

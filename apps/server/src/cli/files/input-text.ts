@@ -99,14 +99,20 @@ const unsupportedFormats: readonly (readonly [RegExp, string])[] = [
   [/^PAR1[^ -~]/, 'a Parquet file: convert it to NDJSON or CSV'],
   [/^\$ion_1_0/, 'in the format Amazon Ion: export the table as DynamoDB JSON'],
   [/^(?:\(\xb5\/\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed, but not with gzip: unpack it into "caskade import -"'],
-  [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'UTF-32: save it as UTF-8'],
 ]
 
-async function textOf(source: AsyncIterable<Buffer>, name: string): Promise<Pick<InputText, 'head' | 'chunks'>> {
+const utf32 = [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'UTF-32: save it as UTF-8'] as const
+
+/** Decompresses the input, and converts it to UTF-8 without a byte order mark. Rejects the `refused` formats. */
+export async function textOf(
+  source: AsyncIterable<Buffer>,
+  name: string,
+  refused: typeof unsupportedFormats = [],
+): Promise<Pick<InputText, 'head' | 'chunks'>> {
   let { head, rest } = await peek(source)
   if (head[0] === 0x1f && head[1] === 0x8b) ({ head, rest } = await peek(gunzipped(joined(head, rest), name)))
   const start = head.toString('latin1', 0, 64)
-  for (const [pattern, what] of unsupportedFormats)
+  for (const [pattern, what] of [...refused, utf32])
     if (pattern.test(start)) throw new CliError(exitCode.failed, `${name} is ${what}`)
   // Without a byte order mark, UTF-16 is recognised by the zero bytes in its first two characters.
   const isBigEndian = /^(?:\xfe\xff|\0[^\0]\0[^\0])/.test(start)
@@ -135,7 +141,7 @@ export async function openText(path: string, input: NodeJS.ReadableStream): Prom
       name,
       size: stats?.size ?? 0,
       stamp: stats?.isFile() ? `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}` : undefined,
-      ...(await textOf(stream, name)),
+      ...(await textOf(stream, name, unsupportedFormats)),
       read: () => file?.bytesRead ?? 0,
       close: () => stream.destroy(),
     }

@@ -5,6 +5,7 @@ import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/jso
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
 import type { InputText } from './input-text.js'
+import { badLine, firstNotUtf8 } from './json-errors.js'
 import { itemSplitter, type JsonItem, withoutWhitespace } from './json-items.js'
 import {
   type BadLine,
@@ -179,22 +180,6 @@ function parseVerbatim({ bytes, line }: JsonItem, { valueBytesMax, keyPrefix }: 
   }
 }
 
-function firstNotUtf8(bytes: Buffer): number {
-  for (let from = 0, to = 0; ; from = to) {
-    to += 65_536
-    // Do not split a UTF-8 character, which has up to three continuation bytes.
-    for (let more = 0; more < 3 && (bytes[to]! & 0xc0) === 0x80; more++) to++
-    const part = bytes.subarray(from, to)
-    if (isUtf8(part)) continue
-    // Decoding and re-encoding preserves everything before the first invalid byte.
-    const again = Buffer.from(part.toString())
-    let at = 0
-    while (part[at] === again[at]) at++
-    while ((again[at]! & 0xc0) === 0x80) at--
-    return from + at
-  }
-}
-
 /** Rejects an object that is certain to be too large, after parsing only its beginning. */
 function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): void {
   if (bytes.length <= recordTextBytesMax(valueBytesMax)) return
@@ -219,27 +204,6 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
   // A collection's line holds many values, so it may exceed the limit for one value.
   if (keyFields !== undefined || !hasItems(members))
     throw tooLargeError(0, `the object with ${namesOf(members)}`, valueBytesMax)
-}
-
-/** Hints for common JSON mistakes, matched against the text at the error's position. */
-const hints: readonly (readonly [RegExp, string])[] = [
-  [/^(?:\/[/*]|#)/, 'JSON has no comments'],
-  [/^```/, 'remove the fence of Markdown'],
-  [/^(?:NaN|Infinity)/, 'JSON has no such number; write null'],
-  [/^(?:'|\xe2\x80[\x98-\x9e])/, 'strings and names of JSON are in straight double quotes'],
-  [/^,\s*$/, 'only in an array is there a comma after a record'],
-]
-
-function badLine({ bytes, line, column }: JsonItem, lineEnd: number, at: number, cause: string): BadLine {
-  let [lines, columns] = [line, column]
-  for (let i = 0; i < at; i++)
-    if (bytes[i] === lineEnd) {
-      lines++
-      columns = 1
-    } else if ((bytes[i]! & 0xc0) !== 0x80) columns++
-  const rest = bytes.toString('latin1', at, at + 9)
-  const hint = hints.find(([start]) => start.test(rest))?.[1]
-  return { line: lines, column: String(columns), cause: hint === undefined ? cause : `${cause}: ${hint}` }
 }
 
 /**
