@@ -12,6 +12,7 @@ const units: [unit: string, passed: number][] = [
   ['pubsub', 30],
   ['acl', 64],
   ['acl-v2', 25],
+  ['tracking', 24],
 ]
 
 /** All together take minutes, so a short run has only the first ones. */
@@ -50,11 +51,11 @@ describe.skipIf(!canRunUnits).each(testedNodes)("Redis's own tests $where", ({ s
 
   afterAll(() => server.close())
 
-  // In a cluster, CI has scripts, channels and blocking reads. It compares other commands there with redis-server.
+  // In a cluster, CI has scripts, channels, tracking and blocking reads. It compares other commands there with redis-server.
   test.each(
     isStandalone
       ? [...units, ...ofCollections, ...standaloneOnlyUnits]
-      : [...ciCases(units, 1, 3, 4), ...ciCases(ofCollections, 1)],
+      : [...ciCases(units, 1, 3, 4, 7), ...ciCases(ofCollections, 1)],
   )('%s', (unit, count) => expectUnitToPass(unit, count, server.respPort, isStandalone ? undefined : unit), 600_000)
 })
 

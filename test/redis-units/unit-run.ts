@@ -57,6 +57,17 @@ function waitUntilBlocked(path: string): void {
   writeFileSync(path, readFileSync(path, 'utf8').replace(read, '$&wait_for_blocked_client\n'))
 }
 
+/** Makes the tests read invalidations from the tracking connection itself, in RESP3. */
+function withoutRedirect(path: string): void {
+  const tests = readFileSync(path, 'utf8')
+    .replaceAll(' REDIRECT $redir_id', '')
+    .replaceAll('[lindex [$rd_redirection read] 2]', '[lindex [r read] 1]')
+    .replaceAll('set msg [$rd_redirection read]', 'set msg [r read]')
+    .replace(/r HELLO 2(?=\s+r config)/, 'r HELLO 3')
+    .replace('set rd_sg [redis_client]', '$&\nr HELLO 3\n$rd_sg HELLO 3')
+  writeFileSync(path, tests)
+}
+
 /** Runs a unit such as `type/string` with Redis's own runner, against the server on a loopback port. */
 export async function runUnit(unit: string, port: number, skipped: readonly string[]): Promise<UnitResult> {
   // The runner writes into its directory.
@@ -65,6 +76,7 @@ export async function runUnit(unit: string, port: number, skipped: readonly stri
   leaveOutScriptGroups(`${directory.path}/tests/unit/scripting.tcl`)
   for (const name of ['acl', 'acl-v2']) keepFirstGroup(`${directory.path}/tests/unit/${name}.tcl`)
   waitUntilBlocked(`${directory.path}/tests/unit/type/stream-cgroups.tcl`)
+  withoutRedirect(`${directory.path}/tests/unit/tracking.tcl`)
   expectNewReplies(`${directory.path}/tests/unit/${unit}.tcl`)
   const [basePort] = await freePorts(1)
   const args = [

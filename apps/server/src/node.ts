@@ -292,6 +292,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
         scriptTimeoutMs: config.scriptTimeoutMs,
         clientsBytesMax: clientBufferBytes(defaultLimits.clientsBytesMax, config),
         outputBytesMax: clientBufferBytes(defaultLimits.outputBytesMax, config),
+        trackedBytesMax: clientBufferBytes(defaultLimits.trackedBytesMax, config),
       },
       connectionBudget,
       keyspaceEvents: config.keyspaceEvents,

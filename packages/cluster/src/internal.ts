@@ -26,7 +26,7 @@ export type { PausedMember } from './rebalance/copy-pause.js'
 export { isMissingData, toleratedFailures } from './rebalance/tolerance-policy.js'
 export type { StoredBucketRecord } from './runtime/stored-buckets.js'
 export { byPartition, sortedByPartition } from './strong/commands/by-partition.js'
-export { deferAsLarge, sharedVersionOf } from './strong/journal/command-view.js'
+export { deferAsLarge, type ExecutedCommand, executedWrite, sharedVersionOf } from './strong/journal/command-view.js'
 export type { PageFilter } from './strong/listing/page-format.js'
 export type { CompilePattern, KeyFilter } from './strong/listing/page-reader.js'
 export type {

@@ -326,6 +326,17 @@ export interface RecordLoader {
 }
 
 /**
+ * Learns of each write to a store, in the call that makes it. The write may still fail or be rolled back. The methods
+ * must not call the store.
+ */
+export interface WriteListener {
+  /** A put or deletion of the key `source[start, end)`. `expiresAt` is 0 if no record with an expiry is put. */
+  onKey(source: Uint8Array, start: number, end: number, expiresAt: number): void
+  /** A write that may change any key from `gte` up to, but excluding, `lt`. Without `lt`, the range has no end. */
+  onRange(gte: Uint8Array, lt?: Uint8Array): void
+}
+
+/**
  * An embedded key-value store, opened with `openStore`. Keys are 1 to 65,535 bytes and compare bytewise, and values are
  * up to 256 MiB. Reads return copies, except for the `borrow` calls, whose results are valid only until the next call
  * on the store.
@@ -402,6 +413,8 @@ export interface Store extends AsyncDisposable {
    * track reads. The callback must not call the store.
    */
   onRead?: ((source: Uint8Array, start: number, end: number) => void) | undefined
+  /** Set this to learn which keys may change. The server's client tracking uses it. */
+  writeListener?: WriteListener | undefined
 
   /**
    * Returns a copy of the key's value, or `undefined` if the key is absent or expired. It blocks if the value must be

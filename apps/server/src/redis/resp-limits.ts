@@ -19,6 +19,10 @@ export interface RespLimits {
   subscriptionsBytesMax: number
   /** Maximum memory for tracking expiry times, while keyspace notifications report expired keys. Default: 64 MiB. */
   expiriesBytesMax: number
+  /** Maximum number of keys that this node's clients track. Default: 1,000,000. 0 means no limit. */
+  trackedKeysMax: number
+  /** Maximum memory for those keys, and again for the keys that this node watches as a leader. Default: 128 MiB. */
+  trackedBytesMax: number
   /** Maximum size of a reply. Default: 256 MiB. Raised to at least twice `valueBytesMax`. */
   outputBytesMax: number
   /** Time after which a client that reads none of its pending replies is disconnected. Default: 60,000 ms. */
@@ -61,6 +65,8 @@ export const defaultLimits: RespLimits = {
   subscriberBytesMax: 32 * 1024 * 1024,
   subscriptionsBytesMax: 64 * 1024 * 1024,
   expiriesBytesMax: 64 * 1024 * 1024,
+  trackedKeysMax: 1_000_000,
+  trackedBytesMax: 128 * 1024 * 1024,
   outputBytesMax: 256 * 1024 * 1024,
   slowReaderMs: 60_000,
   clientsBytesMax: 512 * 1024 * 1024,

@@ -8,6 +8,7 @@ import { noReplyCodes, PartitionReplies } from '../redis/execution/partition-rep
 import { runGroup } from '../redis/execution/pipeline-group.js'
 import { submitCommand } from '../redis/execution/submit-command.js'
 import { submitGroup } from '../redis/execution/submit-group.js'
+import { needsSubscription, subscribeAhead } from '../redis/execution/tracked-reads.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import { type ConnectionStats, type RespNode, Session, type SessionLink } from '../redis/sessions/session.js'
 import { Arrivals } from './arrivals.js'
@@ -342,6 +343,7 @@ export class RespConnection implements SessionLink {
       }
     }
     this.#compact()
+    this.#writeInvalidations()
     const wait = this.#output.emit()
     // Keep reading the socket during an fsync or a write stall, so that new commands are timestamped when they arrive
     // rather than after the wait.
@@ -373,6 +375,7 @@ export class RespConnection implements SessionLink {
     this.#submittedWrites = 0
     let ran = 0
     let isStopped = false
+    let subscribing: Promise<unknown> | undefined
     while (!isStopped) {
       parser.unauthenticated = !session.authenticated
       let start = parser.frameStart
@@ -381,7 +384,13 @@ export class RespConnection implements SessionLink {
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.hasBarrier
-        const maySubmit = !isFull && ran++ < commandsInARowMax
+        const mustSubscribe = session.tracking !== undefined && needsSubscription(session, batch.args[i]!)
+        if (session.tracking !== undefined && replies.count === 0) {
+          this.#writeInvalidations()
+          replies.heldFrom = out.length
+          if (mustSubscribe) subscribing = subscribeAhead(session, batch, i)
+        }
+        const maySubmit = !isFull && !mustSubscribe && ran++ < commandsInARowMax
         const named = batch.commands[i]
         const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
         const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
@@ -431,12 +440,14 @@ export class RespConnection implements SessionLink {
     }
     isStopped ||= arrivals.next()
     this.#compact()
+    if (replies.count === 0) this.#writeInvalidations()
     const wait = this.#holdAndEmit()
     const hasMore = isStopped || (moreIsReady && ran > 0)
     this.#yields = hasMore && replies.areComplete
     // Wait for the commands in flight. Pausing the socket is unnecessary, because the client usually sends nothing more
     // until it has their replies.
     if (replies.count > 0) this.#waiting = true
+    else if (subscribing !== undefined) this.#waitWithoutPausing(Promise.all([subscribing, wait]))
     else if (wait !== undefined || hasMore) this.#wait(wait ?? nextTurn())
   }
 
@@ -454,10 +465,13 @@ export class RespConnection implements SessionLink {
     const named = batch.commands[index]
     const command = named && (findCommand(node, args, named) ?? named)
     // Write pending pub/sub messages first, because the command may end their subscription, or change the RESP version.
-    if (session.subscriber !== undefined) out.raw(session.subscriber.take())
+    if (session.tracking !== undefined) this.#writeInvalidations()
+    else if (session.subscriber !== undefined) out.raw(session.subscriber.take())
     const start = out.length
     const startedMs = node.lastMonotonicMs
     const outcome = dispatch(session, command, args, out, isInCluster)
+    if (session.tracking !== undefined && typeof outcome === 'string' && outcome !== 'postponed')
+      session.tracking.afterCommand(command)
     const isPlain = outcome === 'ran' && session.replyMode === 'on' && !out.hasErrorAt(start)
     if (isPlain && !node.slowLog.isSlow(node.lastMonotonicMs - startedMs) && this.#meter.tryRepeat(command!))
       return undefined
@@ -521,6 +535,7 @@ export class RespConnection implements SessionLink {
     const start = this.#out.length
     const startedMs = node.lastMonotonicMs
     if (!submitCommand(this.session, command, args, replies, this.#out, now)) return false
+    this.session.tracking?.afterCommand(command)
     const hasSlot = replies.nextSlot > slot
     this.#meter.add(batch, index, command!, startedMs, node.lastMonotonicMs, hasSlot ? slot : -1)
     if (!hasSlot) this.#meter.checkReply(start)
@@ -577,6 +592,7 @@ export class RespConnection implements SessionLink {
       if (out.length >= flushBytes) wait = this.#output.emit()
     }, this.#meter)
     this.#meter.answeredAt(nowMs)
+    this.#writeInvalidations()
     const pause = this.#submittedWrites > 0 ? this.#node.store.backpressure() : undefined
     wait = this.#output.emit() ?? wait
     if (wait !== undefined) this.#wait(wait)
@@ -642,7 +658,17 @@ export class RespConnection implements SessionLink {
     )
     const command = this.session.lastCommand!
     if (isLongPoll(command) || command.name.startsWith('wait')) this.#endClientPause()
+    this.session.tracking?.afterCommand(command)
+    this.#writeInvalidations()
     await this.#output.emit()
+  }
+
+  /** Appends a tracking client's invalidations to its replies. Call it only if no command awaits its reply. */
+  #writeInvalidations(): void {
+    const { tracking, subscriber } = this.session
+    if (tracking === undefined) return
+    tracking.answered()
+    this.#out.raw(subscriber!.take())
   }
 
   /**
@@ -664,7 +690,7 @@ export class RespConnection implements SessionLink {
    * Suspends commands until `until` resolves. The socket keeps reading, to record when further commands arrive and to
    * detect a disconnect.
    */
-  #waitWithoutPausing(until: Promise<void>): void {
+  #waitWithoutPausing(until: Promise<unknown>): void {
     this.#waiting = true
     until.then(
       () => this.#resume(),
@@ -789,6 +815,7 @@ export class RespConnection implements SessionLink {
     session.pendingBytes = 0
     this.#dropReceived()
     session.endTransaction()
+    session.endTracking()
     session.subscriber?.clear()
   }
 

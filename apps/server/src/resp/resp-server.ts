@@ -41,6 +41,7 @@ import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { latencyKindOf, ReplyStatistics } from '../redis/statistics/reply-statistics.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { SlowLog } from '../redis/statistics/slow-log.js'
+import { TrackingTable } from '../redis/tracking/tracking-table.js'
 import { Users, type UsersOptions } from '../redis/users/users.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
 import { KeySubscriptions } from '../routing/key-subscriptions.js'
@@ -188,6 +189,7 @@ export class RespServer {
       limits,
       users,
       waiters: new Waiters(() => this.#node, new KeySubscriptions(partitions)),
+      tracking: new TrackingTable(router, limits),
       commands,
       statistics: new CommandStatistics(commands.numbered.length),
       traffic: router.traffic,
@@ -394,6 +396,7 @@ export class RespServer {
       clientBytes: this.#node.clientBytes,
       sessions: this.#node.sessions.size,
       blockedClients: this.#node.waiters.blocked.size,
+      trackedKeys: this.#node.tracking.keyCount,
     }))
   }
 

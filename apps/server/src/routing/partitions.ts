@@ -87,9 +87,10 @@ const fullRange: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, b
 /**
  * Adapts a callback-based submission to a promise, which rejects with a `RequestError` if the command gets no reply.
  */
-export const responseTo = (submit: (asker: Asker) => void): Promise<LeaderResponse> =>
+export const responseTo = (submit: (asker: Asker) => void, client = 0): Promise<LeaderResponse> =>
   new Promise((resolve, reject) => {
     submit({
+      client,
       answered: (_, outcome, reply, version) =>
         outcome === 'ok' ? resolve({ reply, version }) : reject(partitionError(outcome)),
     })
@@ -150,6 +151,8 @@ export class Partitions {
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this standalone node begins to join a cluster. */
   onJoining: (() => void) | undefined
+  /** Called after each command that runs at this leader. It may return a function to call after the commit. */
+  onExecuted: ((store: PartitionStore) => (() => void) | undefined) | undefined
   /** The store of the command that `runLocally` or `runInPlace` is executing, otherwise `undefined`. */
   runningStore: PartitionStore | undefined
   runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
@@ -315,7 +318,13 @@ export class Partitions {
    */
   leaveCommand(store: PartitionStore): void {
     const effect = this.effects.release()
-    if (effect !== undefined) store.afterCommit(effect)
+    const onCommit = this.onExecuted?.(store)
+    if (onCommit !== undefined)
+      store.afterCommit(() => {
+        onCommit()
+        effect?.()
+      })
+    else if (effect !== undefined) store.afterCommit(effect)
   }
 
   /** Finishes a command that was begun with `beginHere`. See `StrongPartitions.endHere`. */
@@ -373,10 +382,10 @@ export class Partitions {
 
   /**
    * Like `submitTransaction`, but returns a promise, which rejects with a `RequestError` if the transaction gets no
-   * reply.
+   * reply. `client` is the id of the Redis connection, if the leader must know it.
    */
-  transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>): Promise<LeaderResponse> {
-    return responseTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }))
+  transact(transaction: Omit<Transaction, 'asker' | 'place' | 'deadlineMs'>, client?: number): Promise<LeaderResponse> {
+    return responseTo((asker) => this.submitTransaction({ ...transaction, asker, place: 0 }), client)
   }
 
   /** Sends a JSON request to a peer, and returns its parsed response, or `undefined` if the peer gives none in time. */

@@ -148,8 +148,8 @@ export class StrongRoute implements Route {
   }
 
   /** Runs a command that always needs a transaction, such as EXEC with watched keys. */
-  transact(transaction: Parameters<Partitions['transact']>[0]): Promise<LeaderResponse> {
-    return this.#partitions.transact(transaction)
+  transact(...parameters: Parameters<Partitions['transact']>): Promise<LeaderResponse> {
+    return this.#partitions.transact(...parameters)
   }
 
   /**

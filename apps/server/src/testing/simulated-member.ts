@@ -48,6 +48,7 @@ export class SimulatedMember extends NodeRequests {
     this.#store = store
     this.records = engineOver(store, this.runtime)
     this.onCollection = undefined
+    store.writeListener = undefined
     this.requests = new MultiMasterRequests(() => host.after(0, () => this.requests.run(this.core!, this.now)))
     this.wake = () => {
       this.submittedAt = undefined
@@ -125,6 +126,9 @@ function engineOver(store: ModelStrongStore, runtime: Runtime): Store {
       return record?.expiresAt && record.expiresAt <= runtime.wallMs() ? undefined : record
     },
     getEntry: (key: Uint8Array) => records.getEntry(key),
+    set writeListener(listener: Store['writeListener']) {
+      store.writeListener = listener
+    },
     // The simulator's store has no write-ahead log whose bytes could be counted. Report the current time instead, so
     // that the store appears to be written to constantly.
     get logged() {

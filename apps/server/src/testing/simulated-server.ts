@@ -28,6 +28,8 @@ import { defaultLimits } from '../redis/resp-limits.js'
 import { noConnection, type RespNode, Session } from '../redis/sessions/session.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
+import { ClientTracking } from '../redis/tracking/client-tracking.js'
+import { TrackingTable } from '../redis/tracking/tracking-table.js'
 import { CommandStatistics } from '../routing/command-statistics.js'
 import { KeySubscriptions } from '../routing/key-subscriptions.js'
 import { Partitions } from '../routing/partitions.js'
@@ -35,6 +37,9 @@ import { Router } from '../routing/router.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
 
 export { RequestError } from '../keyspace/request-error.js'
+export { KeyWatch } from '../redis/tracking/key-watch.js'
+export { LeaderSubscribers } from '../redis/tracking/leader-subscribers.js'
+export { Subscription } from '../redis/tracking/subscription.js'
 export { RespServer } from '../resp/resp-server.js'
 export { UserCatalog } from '../routing/user-catalog.js'
 export { type ProcessHost, Router }
@@ -112,6 +117,7 @@ export class SimulatedServer {
       statistics: new CommandStatistics(commands.numbered.length),
       latency: new LatencyEvents(),
       users: {},
+      tracking: new TrackingTable(router, defaultLimits),
       effects: router.effects,
       dbsizeCache: new Map(),
       scripts: { scheduler: { runExec: (run: () => unknown) => run() } },
@@ -196,6 +202,32 @@ export class SimulatedServer {
     )
   }
 
+  /**
+   * Connects a client with CLIENT TRACKING, and returns a function that runs its commands, one at a time, with the
+   * steps of `RespConnection`. `receive` gets the client's replies and push messages in order, as latin1 text.
+   */
+  trackingClient(id: number, noLoop: boolean, receive: (text: string) => void): (argv: readonly string[]) => void {
+    const node = this.#node
+    const subscriber = { receive: (messages: Uint8Array) => receive(keyName(messages)) }
+    const tracking = Object.assign(new ClientTracking({ id, user: this, subscriber, node }), { noLoop })
+    const run = async (argv: readonly string[]): Promise<string> => {
+      const args = argumentsOf(argv)
+      const next = { command: findCommand(node, args)!, args, database: 0 }
+      await Promise.all(tracking.keysToTrack(next).map((key) => node.tracking.subscribe(key)))
+      tracking.beforeSubmit(next)
+      return this.#reply(argv, id)
+    }
+    return (argv) =>
+      this.use(
+        () => run(argv),
+        (reply, error) => {
+          if (reply === undefined && error === undefined) return
+          receive(reply ?? `-${errorReply(error!)}`)
+          tracking.answered()
+        },
+      )
+  }
+
   /** Runs CASKADE.DUMP or CASKADE.LOAD, and resolves to the reply in RESP2. */
   async backupCommand(argv: readonly Uint8Array[]): Promise<Uint8Array> {
     const args = argumentsOf(argv)
@@ -241,14 +273,15 @@ export class SimulatedServer {
     return error
   }
 
-  async #reply(argv: readonly string[]): Promise<string> {
+  async #reply(argv: readonly string[], client?: number): Promise<string> {
     const args = argumentsOf(argv)
     const command = findCommand(this.#node, args)!
     const timeoutMs = blockingMs(command, args)
     if (timeoutMs === undefined) {
       const keys = lockedKeys([{ command, args, database: 0 }])
       const bytes = encodeRedisCommand(2, 0, args)
-      return keyName((await this.#partitions.transact({ keys, command: bytes, writes: command.isWrite })).reply)
+      const { reply } = await this.#partitions.transact({ keys, command: bytes, writes: command.isWrite }, client)
+      return keyName(reply)
     }
     const reply = await this.#node.waiters.wait(new Session(0, this.#node, noConnection), command, args, timeoutMs)
     const out = new ReplyWriter(defaultLimits.outputBytesMax)

@@ -268,6 +268,7 @@ export class EngineStrongStore implements StrongStore {
     this.#isDiscarding = true
     const discarded = (lost: LostKeys | undefined): void => {
       this.damage = undefined
+      this.records.writeListener?.onRange(new Uint8Array())
       done(lost)
     }
     this.#discard(checksAll)

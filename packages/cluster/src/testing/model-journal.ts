@@ -8,6 +8,7 @@ import {
   type Entry as StoredEntry,
   slotOfKey,
   valueTag,
+  type WriteListener,
   wallMsOf,
 } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
@@ -352,6 +353,7 @@ export class ModelStrongStore implements StrongStore {
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
   /** Called with the key of each collection that is written, like `EngineStrongStore.onCollection`. */
   onCollection: ((source: Uint8Array, start: number, end: number) => void) | undefined
+  writeListener: WriteListener | undefined
 
   isNearlyFull = false
   liveBytes = 0
@@ -577,6 +579,7 @@ export class ModelStrongStore implements StrongStore {
 
   #set(key: string, stored: StoredRecord | undefined): void {
     this.#storage.checkSpace()
+    this.writeListener?.onKey(Buffer.from(key, 'latin1'), 0, key.length, stored?.expiresAt ?? 0)
     const before = this.#records.get(key)
     this.#undo.push({ key, before, wasCorrupt: this.#corruptKeys.delete(key), journalLsn: this.#storage.lsn })
     this.#replace(key, stored)

@@ -494,6 +494,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
     this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
+    this.writeListener?.onKey(keySource, keyStart, keyEnd, expiresAt)
     const record = this.#writeRecord
     record.keyBytes = keySource
     record.keyStart = keyStart
@@ -511,6 +512,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   override deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.admitWrite()
+    this.writeListener?.onKey(source, start, end, 0)
     const record = this.#writeRecord
     record.keyBytes = source
     record.keyStart = start
@@ -542,6 +544,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
   async clear(...args: []): Promise<void> {
     checkClear(args)
     this.admitMaintenance('clear')
+    this.writeListener?.onRange(noBytes)
     try {
       this.#dropAll()
     } catch (error) {

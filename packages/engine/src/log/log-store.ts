@@ -126,6 +126,7 @@ const clockBehindMsMax = 1000
  */
 export abstract class LogStore<S extends SegmentWriter> {
   onRead: Store['onRead'] = undefined
+  writeListener: Store['writeListener'] = undefined
   readonly directory: string
   readonly clock: ExpiryClock
   readonly asyncReads: AsyncReads = new AsyncReads({

@@ -527,6 +527,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     else this.admitPut()
     if (expiresAt !== 0) this.clock.observeExpiry(expiresAt)
     this.marks?.notePut(keySource, keyStart, keyEnd)
+    this.writeListener?.onKey(keySource, keyStart, keyEnd, expiresAt)
     if (this.#commitHook !== undefined)
       return this.#commitHook.put(keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp)
     const hash = hashKey(keySource, keyStart, keyEnd)
@@ -550,6 +551,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     checkValueLength(value.length)
     this.admitWrite()
     this.marks?.notePut(source, start, end)
+    this.writeListener?.onKey(source, start, end, 0)
     const put = (): number =>
       this.#commitHook?.put(source, start, end, value, 0, value.length, 0, 0, 0) ??
       this.log.put(hashKey(source, start, end), source, start, end, value, 0, value.length, kindPut, 0, 0, 0)
@@ -563,6 +565,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   override deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.admitWrite()
+    this.writeListener?.onKey(source, start, end, 0)
     try {
       return this.#delete(source, start, end)
     } catch (error) {
@@ -586,6 +589,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.admitWrite()
     const keys = keysWithin(scanRange(range))
     if (keys === undefined) return this.log.sequence
+    this.writeListener?.onRange(keys.lower, keys.upper)
     const writer = this.#commitHook ?? this.log
     try {
       return writer.deleteRange(keys.lower, keys.upper)
@@ -829,6 +833,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.#versionSet.install(prepared)
     this.log.allocateSequence()
     this.marks?.clear()
+    this.writeListener?.onRange(smallestKey)
     return sequence
   }
 

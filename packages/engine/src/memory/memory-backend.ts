@@ -95,6 +95,7 @@ export class MemoryBackend implements Store {
   #sequence = 0
   #bytesWritten = 0
   onRead: Store['onRead']
+  writeListener: Store['writeListener']
   #closed = false
   #atomicDepth = 0
   readonly clock: StoreClock
@@ -229,6 +230,7 @@ export class MemoryBackend implements Store {
     checkTag(tag)
     checkStamp(stamp)
     this.#checkOpen()
+    this.writeListener?.onKey(keySource, keyStart, keyEnd, expiresAt)
     const write = [keySource, keyStart, keyEnd, valueSource, valueStart, valueEnd, expiresAt, tag, stamp] as const
     return this.#commits === undefined ? this.#put(...write) : this.#commits.put(...write)
   }
@@ -265,6 +267,7 @@ export class MemoryBackend implements Store {
   deleteFrom(source: Uint8Array, start: number, end: number): number {
     checkKeyLength(end - start)
     this.#checkOpen()
+    this.writeListener?.onKey(source, start, end, 0)
     return this.#commits === undefined ? this.#delete(source, start, end) : this.#commits.delete(source, start, end)
   }
 
@@ -292,6 +295,7 @@ export class MemoryBackend implements Store {
     const interval = keysWithin(scanRange(range))
     if (interval === undefined) return this.#sequence
     const { lower, upper } = interval
+    this.writeListener?.onRange(lower, upper)
     return this.#commits === undefined ? this.#deleteRange(lower, upper) : this.#commits.deleteRange(lower, upper)
   }
 
@@ -481,6 +485,7 @@ export class MemoryBackend implements Store {
     this.#sequence++
     this.#changes.discardUpTo(this.#sequence)
     this.#marks?.clear()
+    this.writeListener?.onRange(toBytes(all[0]![0]))
     const writable = this.#writableRecords()
     for (const [text, stored] of all) writable.set(text, { ...stored, sequence: this.#sequence })
     this.#sorted = undefined

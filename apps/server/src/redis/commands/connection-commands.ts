@@ -11,6 +11,7 @@ import type { Session } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 import { databaseArgument } from './keyspace/database-argument.js'
 import { logIn } from './login.js'
+import { trackingHelp, trackingSubcommands } from './tracking-commands.js'
 
 const badName = 'Client names cannot contain spaces, newlines or special characters.'
 
@@ -53,6 +54,8 @@ function hello(session: Session, args: CommandArguments, out: ReplyWriter): Prom
     version = integerArgument(args, 1, out, 'ERR Protocol version is not an integer or out of range')
     if (Number.isNaN(version)) return undefined
     if (version < 2 || version > 3) return void out.error('NOPROTO unsupported protocol version')
+    if (version === 2 && session.tracking !== undefined)
+      return void out.error('ERR RESP2 cannot carry invalidations: send CLIENT TRACKING OFF first')
   }
   let userAt: number | undefined
   let name: string | undefined
@@ -310,6 +313,7 @@ const clientHelp = [
   '    Assign the name <name> to the current connection.',
   'UNBLOCK <id> [TIMEOUT|ERROR]',
   '    End the wait of a blocking command.',
+  ...trackingHelp,
 ]
 
 const handshakeFlags = 'noscript loading stale fast no_auth allow_busy'
@@ -433,6 +437,7 @@ const clientSubcommands: readonly CommandSpec[] = [
       session.noTouch = on
     }),
   },
+  ...trackingSubcommands,
   {
     name: 'help',
     arity: 2,

@@ -184,6 +184,7 @@ function runQueue(
       const startedMs = node.lastMonotonicMs
       const ranAtLeader = replies !== undefined && isForwarded(node, command)
       if (node.monitors.isOn) node.monitors.show(session, command, args)
+      if (ranAtLeader) session.tracking?.afterRead(queued)
       if (ranAtLeader) out.rawUnlimited(replies.next().value)
       else runCommand(session, command, args, out)
       link.ranInExec?.(queued, start, ranAtLeader ? undefined : node.lastMonotonicMs - startedMs)
@@ -259,12 +260,10 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     const writes = forwarded.some(({ command }) => command.isWrite)
     session.trackWrites(keys)
     if (writes) for (const queued of forwarded) session.trackUndeclaredWrites(queued)
-    const { reply } = await node.router.strong!.transact({
-      keys,
-      hasOtherKeys: forwarded.some(mayUseOtherKeys),
-      command: encoded,
-      writes,
-    })
+    const { reply } = await node.router.strong!.transact(
+      { keys, hasOtherKeys: forwarded.some(mayUseOtherKeys), command: encoded, writes },
+      session.tracking?.noLoop === true ? session.id : undefined,
+    )
     replies = decodeReplies(reply)
     if (!session.closed) session.setPendingBytes(bytes + reply.length)
   } catch (error) {

@@ -69,9 +69,12 @@ function runAccepted(
   const { node } = session
   const start = out.length
   const run = isInCluster ? (command.runInCluster ?? command.runAsync) : command.runAsync
-  if (run !== undefined) return runAsync(session, command, run, args, out)
+  if (run !== undefined) {
+    session.tracking?.beforeAsync({ command, args, database: session.database }, isInCluster)
+    return runAsync(session, command, run, args, out)
+  }
   const timeoutMs = command.blocking && blockingMs(command, args)
-  if (isInCluster && timeoutMs !== undefined) return block(session, command, args, timeoutMs)
+  if (isInCluster && timeoutMs !== undefined) return blockInCluster(session, command, args, timeoutMs)
   const { loader } = node.store
   if (!isInCluster && loader?.isNeeded === true) runOrLoad(loader, session, command, args, out)
   else runCommand(session, command, args, out)
@@ -114,6 +117,15 @@ const block = (session: Session, command: Command, args: CommandArguments, timeo
   session.node.waiters
     .wait(session, command, args.clone(), timeoutMs)
     .catch((error: unknown) => failure(session, command, error))
+
+/** A read that blocks cannot be tracked, because its keys may change while it waits. */
+function blockInCluster(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
+  const { tracking, database } = session
+  const blocked = block(session, command, args, timeoutMs)
+  if (tracking === undefined) return blocked
+  const read = { command, args: args.clone(), database }
+  return blocked.finally(() => tracking.afterRead(read))
+}
 
 /** Starts loading the keys of a later pipelined command, while an earlier command waits for the disk. */
 export function loadAhead(session: Session, args: CommandArguments): void {

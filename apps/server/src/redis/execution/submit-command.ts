@@ -77,7 +77,9 @@ export function submitCommand(
   }
   if (request.writes) session.writeStates[destination] = writeState.acknowledged
   const isPlain = asker === replies && command.script === undefined && !isSilent
-  if (isPlain && runAtLeader(session, request, destination, replies, out, now)) return true
+  // The fast path does not tell the leader which client writes, as NOLOOP requires.
+  if (isPlain && session.tracking?.noLoop !== true && runAtLeader(session, request, destination, replies, out, now))
+    return true
   const isRedirected = !isSilent && session.redirects?.shouldRedirect(command, destination) === true
   if (isPlain && !isRedirected) {
     const encoded = encodeArguments(session.protocol, request.database, args)

@@ -60,6 +60,6 @@ export interface ScriptCaller extends KeylessContext {
   hasPermission(command: Command, args: CommandArguments): boolean
   /** Runs a command without keys. */
   run(command: Command, args: CommandArguments, out: ReplyWriter): void
-  /** Shows the command to MONITOR. */
-  show?(command: Command, args: CommandArguments): void
+  /** Called before each command on a standalone node. Shows it to MONITOR, and tracks the keys that it reads. */
+  observe?(command: Command, args: CommandArguments): void
 }

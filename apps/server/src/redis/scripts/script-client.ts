@@ -126,9 +126,8 @@ export class ScriptClient {
     const refusal = command ? this.#refusal(command, args) : 'ERR Unknown Redis command called from script'
     out.clear()
     node.counters.commands++
-    // Show the command to MONITOR only on a standalone node. At a leader, the script may belong to another node's
-    // client, and may run several times.
-    if (this.#context.partition === undefined && refusal === undefined) this.#caller.show?.(command!, args)
+    // At a leader, the script may belong to another node's client, and may run several times.
+    if (this.#context.partition === undefined && refusal === undefined) this.#caller.observe?.(command!, args)
     if (refusal !== undefined) out.error(refusal)
     else if (command!.isWholeKeyspace === true && this.#context.partition !== undefined)
       listAtLeader(node, command!, this.#caller.database, args, out)

@@ -29,7 +29,7 @@ export function undeclaredKey(store: CommandStore): ReplyError {
   return new ReplyError(needsTransaction)
 }
 
-interface ScriptLookup {
+export interface ScriptLookup {
   readonly commands: Commands
   readonly scripts: { readonly cache: ScriptCache }
 }

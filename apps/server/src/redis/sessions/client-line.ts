@@ -6,6 +6,7 @@ function flagsOf(session: Session): string {
       (session.isSubscribed ? 'P' : '') +
       (session.transaction === undefined ? '' : 'x') +
       (session.waiter === undefined ? '' : 'b') +
+      (session.tracking === undefined ? '' : 't') +
       (session.closeAfterReply ? 'c' : '') +
       (session.noEvict ? 'e' : '') +
       (session.noTouch ? 'T' : '') || 'N'
@@ -48,7 +49,7 @@ export function clientLine(session: Session, id = session.id): string {
     events: (isReading ? 'r' : '') + (unsentBytes === 0 ? '' : 'w'),
     cmd: session.lastCommand?.fullName ?? 'NULL',
     user: session.user.name,
-    redir: -1,
+    redir: session.tracking === undefined ? -1 : 0,
     resp: session.protocol,
     'lib-name': session.libraryName,
     'lib-ver': session.libraryVersion,

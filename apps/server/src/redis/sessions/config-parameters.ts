@@ -140,6 +140,7 @@ export class ConfigParameters {
       limit('busy-reply-threshold', 'scriptAttemptMs', 1, 1),
       limit('lua-time-limit', 'scriptAttemptMs', 1, 1),
       limit('script-timeout-ms', 'scriptTimeoutMs', 1, 1),
+      limit('tracking-table-max-keys', 'trackedKeysMax', 1, 0),
       limit('maxmemory-clients', 'clientsBytesMax', 1, 1024 * 1024),
       {
         name: 'client-output-buffer-limit',

@@ -27,7 +27,8 @@ export class ScriptSession extends Session implements ScriptCaller {
     runCommand(this, command, args, out)
   }
 
-  show(command: Command, args: CommandArguments): void {
+  observe(command: Command, args: CommandArguments): void {
     if (this.node.monitors.isOn) this.node.monitors.show(this, command, args)
+    this.node.tracking.running?.trackReads({ command, args, database: this.database })
   }
 }

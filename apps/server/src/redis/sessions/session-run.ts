@@ -16,7 +16,8 @@ export function runCommand(session: Session, command: ServerCommand, args: Comma
   try {
     if (command.runOnKeys !== undefined) {
       if (command.script !== undefined) node.scripts.caller = session.user
-      runInDatabase(node, command, node, session.database, args, out)
+      if (session.tracking === undefined) runInDatabase(node, command, node, session.database, args, out)
+      else runTracked(session, command, args, out)
     } else {
       audit(session, command)
       command.run!(session, args, out)
@@ -32,6 +33,10 @@ export function runCommand(session: Session, command: ServerCommand, args: Comma
     out.error(failureMessage(node, command.fullName, error))
   }
   addRunTime(node, command, started)
+}
+
+function runTracked({ node, tracking, database }: Session, command: Command, args: CommandArguments, out: ReplyWriter) {
+  tracking!.runLocally({ command, args, database }, () => runInDatabase(node, command, node, database, args, out))
 }
 
 export function audit({ node, user, link }: Session, { isAudited, fullName }: Command): void {

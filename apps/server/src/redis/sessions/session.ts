@@ -21,6 +21,8 @@ import type { Sentinel } from '../sentinel/sentinel.js'
 import type { SlotMapAccess } from '../slot-map-access.js'
 import type { ReplyStatistics } from '../statistics/reply-statistics.js'
 import type { SlowLog } from '../statistics/slow-log.js'
+import type { ClientTracking } from '../tracking/client-tracking.js'
+import type { TrackingTable } from '../tracking/tracking-table.js'
 import type { User } from '../users/user.js'
 import type { Users } from '../users/users.js'
 import type { ConfigParameters } from './config-parameters.js'
@@ -41,6 +43,7 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly scripts: Scripts
   readonly users: Users
   readonly waiters: BlockedClients
+  readonly tracking: TrackingTable<ClientTracking>
   readonly commands: Commands<ServerCommand>
   readonly replyStatistics: ReplyStatistics
   readonly traffic: Traffic
@@ -232,8 +235,10 @@ export class Session {
   pendingBytes = 0
   closed = false
   lastCommand: Command | undefined
-  /** Set from the connection's first subscription or MONITOR onwards. */
+  /** Set from the connection's first subscription, MONITOR or CLIENT TRACKING onwards. */
   subscriber: Subscriber | undefined
+  /** Set while CLIENT TRACKING is on. */
+  tracking: ClientTracking | undefined
   /** Decides when to reply MOVED. Set only for connections to the port for Redis Cluster clients. */
   redirects: Redirector | undefined
   readonly #beganStandalone: boolean
@@ -309,6 +314,7 @@ export class Session {
   beginSubmitted(command: Command, args: CommandArguments): boolean {
     if (this.node.monitors.isOn) this.node.monitors.show(this, command, args)
     this.lastCommand = command
+    this.tracking?.beforeSubmit({ command, args, database: this.database })
     return this.dropsReply()
   }
 
@@ -346,11 +352,17 @@ export class Session {
     if (node.clientBytes > node.limits.clientsBytesMax) node.evict()
   }
 
+  endTracking(): void {
+    this.tracking?.end()
+    this.tracking = undefined
+  }
+
   /** Implements RESET: restores the state of a new connection. */
   reset(out: ReplyWriter): void {
     this.endTransaction()
     this.protocol = out.protocol = 2
     this.database = 0
+    this.endTracking()
     this.subscriber?.clear()
     this.name = ''
     this.replyMode = 'on'

@@ -3,8 +3,8 @@
  * the unsupported subcommands of MODULE and SENTINEL.
  */
 const names: ReadonlySet<string> = new Set(
-  `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|caching client|capa
-  client|getredir client|import-source client|pause client|tracking client|trackinginfo client|unpause
+  `@bloom @cms @cuckoo @json @search @tdigest @timeseries @topk bgrewriteaof client|capa
+  client|import-source client|pause client|unpause
   clusterscan cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations
   cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslot
   cluster|flushslots cluster|forget cluster|getslotmigrations cluster|links cluster|meet cluster|migrateslots

@@ -200,6 +200,8 @@ export class PendingCommands {
       this.#hold(pending)
       return
     }
+    store.from = pending.from
+    store.client = pending.client
     const failure = this.#tryRun(store, pending)
     if (failure !== undefined || this.#strong.isHealing) {
       this.#strong.abort()

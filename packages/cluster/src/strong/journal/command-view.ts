@@ -21,6 +21,7 @@ import {
   writtenAtOf,
 } from '@caskade/engine'
 import { Batches, kindOf, tagIs } from '@caskade/engine/internal'
+import type { MemberNumber } from '../../port/identity.js'
 import type { SealedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type TransactionRecord } from './locks.js'
@@ -129,6 +130,20 @@ export function hasEffect(store: PartitionStore): boolean {
   return view.hasWritten || view.effect !== undefined
 }
 
+/** A command that has just run at its leader, and the client that submitted it. */
+export interface ExecutedCommand {
+  /** The client's node. */
+  readonly from: MemberNumber
+  /** The client's id at that node. See `Asker.client`. */
+  readonly client: number
+  /** Returns the key of each write as a latin1 string, once for each time that it is written. */
+  writtenKeys(): string[]
+}
+
+/** Describes the running command. Returns `undefined` if it has written nothing, or its client is unknown. */
+export const executedWrite = (store: CommandStore): ExecutedCommand | undefined =>
+  store instanceof CommandView && store.client !== 0 && store.hasWritten ? store : undefined
+
 /**
  * Returns the partition's keys that the running command or uncommitted entries have written, and that are therefore not
  * in the store yet, in sorted order. Blocks the command if a transaction that holds locks here may already have
@@ -186,6 +201,9 @@ export class CommandView implements PartitionStore {
   nowMs = 0
   /** The version of all records that the command writes, which is the hybrid time of its entry. */
   version = 0
+  /** The node and client that submitted the command. `client` is 0 if it is unknown. */
+  from: MemberNumber = 0
+  client = 0
   /** Index of the newest uncommitted entry that the command has read, or 0. */
   lastReadIndex = 0
   /** The partition's locks, or `undefined` if there is no locked key to check. */
@@ -322,6 +340,7 @@ export class CommandView implements PartitionStore {
     this.version = Math.max(time + 1, hybridTimeOf(wallMs), hybridTimeOf(storeMs) + 1)
     this.nowMs = wallMsOf(this.version)
     this.lastReadIndex = 0
+    this.client = 0
     this.effect = undefined
     if (this.#writes.count > 0) this.clear()
     this.batches.begin()
@@ -333,6 +352,13 @@ export class CommandView implements PartitionStore {
 
   get hasWritten(): boolean {
     return this.#writes.count > 0
+  }
+
+  writtenKeys(): string[] {
+    const keys: string[] = []
+    for (const cursor = this.#cursor.begin(this.#writes.bytes, 0, this.#writes.length); cursor.next(); )
+      keys.push(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))
+    return keys
   }
 
   get writtenBytes(): number {

@@ -462,6 +462,11 @@ export class StrongPartitions implements ColdReceiver {
     return this.#node.leadsSince(partition)
   }
 
+  /** Whether this node holds the partition's lease as of the latest tick, so that no other node can be leading it. */
+  hasLease(partition: number): boolean {
+    return this.#node.hasLease(partition)
+  }
+
   /** Whether a partition is available: its leader and a majority of its replicas are considered alive. */
   works(partition: number): boolean {
     return isAvailable(this.#view, this.#topology.rows[partition]!.at(-1)!)

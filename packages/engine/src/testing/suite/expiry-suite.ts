@@ -85,6 +85,31 @@ export function expirySuite(fixture: SuiteStore): void {
       expect(new Set(marks).size).toBe(4)
     })
 
+    test('a write listener learns of every kind of write, with its expiry', async () => {
+      const { store } = fixture
+      let covered = new Map<string, number>()
+      store.writeListener = {
+        onKey: (source, start, end, expiresAt) => covered.set(`${Buffer.from(source.subarray(start, end))}`, expiresAt),
+        onRange(gte, lt) {
+          if (Buffer.compare(gte, bytes('b')) <= 0 && (lt === undefined || Buffer.compare(bytes('b'), lt) < 0))
+            covered.set('b', 0)
+        },
+      }
+      const expiresAt = fixture.now + 5
+      for (const [write, expected] of [
+        [() => store.putSync(bytes('b'), bytes('1'), { expiresAt }), expiresAt],
+        [() => store.writeSync([{ type: 'put', key: bytes('b'), value: bytes('2') }]), 0],
+        [() => store.deleteRangeSync({ prefix: bytes('b') }), 0],
+        [() => store.deleteSync(bytes('b')), 0],
+        [() => store.ingest([{ key: bytes('b'), value: bytes('3') }]), 0],
+        [() => store.clear(), 0],
+      ] as const) {
+        covered = new Map()
+        await write()
+        expect([...covered], `${write}`).toEqual([['b', expected]])
+      }
+    })
+
     test('a record that is written again without an expiry stays', () => {
       fixture.store.putSync(bytes('a'), bytes('1'), { expiresAt: fixture.now + 1 })
       put('a', '2')

@@ -18,7 +18,8 @@ function areValid(args: CommandArguments, out: ReplyWriter): boolean {
 }
 
 /** Deletes the keys synchronously, for use inside MULTI. */
-function flushNow({ store, notifications }: RespNode, database: FlushTarget): void {
+function flushNow({ store, notifications, tracking }: RespNode, database: FlushTarget): void {
+  tracking.invalidateAll()
   notifications.flushed(database)
   const range = database === undefined ? { keysOnly: true } : keysOf(database)
   for (const { key } of runToCompletion(listPage(store, range)).entries) store.deleteSync(key)
@@ -27,6 +28,7 @@ function flushNow({ store, notifications }: RespNode, database: FlushTarget): vo
 async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   const { node } = session
   node.dbsizeCache.clear()
+  node.tracking.invalidateAll()
   if (node.partitions !== undefined) session.writeStates.fill(writeState.acknowledged)
   await node.router.clear(database)
   // Set `wrote` again: `clear` may have deleted keys in later event loop turns, and the reply must wait until those

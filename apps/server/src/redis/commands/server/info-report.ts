@@ -66,6 +66,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     cluster_connections: 0,
     maxclients: node.limits.clientsMax,
     blocked_clients: node.waiters.blocked.size,
+    tracking_clients: node.tracking.clients.size,
     clients_held_bytes: node.clientBytes,
   }),
   memory: (node) => {
@@ -112,7 +113,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
       aof_current_size: diskBytes,
     }
   },
-  stats: ({ counters, pubsub, router }) => ({
+  stats: ({ counters, pubsub, router, tracking }) => ({
     total_connections_received: counters.connectionsAccepted,
     total_commands_processed: counters.commands,
     instantaneous_ops_per_sec: counters.commandsPerSecond,
@@ -127,6 +128,9 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     pubsub_patterns: pubsub.channels.subscribers.pattern.size,
     pubsubshard_channels: pubsub.channels.subscribers.shard.size,
     pubsub_unconfirmed_messages: pubsub.unconfirmed,
+    tracking_total_keys: tracking.keyCount,
+    tracking_total_items: tracking.readCount,
+    tracking_total_prefixes: 0,
     total_error_replies: counters.errorReplies,
     total_reads_processed: counters.reads,
     total_writes_processed: counters.writes,

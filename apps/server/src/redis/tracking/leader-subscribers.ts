@@ -1,0 +1,162 @@
+import type { PartitionStore } from '@caskade/cluster'
+import { executedWrite } from '@caskade/cluster/internal'
+import { type Cancel, every } from '@caskade/engine/internal'
+import { baseStoreOf } from '../../keyspace/key-view.js'
+import type { Partitions } from '../../routing/partitions.js'
+import type { KeyWatch, Watcher } from './key-watch.js'
+import {
+  batchBytes,
+  listedKeyBytes,
+  type TrackingHint,
+  type TrackingRequest,
+  type TrackingResponse,
+} from './tracking-format.js'
+
+/** Time without a request after which a leader drops a subscription. */
+const subscriptionTtlMs = 3000
+
+/** A leader's state for one node's subscription. */
+class Subscriber implements Watcher {
+  readonly id: string
+  nextSequence = 0
+  requestedAtMs = 0
+  /** Whether the node has no reason yet to send a request before its next periodic one. */
+  needsHint = false
+  /** The partition of each watched key. */
+  readonly keys = new Map<string, number>()
+  /** The result of `leadsSince` for each partition, when the watch of its keys began. */
+  readonly terms = new Map<number, number>()
+  /** The changes for the next response. */
+  readonly changes = new Map<string, number>()
+  readonly #hint: () => void
+
+  constructor(id: string, hint: () => void) {
+    this.id = id
+    this.#hint = hint
+  }
+
+  changed(key: string, writer: number): void {
+    if (writer === 0) this.keys.delete(key)
+    this.changes.set(key, (this.changes.get(key) ?? writer) === writer ? writer : 0)
+    if (this.needsHint) this.#hint()
+    this.needsHint = false
+  }
+
+  takeResponse(): TrackingResponse {
+    const changed: [string, number][] = []
+    let bytes = 0
+    for (const change of this.changes) {
+      if (bytes >= batchBytes) break
+      changed.push(change)
+      bytes += change[0].length + listedKeyBytes
+      this.changes.delete(change[0])
+    }
+    const hasMore = this.changes.size > 0
+    this.needsHint = !hasMore
+    return { changed, hasMore }
+  }
+}
+
+/**
+ * The leader's side of client tracking in a cluster: it watches keys for other nodes, and for its own. `Subscription`
+ * is the other side.
+ *
+ * A leader applies every committed write of its partitions, so its `KeyWatch` sees them all. Each request checks that
+ * this node still leads each partition without interruption, and holds its lease. Otherwise the partition's keys count
+ * as changed.
+ */
+export class LeaderSubscribers {
+  readonly #partitions: Partitions
+  readonly #watch: KeyWatch
+  /** The subscription of each node, by member number. */
+  readonly #subscribers = new Map<number, Subscriber>()
+  #stopTimer: Cancel | undefined
+
+  constructor(partitions: Partitions, watch: KeyWatch) {
+    this.#partitions = partitions
+    this.#watch = watch
+  }
+
+  respond(request: TrackingRequest): TrackingResponse | undefined {
+    const { node, id, sequence } = request
+    if (sequence === 0) this.#subscribe(node, id)
+    const subscriber = this.#subscribers.get(node)
+    if (subscriber?.id !== id || subscriber.nextSequence !== sequence) return undefined
+    subscriber.nextSequence++
+    subscriber.requestedAtMs = this.#partitions.runtime.nowMs()
+    subscriber.needsHint = false
+    this.#watch.report()
+    this.#dropLostPartitions(subscriber)
+    for (const key of request.forget) this.#forget(subscriber, key)
+    for (const key of request.watch) this.#add(subscriber, key)
+    return subscriber.takeResponse()
+  }
+
+  /** Identifies this node's current leadership of the partition. Returns 0 if another node may be leading it. */
+  #termOf(partition: number): number {
+    const { strong } = this.#partitions.node
+    return strong?.hasLease(partition) === true ? strong.leadsSince(partition) : 0
+  }
+
+  #add(subscriber: Subscriber, key: string): void {
+    const partition = this.#partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
+    const term = this.#termOf(partition)
+    if (term === 0) return void subscriber.changed(key, 0)
+    // The node asks only for keys that it does not track, so an unsent change is of no use to it.
+    subscriber.changes.delete(key)
+    subscriber.terms.set(partition, term)
+    subscriber.keys.set(key, partition)
+    this.#watch.add(subscriber, key)
+  }
+
+  #forget(subscriber: Subscriber, key: string): void {
+    subscriber.keys.delete(key)
+    this.#watch.remove(subscriber, key)
+  }
+
+  #dropLostPartitions(subscriber: Subscriber): void {
+    const { terms, keys } = subscriber
+    const { size } = terms
+    for (const [partition, term] of terms) if (this.#termOf(partition) !== term) terms.delete(partition)
+    if (terms.size === size) return
+    for (const [key, partition] of keys) {
+      if (terms.has(partition)) continue
+      this.#watch.remove(subscriber, key)
+      subscriber.changed(key, 0)
+    }
+  }
+
+  #subscribe(node: number, id: string): void {
+    const partitions = this.#partitions
+    this.#unsubscribe(node)
+    if (this.#subscribers.size === 0) {
+      partitions.onExecuted = this.#onExecuted
+      this.#stopTimer = every(partitions.runtime, subscriptionTtlMs / 3, () => this.#expire())
+    }
+    const hint: TrackingHint = { about: 'tracking-hint', leader: partitions.node.member }
+    const sendHint = () => void partitions.callMember(node, hint)
+    this.#subscribers.set(node, new Subscriber(id, sendHint))
+  }
+
+  #unsubscribe(node: number): void {
+    const subscriber = this.#subscribers.get(node)
+    if (subscriber === undefined) return
+    for (const key of subscriber.keys.keys()) this.#watch.remove(subscriber, key)
+    this.#subscribers.delete(node)
+    if (this.#subscribers.size > 0) return
+    this.#partitions.onExecuted = undefined
+    this.#stopTimer!()
+  }
+
+  #expire(): void {
+    const nowMs = this.#partitions.runtime.nowMs()
+    for (const [node, { requestedAtMs }] of this.#subscribers)
+      if (nowMs - requestedAtMs > subscriptionTtlMs) this.#unsubscribe(node)
+  }
+
+  readonly #onExecuted = (store: PartitionStore): (() => void) | undefined => {
+    const command = executedWrite(baseStoreOf(store))
+    const watcher = command && this.#subscribers.get(command.from)
+    return watcher && this.#watch.attribute(command.writtenKeys(), { watcher, client: command.client })
+  }
+}
