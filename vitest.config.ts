@@ -54,6 +54,8 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
       // The client of S3 must never ask the cloud's metadata service for credentials.
       AWS_EC2_METADATA_DISABLED: 'true',
       AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
+      // Otherwise each stop of a node would wait for the idle connections of `fetch`. Tests of that wait set their own.
+      CASKADE_TEST_CLOSE_GRACE_MS: '0',
       // By default npm repeats an unanswered request only after 300 s, when the test has ended.
       npm_config_fetch_timeout: '60000',
     },

@@ -1,7 +1,7 @@
 import { RespClient } from '@caskade/loadgen/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { hasHaproxy, startHaproxy } from './proxies.js'
+import { hasHaproxy, portsOf, startHaproxy } from './proxies.js'
 
 const password = 'correct-horse'
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, interval: 100 })
@@ -10,7 +10,7 @@ test('haproxy sends plain clients to the nodes that are ready', async ({ skip })
   skip(!hasHaproxy, 'it needs haproxy')
   await using cluster = await createTestCluster({ nodes: 3, config: { password, requestTimeoutMs: 30_000 } })
   // Checks from this machine need no password. So one of the two asks for a path that always does.
-  const haproxy = await startHaproxy(cluster, password, (text) => text.replace('/livez', '/api/v1/status'))
+  const haproxy = await startHaproxy(portsOf(cluster), password, (text) => text.replace('/livez', '/api/v1/status'))
 
   /** Opens six connections. Returns one for each node that they have reached. */
   async function connections(): Promise<Map<number, RespClient>> {

@@ -4,7 +4,7 @@ import { promisify } from 'node:util'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import axios from 'axios'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { hasHaproxy, hasNginx, httpPortsOf, startHaproxy, startNginx } from './proxies.js'
+import { hasHaproxy, hasNginx, httpPortsOf, portsOf, startHaproxy, startNginx } from './proxies.js'
 
 const password = 'correct-horse'
 const authorization = `Bearer ${password}`
@@ -99,7 +99,7 @@ async function directRequests(): Promise<number> {
 
 const variants: [name: string, start: () => Promise<{ url: string }>, isInstalled: boolean][] = [
   ['directly', async () => cluster, true],
-  ['through haproxy', () => startHaproxy(cluster, password), hasHaproxy],
+  ['through haproxy', () => startHaproxy(portsOf(cluster), password), hasHaproxy],
   ['through nginx', () => startNginx(httpPortsOf(cluster)), hasNginx],
 ]
 

@@ -184,6 +184,7 @@ describe.skipIf(!hasNginx)('nginx in front of three nodes', () => {
         ['PUT /api/v1/kv/a', { value: 1 }],
         ['GET /api/v1/kv/a'],
         ['POST /api/v1/kv/batch', { keys: ['a'] }],
+        ['POST /api/v1/kv/batch/write?atomic=false', { operations: [{ key: 'a', value: 2 }] }],
         ['DELETE /api/v1/kv/a'],
       ] as const) {
         // A new nginx begins with the first server.
@@ -264,14 +265,14 @@ describe.skipIf(!hasNginx)('nginx in front of servers that fail', () => {
     expect(received).toEqual([expect.stringContaining(line)])
   })
 
-  test('never repeats a write on a reused connection, or after a timeout', async () => {
+  test.each(['PUT', 'POST'])('never repeats a %s on a reused connection, or after a timeout', async (method) => {
     for (const fails of [exits, () => {}]) {
       const failsWrites: RequestListener = (...args) => (args[0].method === 'GET' ? works : fails)(...args)
       const shorten = (text: string): string => text.replace('read_timeout 30s', 'read_timeout 2s')
       const { nginx, received } = await startWith(Array(3).fill(failsWrites), shorten)
       for (let i = 0; i < 3; i++) await ask(nginx, 'GET /api/v1/kv/a')
-      expect(await ask(nginx, 'PUT /api/v1/kv/a')).toMatchObject(refusal(502, 'CASKADE_UNCERTAIN'))
-      expect(received.filter((line) => line.includes('PUT'))).toHaveLength(1)
+      expect(await ask(nginx, `${method} /api/v1/kv/a`)).toMatchObject(refusal(502, 'CASKADE_UNCERTAIN'))
+      expect(received.filter((line) => line.includes(method))).toHaveLength(1)
     }
   })
 
@@ -282,9 +283,9 @@ describe.skipIf(!hasNginx)('nginx in front of servers that fail', () => {
     expect(received).toEqual([`3 ${line} ${body}`])
   })
 
-  test('says that a write was not applied if all ports are closed', async () => {
+  test.each(writes)('says that %s was not applied if all ports are closed', async (line) => {
     const { nginx } = await startWith([])
-    expect(await ask(nginx, writes[0]!)).toMatchObject(refusal(503, 'CASKADE_UNAVAILABLE'))
+    expect(await ask(nginx, line)).toMatchObject(refusal(503, 'CASKADE_UNAVAILABLE'))
   })
 
   test.each(writes)('repeats %s after a 503, unless it is a POST', async (line) => {

@@ -23,6 +23,9 @@ export const deployFile = (name: string): string =>
 
 export const httpPortsOf = ({ nodes }: TestCluster): number[] => nodes.map(({ server }) => server.http.port)
 
+export const portsOf = ({ nodes }: TestCluster): { resp: number; http: number }[] =>
+  nodes.map(({ port, server }) => ({ resp: port, http: server.http.port }))
+
 function temporaryPath(): string {
   const directory = new TemporaryDirectory()
   onTestFinished(() => directory[Symbol.dispose]())
@@ -48,17 +51,16 @@ async function start(program: string, args: string[], port: number, env: object 
 
 /** With more health checks in a second. `edit` changes the file further. */
 export async function startHaproxy(
-  cluster: TestCluster,
+  nodes: readonly { resp: number; http: number }[],
   password: string,
   edit: (text: string) => string = String,
 ): Promise<RunningProxy & { respPort: number }> {
   const [respPort, httpPort] = (await freePorts(2)) as [number, number]
-  const httpPorts = httpPortsOf(cluster)
   const text = deployFile('haproxy.cfg')
     .replace('10.0.0.100:7379', `127.0.0.1:${respPort}`)
     .replace('10.0.0.100:7380', `127.0.0.1:${httpPort}`)
-    .replace(/10\.0\.0\.(\d):7379/g, (_, n) => `127.0.0.1:${cluster.node(Number(n)).port} port ${httpPorts[n - 1]}`)
-    .replace(/10\.0\.0\.(\d):7380/g, (_, n) => `127.0.0.1:${httpPorts[n - 1]}`)
+    .replace(/10\.0\.0\.(\d):7379/g, (_, n) => `127.0.0.1:${nodes[n - 1]!.resp} port ${nodes[n - 1]!.http}`)
+    .replace(/10\.0\.0\.(\d):7380/g, (_, n) => `127.0.0.1:${nodes[n - 1]!.http}`)
     .replaceAll('inter 1s', 'inter 100ms')
   const path = join(temporaryPath(), 'haproxy.cfg')
   writeFileSync(path, edit(text))

@@ -378,7 +378,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     await flagsApplied
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }
     connectionBudget.start(config.maxClients)
-    ports = await openPorts(config, { resp, http, certificate, freeHttpPorts: () => startProbes.close(), log })
+    ports = await openPorts(config, { resp, http, certificate, startProbes, log })
     const respAddress = { host: config.respHost, port: ports.resp }
     const httpAddress = { host: config.httpHost, port: ports.http }
     const addresses = advertisedToClients(config, ports)

@@ -1,6 +1,7 @@
 import type { NodeConfig } from './config/node-config.js'
 import { type PortNumbers, portsToOpen } from './config/tls-config.js'
 import type { HttpPort } from './http/http-port.js'
+import type { StartProbes } from './http/start-probes.js'
 import type { Logger } from './log.js'
 import { listenForClusterClients } from './resp/cluster-client-port.js'
 import type { RespServer } from './resp/resp-server.js'
@@ -11,8 +12,7 @@ export interface PortDeps {
   readonly resp: RespServer
   readonly http: HttpPort
   readonly certificate: NodeCertificate | undefined
-  /** Called before the HTTP ports are opened, to close the listeners that answer probes during startup. */
-  freeHttpPorts(): Promise<void>
+  readonly startProbes: StartProbes
   readonly log: Logger
 }
 
@@ -24,8 +24,8 @@ export async function openPorts(config: NodeConfig, deps: PortDeps): Promise<Ope
   const { resp, http, certificate, log } = deps
   const open = async (ports: PortNumbers, tls?: NodeCertificate): Promise<OpenedPorts> => {
     const { port: respPort } = await resp.listen(ports.respPort, config.respHost, tls)
-    await deps.freeHttpPorts()
-    const { port: httpPort } = await http.listen(ports.httpPort, config.httpHost, tls)
+    const socket = await deps.startProbes.release(ports.httpPort)
+    const { port: httpPort } = await http.listen(ports.httpPort, config.httpHost, tls, socket)
     return { resp: respPort, http: httpPort, clusterClient: await listenForClusterClients(resp, ports, log, tls) }
   }
   const configured = portsToOpen(config)

@@ -67,6 +67,7 @@ export function watchMember(
 export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope): string[] {
   const { phase, stranger, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
+  // deploy/haproxy.cfg matches the text of this reason, and that of the last one if it is the only one.
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
   // The per-node check (scope `node`) ignores refused writes and failed health checks while this node leads a
   // partition. A faulty node stays leader only if no other replica is healthier, so clients would gain nothing

@@ -48,6 +48,12 @@ export interface HttpLimits {
    */
   lingerBytes: number
   /**
+   * Time for which a stopping node keeps an idle connection open, because a request may be on its way, in milliseconds.
+   * At most a quarter of `drainMs` is used.
+   * @default 1000
+   */
+  closeGraceMs: number
+  /**
    * Whether common requests bypass Fastify. Tests set it to false, to compare the fast paths with Fastify's responses.
    * @default true
    */
@@ -70,4 +76,5 @@ export const httpLimits: HttpLimits = {
   lingerMs: 30_000,
   lingerIdleMs: 5000,
   lingerBytes: 256 * 1024 * 1024,
+  closeGraceMs: Number(process.env.CASKADE_TEST_CLOSE_GRACE_MS ?? 1000),
 }

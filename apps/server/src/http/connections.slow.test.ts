@@ -111,11 +111,11 @@ describe.each(deployments)('$where', ({ testNode }) => {
     })
   })
 
-  test('a node that stops finishes the answers it has begun, and starts no others', async () => {
+  test('a node that stops finishes the answers it has begun, and closes the connection with the next one', async () => {
     const { node } = await testNode({ drainMs: 20_000 })
     const length = 8 * 1024 * 1024
     await putBig(node, length)
-    const slow = stuckClient(node.http.port, getBig + getBig)
+    const slow = stuckClient(node.http.port, getBig.repeat(3))
     await pollMetric(node.http.port, 'caskade_http_answer_bytes').toBeGreaterThanOrEqual(length)
     const closed = node.close()
     await untilClosing(node.http.port)
@@ -126,8 +126,8 @@ describe.each(deployments)('$where', ({ testNode }) => {
     slow.resume()
     await once(slow, 'close')
     await closed
-    expect(received).toBeGreaterThan(length)
-    expect(received).toBeLessThan(length + 1000)
+    expect(received).toBeGreaterThan(2 * length)
+    expect(received).toBeLessThan(2 * length + 1000)
   })
 
   test('when the bodies in memory reach the limit, slow ones are refused, not fast ones', async () => {

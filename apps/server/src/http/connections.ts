@@ -42,11 +42,12 @@ const methods = new Set(METHODS)
  * count against the response budget.
  */
 export class Connections {
+  /** Set by the port when it stops listening. */
+  isClosing = false
   readonly #open = new Map<Socket, Connection>()
   readonly #responseBudget: ByteBudget
   readonly #counters: HttpCounters
   readonly #limits: HttpLimits
-  #closing = false
 
   constructor(responseBudget: ByteBudget, counters: HttpCounters, limits: HttpLimits) {
     this.#limits = limits
@@ -80,7 +81,7 @@ export class Connections {
       // If more input may arrive, half-close the socket and discard that input (a lingering close). A keep-alive client
       // may have pipelined more requests, so it counts too, unless the node is stopping and must not wait for idle
       // clients.
-      const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.#closing)
+      const maySendMore = failed || waiting > 0 || !latest?.req.complete || (latest.shouldKeepAlive && !this.isClosing)
       connection.failed = true
       if (maySendMore) closeLingering(socket, this.#limits, latest?.req)
       else socket.end(() => socket.destroy())
@@ -97,9 +98,7 @@ export class Connections {
     connection.isBusy = true
     response.on('close', () => {
       connection.bytesRead = socket.bytesRead
-      if (connection.latest !== response) return
-      connection.isBusy = false
-      if (this.#closing) socket.destroySoon()
+      if (connection.latest === response) connection.isBusy = false
     })
     // Reject RTSP methods, which Node's parser accepts but no route can handle.
     if (!methods.has(request.method!)) {
@@ -161,11 +160,11 @@ export class Connections {
     else latest.writeHead(status, headers).end(body)
   }
 
-  /** Closes idle connections immediately, and the others once their responses have been sent. */
-  closeIdle(): void {
-    this.#closing = true
-    for (const [socket, { isBusy, bytesRead }] of this.#open)
-      if (!isBusy && socket.bytesRead === bytesRead) socket.destroy()
+  /** The connections on which no request is running or arriving. */
+  idle(): Socket[] {
+    return [...this.#open].flatMap(([socket, { isBusy, bytesRead }]) =>
+      !isBusy && socket.bytesRead === bytesRead ? [socket] : [],
+    )
   }
 }
 

@@ -9,11 +9,14 @@ import { type HttpLimits, httpLimits } from '../config/http-limits.js'
 import { listenBacklog } from '../config/listen-backlog.js'
 import type { ConnectionBudget, ExcessConnection } from '../connections/connection-budget.js'
 import { isNode } from '../node-flags.js'
+import { pendingHandshakes } from '../tls/handshake-guard.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
+import { BalancerWatch } from './balancer-watch.js'
 import { ByteBudget } from './byte-budget.js'
 import { Connections, headerBytesMax } from './connections.js'
 import type { DirectRoute } from './direct-route.js'
 import { isHealthCheck, refusalText, refuseRequest } from './excess-requests.js'
+import { type Closable, closeGraceMs, closeServer, type ListeningSocket, untilAccepted } from './graceful-close.js'
 import { IncomingRequest } from './incoming-request.js'
 import { SocketBridge } from './socket/socket-bridge.js'
 import { SocketPath } from './socket/socket-path.js'
@@ -53,13 +56,18 @@ export class HttpPort {
   readonly openStreams = new Set<AbortController>()
   /** The fast path that bypasses Fastify. `undefined` until `prepare` has finished. */
   direct: DirectRoute | undefined
+  /** Whether the port has stopped listening. It still serves requests, but each response closes its connection. */
+  isClosing = false
   readonly #options: HttpPortOptions
   readonly #limits: HttpLimits
   readonly #servers: Server[] = []
-  readonly #socketPaths: SocketPath[] = []
+  readonly #socketPaths = new Map<Server, SocketPath>()
+  readonly #balancer = new BalancerWatch()
+  /** Aborted when the connections must close immediately. */
+  readonly #cutOff = new AbortController()
   #route: RequestListener = (request, response) => void this.prepare().then(() => this.#route(request, response))
   #prepared: Promise<void> | undefined
-  #closed: Promise<unknown> | undefined
+  #closed: Promise<void> | undefined
 
   constructor(options: HttpPortOptions) {
     this.#options = options
@@ -78,7 +86,8 @@ export class HttpPort {
       const { socket } = request
       const isBridged = socket instanceof SocketBridge
       const excess = isBridged ? undefined : this.excessOf(socket)
-      if ((request as IncomingRequest).offersUpgrade) response.setHeader('connection', 'close')
+      this.#balancer.observe(request.headers)
+      if (this.isClosing || (request as IncomingRequest).offersUpgrade) response.setHeader('connection', 'close')
       this.openConnections.queue(request, response, () =>
         excess === undefined ? this.#route(request, response) : this.#serveExcess(excess, request, response),
       )
@@ -108,16 +117,11 @@ export class HttpPort {
     // read from a node:net socket.
     const hasSocketPath = isNode && limits.hasDirectRoute !== false && limits.hasSocketPath !== false
     const socketPath = hasSocketPath ? new SocketPath(server, event, this, limits) : undefined
-    if (socketPath !== undefined) this.#socketPaths.push(socketPath)
+    if (socketPath !== undefined) this.#socketPaths.set(server, socketPath)
     else server.on(event, (socket: Socket) => socket.destroyed || this.openConnections.add(socket))
     server.on('clientError', ({ code }: NodeJS.ErrnoException, socket) =>
       this.openConnections.fail(socket as Socket, code ?? ''),
     )
-    // Replace Node's implementation, which cuts off partly sent responses and keeps connections that never sent a byte.
-    server.closeIdleConnections = () => {
-      socketPath?.closeIdle()
-      this.openConnections.closeIdle()
-    }
     server.setTimeout(limits.idleTimeoutMs)
     this.#limitConnections(server, event)
     return server
@@ -165,17 +169,15 @@ export class HttpPort {
     return this.#prepared
   }
 
-  get isClosing(): boolean {
-    return this.#closed !== undefined
-  }
-
   async connections(): Promise<number> {
     const counts = await Promise.all(this.#servers.map((server) => promisify(server.getConnections).call(server)))
     return counts.reduce((sum, count) => sum + count, 0)
   }
 
-  async listen(port: number, host: string, tls?: NodeCertificate): Promise<AddressInfo> {
-    const server = this.#createServer(tls).listen({ port, host, backlog: listenBacklog })
+  async listen(port: number, host: string, tls?: NodeCertificate, socket?: ListeningSocket): Promise<AddressInfo> {
+    const server = this.#createServer(tls)
+    if (socket === undefined) server.listen({ port, host, backlog: listenBacklog })
+    else server.listen(socket, listenBacklog)
     this.#servers.push(server)
     await once(server, 'listening')
     // Accepting a connection can fail later (EMFILE). Open connections are not affected.
@@ -184,19 +186,13 @@ export class HttpPort {
   }
 
   /**
-   * Stops accepting requests and closes the connections. Running requests get up to `drainMs` to finish. A second call
-   * with 0 closes all connections immediately.
+   * Stops listening and closes the connections, within `drainMs`. A second call with 0 closes all connections
+   * immediately. See docs/operations/configuration.md#stopping.
    */
   async close(drainMs: number): Promise<void> {
-    const closeAll = () => {
-      for (const server of this.#servers) server.closeAllConnections()
-      for (const socketPath of this.#socketPaths) socketPath.closeAll()
-    }
-    this.#options.onClose()
-    for (const stream of this.openStreams) stream.abort()
-    if (this.isClosing && drainMs === 0) closeAll()
-    const drainTimer = setTimeout(closeAll, drainMs)
-    this.#closed ??= Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))))
+    if (this.#closed !== undefined && drainMs === 0) this.#cutOff.abort()
+    const drainTimer = setTimeout(() => this.#cutOff.abort(), drainMs)
+    this.#closed ??= this.#drain(drainMs)
     await this.#closed
     clearTimeout(drainTimer)
     void leakCheck.expectZero?.('the HTTP port', () => ({
@@ -204,5 +200,35 @@ export class HttpPort {
       responseBytes: this.responseBudget.used,
       streams: this.openStreams.size,
     }))
+  }
+
+  async #drain(drainMs: number): Promise<void> {
+    const { signal } = this.#cutOff
+    const graceMs = closeGraceMs(this.#limits, drainMs)
+    if (graceMs > 0) {
+      // Responses keep their connections open until the listeners are closed, or clients would reconnect just then.
+      await this.#balancer.untilAvoided(drainMs / 2, signal)
+      await untilAccepted(this.#servers, graceMs)
+    }
+    this.isClosing = this.openConnections.isClosing = true
+    const closed = this.#servers.map((server) => closeServer(server, () => this.#idleConnections(server), graceMs))
+    this.#options.onClose()
+    for (const stream of this.openStreams) stream.abort()
+    if (signal.aborted) this.#closeAll()
+    else signal.addEventListener('abort', () => this.#closeAll())
+    await Promise.all(closed)
+  }
+
+  #idleConnections(server: Server): Closable[] {
+    const onSocketPath = this.#socketPaths.get(server)?.idle() ?? []
+    return [...pendingHandshakes(server), ...onSocketPath, ...this.openConnections.idle()]
+  }
+
+  #closeAll(): void {
+    for (const server of this.#servers) {
+      for (const socket of pendingHandshakes(server)) socket.destroy()
+      server.closeAllConnections()
+      this.#socketPaths.get(server)?.closeAll()
+    }
   }
 }

@@ -12,6 +12,9 @@ export interface CheckOptions {
   probes: NodeProbes
 }
 
+/** A stopping node ends the running requests of these routes, so it starts no new ones. */
+const endlessRoutes = new Set(['/api/v1/changes', '/api/v1/kv/batch/clear', '/page/events'])
+
 /**
  * The checks that every request must pass before its body is read, shared by Fastify and `DirectRoute`. They throw
  * `RequestError` and have no side effects.
@@ -26,11 +29,11 @@ export class RequestChecks {
   }
 
   /**
-   * Rejects the request if the node is stopping, or if its host or origin is not allowed. `target` is the unmodified
+   * Rejects the request if it would hold up a stop, or if its host or origin is not allowed. `target` is the unmodified
    * target from the request line.
    */
   checkAccess(request: RequestHead, target: string, route: string): void {
-    if (this.#port.isClosing)
+    if (this.#port.isClosing && endlessRoutes.has(route))
       throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
     const host = requestedHost(request, target)
     if (host === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'an HTTP/1.1 request has one Host header')

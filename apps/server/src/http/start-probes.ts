@@ -1,3 +1,4 @@
+import cluster from 'node:cluster'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import { type Cancel, every } from '@caskade/engine/internal'
@@ -8,8 +9,10 @@ import { portsToOpen } from '../config/tls-config.js'
 import type { ConnectionBudget } from '../connections/connection-budget.js'
 import type { Logger } from '../log.js'
 import { isNode } from '../node-flags.js'
+import { pendingHandshakes } from '../tls/handshake-guard.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
+import { closeGraceMs, closeServer, type ListeningSocket } from './graceful-close.js'
 import { closeLingering } from './lingering-close.js'
 import { readiness } from './readiness-response.js'
 import { hasBody } from './request-headers.js'
@@ -32,7 +35,8 @@ export class StartProbes {
   readonly #cancelWarning: Cancel
   readonly #certificate: NodeCertificate | undefined
   readonly #budget: ConnectionBudget | undefined
-  readonly #servers: Server[] = []
+  /** Keyed by port. */
+  readonly #servers = new Map<number, Server>()
   #reason = 'it opens its data directory'
 
   constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate, budget?: ConnectionBudget) {
@@ -51,14 +55,14 @@ export class StartProbes {
   }
 
   #listen(): void {
-    if (this.#servers.length > 0) return
+    if (this.#servers.size > 0) return
     const { plain, tls } = portsToOpen(this.#config)
     if (plain?.httpPort) this.#listenAt(plain.httpPort, createServer())
     if (tls?.httpPort) this.#listenAt(tls.httpPort, this.#certificate!.serve(createHttpsServer))
   }
 
   #listenAt(port: number, server: Server): void {
-    this.#servers.push(server)
+    this.#servers.set(port, server)
     server.maxConnections = this.#config.maxClients
     // Admit no connection for long, because it is not yet known how many files the store needs.
     if (isNode) this.#budget?.watch(server, 0)
@@ -81,7 +85,9 @@ export class StartProbes {
     // node:http calls `destroySoon` after the response, when an upload may still be arriving. Discard that input before
     // closing, so that the client gets the response instead of a reset.
     if (hasBody(request.headers)) socket.destroySoon = () => closeLingering(socket, httpLimits, request)
-    response.writeHead(path === '/livez' || isStream ? 200 : 503, {
+    // A 503 does not tell a proxy that nothing was applied, so deploy/nginx.conf asks for a status that does.
+    const refusal = request.headers['x-starting-status'] === '429' ? 429 : 503
+    response.writeHead(path === '/livez' || isStream ? 200 : refusal, {
       'content-type': isStream ? eventsType : 'application/json; charset=utf-8',
       'cache-control': 'no-store',
       connection: 'close',
@@ -89,14 +95,36 @@ export class StartProbes {
     response.end(isStream ? retryStream(json) : json)
   }
 
-  /** Stops the probe servers, so that the node can open the ports. */
-  async close(): Promise<void> {
+  /**
+   * Frees a port for the node's real server, which must listen at once on the returned socket, if there is one. Closing
+   * that socket would reset the connections in its queue. Accepted connections still get a response for a while.
+   */
+  async release(port: number): Promise<ListeningSocket | undefined> {
+    const server = this.#servers.get(port) as (Server & { _handle: object | null }) | undefined
+    // Under Bun and Deno, and in a worker of node:cluster, a server has no socket of its own to pass on.
+    if (!server?.listening || !isNode || !cluster.isPrimary) {
+      await this.#close([port], 0)
+      return undefined
+    }
+    const handle = server._handle!
+    server._handle = null
+    void this.#close([port], closeGraceMs({ ...httpLimits, ...this.#config.httpLimits }, this.#config.drainMs))
+    return { handle }
+  }
+
+  close(): Promise<void> {
+    return this.#close([...this.#servers.keys()], 0)
+  }
+
+  async #close(ports: number[], graceMs: number): Promise<void> {
     this.#cancelOpening?.()
     this.#cancelWarning?.()
-    for (const server of this.#servers.splice(0)) {
-      const closed = new Promise((resolve) => server.close(resolve))
-      server.closeAllConnections()
-      await closed
+    for (const port of ports) {
+      const server = this.#servers.get(port)
+      if (server === undefined) continue
+      this.#servers.delete(port)
+      const served = { destroy: () => server.closeAllConnections() }
+      await closeServer(server, () => [served, ...pendingHandshakes(server)], graceMs)
     }
   }
 }

@@ -6,7 +6,11 @@ import { caskadePath, Program } from './server-process.js'
 import { testNode } from './test-node.js'
 
 // This process's environment without the `CASKADE_*` variables of the user who runs the tests.
-const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('CASKADE_')))
+const environment = Object.fromEntries(
+  Object.entries(process.env).filter(
+    ([name]) => !name.startsWith('CASKADE_') || name === 'CASKADE_TEST_CLOSE_GRACE_MS',
+  ),
+)
 
 export interface CommandResult {
   code: number | null

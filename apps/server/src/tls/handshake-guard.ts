@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net'
+import type { Socket, Server as TcpServer } from 'node:net'
 import type { Server, TLSSocket } from 'node:tls'
 
 /** Reasons for failed handshakes, by OpenSSL or Node.js error code. The first match applies. */
@@ -25,6 +25,11 @@ const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code
 /** Returns the underlying TCP socket, which the server's 'connection' event delivered. */
 export const tcpOf = (socket: Socket): Socket => (socket as { _parent?: Socket })._parent ?? socket
 
+const pendingOfServer = new WeakMap<TcpServer, ReadonlySet<Socket>>()
+
+/** The TCP sockets of a server whose TLS handshakes are not complete. */
+export const pendingHandshakes = (server: TcpServer): Iterable<Socket> => pendingOfServer.get(server) ?? []
+
 /**
  * Manages the connections of a TLS port until their handshakes complete. It closes the oldest pending connection when
  * there are more than `handshakesMax`, closes all pending ones when the port closes, and reports failed handshakes to
@@ -36,6 +41,7 @@ export function guardHandshakes(
   refused: (reason: string, fields: { address?: string; port?: number; code: string }) => void,
 ): void {
   const pending = new Set<Socket>()
+  pendingOfServer.set(server, pending)
   const remoteAddresses = new WeakMap<Socket, { address?: string; port?: number }>()
   const refuse = (socket: TLSSocket, code: string) => {
     // Do not report resets, which health checks cause by connecting without a handshake.
@@ -59,6 +65,8 @@ export function guardHandshakes(
   server.prependListener('tlsClientError', ({ code = '' }: NodeJS.ErrnoException, socket: TLSSocket) =>
     refuse(socket, code === 'ECONNRESET' && socket.authorizationError ? String(socket.authorizationError) : code),
   )
+  // HTTP ports close their pending connections themselves, after a grace period.
+  if ('closeIdleConnections' in server) return
   const close = server.close.bind(server)
   server.close = (callback) => {
     for (const socket of pending) socket.destroy()

@@ -117,9 +117,9 @@ export class SocketConnection {
     if (this.#isBusy || socket.destroyed) return
     if (socket.isPaused()) socket.resume()
     const pending = this.#pending
-    const { parser, port } = this.#path
+    const { parser } = this.#path
     if (pending === undefined) {
-      if (socket.readableEnded || port.isClosing) socket.destroySoon()
+      if (socket.readableEnded) socket.destroySoon()
     } else if (pending.length > parser.input.length) this.#delegate('size')
     else this.#serve(pending.copy(parser.input))
   }
@@ -265,8 +265,7 @@ export class SocketConnection {
   checkTimeouts(nowMs: number): void {
     if (this.#waitingSinceMs === undefined || this.#isBusy) return
     const { limits, port } = this.#path
-    // While the node is stopping, do not hand a request to node:http if its headers were already accepted. node:http
-    // would run the checks again, and reject the request because of the shutdown.
+    // While the node is stopping, only its drain time limits a request whose headers were accepted.
     if (port.isClosing && this.#admitted !== undefined) return
     const waitedMs = nowMs - this.#waitingSinceMs
     const delegateAfterMs = this.#pending === undefined ? limits.headersTimeoutMs : limits.checkIntervalMs
@@ -277,9 +276,9 @@ export class SocketConnection {
       port.openConnections.fail(bridge as unknown as Socket, 'ERR_HTTP_REQUEST_TIMEOUT')
   }
 
-  /** Closes the connection if it is idle. If node:http is serving it, `Connections` closes it instead. */
-  closeIfIdle(): void {
-    if (this.#bridge === undefined && this.#pending === undefined && !this.#isBusy) this.destroy()
+  /** Whether no request is running or arriving. While node:http serves the connection, `Connections` knows that. */
+  get isIdle(): boolean {
+    return this.#bridge === undefined && this.#pending === undefined && !this.#isBusy
   }
 
   destroy(): void {

@@ -222,7 +222,7 @@ describe.each([true, false])('with the socket path: %s', (hasSocketPath) => {
     const closed = node.close()
     await Promise.all([untilClosing(node.http.port), silent!.closed, idle!.closed])
     await begun!.send(get.slice(20))
-    expect(await begun!.responses(1)).toEqual([503])
+    expect(await begun!.responses(1)).toEqual([404])
     await closed
   })
 })

@@ -51,8 +51,8 @@ export class SocketPath {
     server.once('close', () => clearInterval(timer))
   }
 
-  closeIdle(): void {
-    for (const connection of this.#connections) connection.closeIfIdle()
+  idle(): SocketConnection[] {
+    return [...this.#connections].filter(({ isIdle }) => isIdle)
   }
 
   closeAll(): void {
