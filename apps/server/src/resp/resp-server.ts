@@ -396,7 +396,7 @@ export class RespServer {
       clientBytes: this.#node.clientBytes,
       sessions: this.#node.sessions.size,
       blockedClients: this.#node.waiters.blocked.size,
-      trackedKeys: this.#node.tracking.keyCount,
+      trackingClients: this.#node.tracking.clients.size,
     }))
   }
 

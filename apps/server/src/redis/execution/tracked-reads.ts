@@ -20,7 +20,7 @@ function accepted(session: Session, args: CommandArguments): QueuedCommand | und
 /** Whether the command must wait for `subscribeAhead`. */
 export function needsSubscription(session: Session, args: CommandArguments): boolean {
   const { tracking, node } = session
-  const next = tracking!.hasWaited ? undefined : accepted(session, args)
+  const next = tracking!.hasWaited || !tracking!.tracksReads ? undefined : accepted(session, args)
   return next !== undefined && tracking!.keysToTrack(next).some((key) => node.tracking.needsSubscription(key))
 }
 

@@ -42,7 +42,7 @@ export class ClientTracking implements Reader {
   isReversed = false
   /** Whether the next command has waited for its subscriptions already. It then runs even if they have failed. */
   hasWaited = false
-  readonly keys: Set<string> = new Set()
+  keys: Set<string> = new Set()
   readonly #session: TrackingSession
   readonly #table: TrackingTable<ClientTracking>
   #user: object
@@ -67,7 +67,8 @@ export class ClientTracking implements Reader {
     this.#mustEmptyCache = false
   }
 
-  get #tracksReads(): boolean {
+  /** Whether the next command's reads are tracked. */
+  get tracksReads(): boolean {
     return (this.mode === 'optin') === this.isReversed
   }
 
@@ -81,7 +82,7 @@ export class ClientTracking implements Reader {
 
   /** Tracks the keys of a command that is about to run, also if a script calls it. */
   trackReads(queued: QueuedCommand): void {
-    if (this.#tracksReads && isCacheable(queued)) for (const key of declaredKeys(queued)) this.#table.track(this, key)
+    if (this.tracksReads && isCacheable(queued)) for (const key of declaredKeys(queued)) this.#table.track(this, key)
   }
 
   // Commands in a cluster
@@ -98,13 +99,14 @@ export class ClientTracking implements Reader {
 
   /** A script runs at a leader, where its reads are not tracked. Its declared keys stand in for them. */
   #readKeys(queued: QueuedCommand): string[] {
-    if (!this.#tracksReads) return []
+    if (!this.tracksReads) return []
     const reads = queued.command.script === undefined ? isCacheable(queued) : mayRead(this.#session.node, queued)
     return reads ? declaredKeys(queued) : []
   }
 
   /** Call it before a command's keys are read or written at other nodes. */
   beforeSubmit(next: QueuedCommand): void {
+    if (!this.tracksReads && this.keys.size === 0) return
     const commands = this.#commandsOf(next)
     // The leader would report the client's own write only after the reply, and the client could meanwhile read its
     // cache.

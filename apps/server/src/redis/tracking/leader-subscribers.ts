@@ -3,6 +3,7 @@ import { executedWrite } from '@caskade/cluster/internal'
 import { type Cancel, every } from '@caskade/engine/internal'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { Partitions } from '../../routing/partitions.js'
+import { sweepKeys } from './key-sweep.js'
 import type { KeyWatch, Watcher } from './key-watch.js'
 import {
   batchBytes,
@@ -119,11 +120,12 @@ export class LeaderSubscribers {
     const { size } = terms
     for (const [partition, term] of terms) if (this.#termOf(partition) !== term) terms.delete(partition)
     if (terms.size === size) return
-    for (const [key, partition] of keys) {
-      if (terms.has(partition)) continue
+    const lost: string[] = []
+    for (const [key, partition] of keys) if (!terms.has(partition)) lost.push(key)
+    sweepKeys(this.#partitions.runtime, lost, (key) => {
       this.#watch.remove(subscriber, key)
       subscriber.changed(key, 0)
-    }
+    })
   }
 
   #subscribe(node: number, id: string): void {
@@ -141,7 +143,7 @@ export class LeaderSubscribers {
   #unsubscribe(node: number): void {
     const subscriber = this.#subscribers.get(node)
     if (subscriber === undefined) return
-    for (const key of subscriber.keys.keys()) this.#watch.remove(subscriber, key)
+    sweepKeys(this.#partitions.runtime, subscriber.keys.keys(), (key) => this.#watch.remove(subscriber, key))
     this.#subscribers.delete(node)
     if (this.#subscribers.size > 0) return
     this.#partitions.onExecuted = undefined

@@ -2,6 +2,7 @@ import { type Cancel, every, invariant } from '@caskade/engine/internal'
 import type { Router } from '../../routing/router.js'
 import { writeLayoutOf, writeSiteOf } from '../../routing/write-sites.js'
 import type { RespLimits } from '../resp-limits.js'
+import { sweepKeys } from './key-sweep.js'
 import { KeyWatch, type Watcher } from './key-watch.js'
 import { LeaderSubscribers } from './leader-subscribers.js'
 import { type Batch, Subscription } from './subscription.js'
@@ -17,8 +18,8 @@ const readBytes = 100
 export interface Reader {
   readonly id: number
   readonly noLoop: boolean
-  /** The keys that the table tracks for this client. Only the table changes this set. */
-  readonly keys: Set<string>
+  /** The keys that the table tracks for this client. Only the table changes or replaces this set. */
+  keys: Set<string>
   /** Tells the client to drop the key from its cache, or all keys if `key` is `undefined`. */
   invalidate(key: string | undefined): void
 }
@@ -31,7 +32,8 @@ interface Source {
 
 interface TrackedKey {
   readonly source: Source
-  readonly readers: Set<Reader>
+  /** The clients that have read the key, by their `keys`. An entry is obsolete once that set has been replaced. */
+  readonly readers: Map<Set<string>, Reader>
   /** The request that asks the key's leader to watch it. */
   readonly batch: Batch | undefined
 }
@@ -82,7 +84,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   }
 
   addClient(client: Client): void {
-    if (this.clients.size === 0) {
+    if (this.#stopTimer === undefined) {
       this.#layout = writeLayoutOf(this.#router.partitions)
       this.#stopTimer = every(this.#router.runtime, pollMs, () => this.#poll())
     }
@@ -92,12 +94,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   removeClient(client: Client): void {
     this.untrackAll(client)
     this.clients.delete(client)
-    if (this.clients.size > 0) return
-    this.#invalidateEach(this.#keys.keys())
-    this.#leaders.clear()
-    this.#stopTimer!()
-    const counts = [this.#keyBytes, this.readCount]
-    invariant(counts[0] === 0 && counts[1] === 0, 'an empty tracking table must count nothing, but has %s', `${counts}`)
+    if (this.clients.size === 0) this.#invalidateEach()
   }
 
   /** Runs a command on a standalone node, and attributes its writes to the client. */
@@ -138,22 +135,28 @@ export class TrackingTable<Client extends Reader = Reader> {
     const tracked = this.#keys.get(key)
     if (tracked === undefined || tracked.batch?.isConfirmed === false) return void reader.invalidate(key)
     if (reader.keys.has(key)) return
-    tracked.readers.add(reader)
+    tracked.readers.set(reader.keys, reader)
     reader.keys.add(key)
     this.readCount++
     this.#trim()
   }
 
   untrack(reader: Reader, key: string): void {
-    if (!reader.keys.delete(key)) return
-    const { readers } = this.#keys.get(key)!
-    readers.delete(reader)
-    this.readCount--
-    if (readers.size === 0) this.#delete(key)
+    this.#removeRead(reader.keys, key)
   }
 
   untrackAll(reader: Reader): void {
-    for (const key of reader.keys) this.untrack(reader, key)
+    const { keys } = reader
+    reader.keys = new Set()
+    sweepKeys(this.#router.runtime, keys, (key) => this.#removeRead(keys, key))
+  }
+
+  #removeRead(keys: Set<string>, key: string): void {
+    if (!keys.delete(key)) return
+    const { readers } = this.#keys.get(key)!
+    readers.delete(keys)
+    this.readCount--
+    if (readers.size === 0) this.#delete(key)
   }
 
   /** Tells all clients to empty their caches, as for FLUSHALL. */
@@ -165,7 +168,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   }
 
   #add(key: string, source: Source, batch: Batch | undefined): void {
-    this.#keys.set(key, { source, readers: new Set(), batch })
+    this.#keys.set(key, { source, readers: new Map(), batch })
     source.keys.add(key)
     this.#keyBytes += key.length + trackedKeyBytes
     this.#trim()
@@ -190,17 +193,17 @@ export class TrackingTable<Client extends Reader = Reader> {
 
   /** Invalidates the key for all readers, except for the client `writer` if it has set NOLOOP. */
   #invalidate(key: string, writer = 0): void {
-    const { readers } = this.#keys.get(key)!
-    if (readers.size === 0) this.#delete(key)
-    for (const reader of readers) {
+    const readers = this.#keys.get(key)?.readers
+    if (readers?.size === 0) this.#delete(key)
+    for (const [keys, reader] of readers ?? []) {
       if (reader.id === writer && reader.noLoop) continue
-      this.untrack(reader, key)
-      reader.invalidate(key)
+      this.#removeRead(keys, key)
+      if (keys === reader.keys) reader.invalidate(key)
     }
   }
 
-  #invalidateEach(keys: Iterable<string>): void {
-    for (const key of keys) this.#invalidate(key)
+  #invalidateEach(): void {
+    sweepKeys(this.#router.runtime, [...this.#keys.keys()], (key) => this.#invalidate(key))
   }
 
   #isAbove(fraction: number): boolean {
@@ -224,8 +227,8 @@ export class TrackingTable<Client extends Reader = Reader> {
     const subscription = new Subscription(this.#router.partitions!, leader, {
       changed: (key, writer) => this.#changed(source, key, writer),
       failed: () => {
-        if (this.#leaders.get(leader) === source) this.#leaders.delete(leader)
-        for (const key of source.keys) this.#changed(source, key, 0)
+        this.#leaders.delete(leader)
+        sweepKeys(this.#router.runtime, source.keys, (key) => this.#changed(source, key, 0))
       },
     })
     const source = { keys: new Set<string>(), subscription }
@@ -235,11 +238,16 @@ export class TrackingTable<Client extends Reader = Reader> {
 
   #poll(): void {
     const layout = writeLayoutOf(this.#router.partitions)
-    if (layout !== this.#layout) this.#invalidateEach(this.#keys.keys())
+    if (layout !== this.#layout) this.#invalidateEach()
     this.#layout = layout
     this.#trim()
     for (const [leader, { keys, subscription }] of this.#leaders)
       if (keys.size > 0) subscription.poll()
       else if (subscription.isIdle) this.#leaders.delete(leader)
+    if (this.clients.size + this.#keys.size + this.#leaders.size > 0) return
+    this.#stopTimer!()
+    this.#stopTimer = undefined
+    const bytes = this.#keyBytes + this.readCount * readBytes
+    invariant(bytes === 0, 'an empty tracking table must use no memory, but counts %s bytes', bytes)
   }
 }

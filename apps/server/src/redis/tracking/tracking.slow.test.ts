@@ -242,6 +242,16 @@ describe.each(routes)('$route', ({ node, other }) => {
     await writer.last(`SET ${keys[4]} 1`)
   })
 
+  test('many keys are dropped over several turns, and are tracked again meanwhile', async () => {
+    const { pipeline, all, last, writer, until } = await connect()
+    const keys = Array.from({ length: 9000 }, newKey)
+    await pipeline(['MGET', ...keys])
+    await all('CLIENT TRACKING OFF', 'CLIENT TRACKING ON', `GET ${keys.at(-1)}`)
+    await writer.all(`SET ${keys.at(-2)} 1`, `SET ${keys.at(-1)} 1`)
+    expect(await until(keys.at(-1)!)).toEqual([keys.at(-1)])
+    await expect.poll(() => last('INFO stats')).toContain('tracking_total_keys:0 tracking_total_items:0')
+  })
+
   test('pipelined reads under concurrent writes leave no old value in the cache', async () => {
     const { client, writer, last } = await connect()
     const random = new SeededRandom(1)
