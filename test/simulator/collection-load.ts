@@ -128,8 +128,8 @@ export class CollectionLoad {
       const elements = count === 0 ? [] : elementsIn(reply ?? '')
       this.#popped.push(...elements)
       if (isBlocking && elements.length > 0) this.#counts.blockingPops++
-      // A blocking pop learns its reply as long as its own node lives.
-      if (isBlocking ? reply === undefined : isUnknown(reply)) {
+      // A blocking pop learns its reply as long as its own node lives and is not isolated.
+      if (reply === undefined || (isUnknown(reply) && (!isBlocking || server.router.partitions!.isInMinority))) {
         this.#mayBeLost += count
         this.#counts.unknownPops++
       }

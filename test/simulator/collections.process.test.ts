@@ -55,7 +55,7 @@ const bugs = [
     name: 'a pop with an unknown outcome is just tried again',
     bug: { file: 'run-once.js', text: 'if (response.reply.length > 1)', instead: 'if (false)' },
     violation: 'never popped',
-    seed: 1,
+    seed: 12,
     faults: ['partition-one-way'],
   },
   {
