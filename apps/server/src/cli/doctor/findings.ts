@@ -75,7 +75,7 @@ function* slotMapFindings(checkups: readonly Checkup[]): Generator<Finding> {
   if (times.length === 0) return
   const day = new Date(Math.max(...times)).toISOString().slice(0, 10)
   yield warning(
-    `rueidis or valkey-go uses the Redis port in cluster mode, where it panics at MGET across slots, and SCAN returns the keys of one node. Last seen on ${day}.`,
+    `rueidis or valkey-go uses the Redis port in cluster mode, where it panics at MGET across slots, and SCAN can miss the keys of other nodes. Last seen on ${day}.`,
     'Set ForceSingleClient in the program, or start all nodes with --resp-slot-map off. Give programs that need cluster mode, or have several addresses, the cluster client port first.',
   )
 }
