@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { RespClient } from '@caskade/loadgen/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -50,4 +53,26 @@ test('haproxy sends plain clients to the nodes that are ready', async ({ skip })
   await until(() => expect(haproxy.log).toMatch(/'redis' has no server available/))
   await until(async () => expect(await reached()).toEqual([3]))
   await until(async () => expect((await get('/readyz')).status).toBe(503))
+})
+
+const late = 'the event loop is 900 ms late (limit 500 ms)'
+
+test.for([
+  { reasons: ['the node is draining', late], state: 'NOLB' },
+  { reasons: [late], state: 'NOLB' },
+  { reasons: ['the node is cut off from the majority', late], state: 'DOWN' },
+])('haproxy tells a node with $reasons that it is $state', async ({ reasons, state }, { skip }) => {
+  skip(!hasHaproxy, 'it needs haproxy')
+  const states: string[] = []
+  const server = createServer(({ url, headers }, response) => {
+    if (url === '/readyz') states.push(String(headers['x-haproxy-server-state']))
+    response.writeHead(url === '/readyz' ? 503 : 200).end(JSON.stringify({ status: 'not ready', reasons }))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const { port } = server.address() as AddressInfo
+  await startHaproxy(Array(3).fill({ resp: port, http: port }), password)
+  // Three failed checks of each of the three servers would mark it as down.
+  await until(() => expect(states.length).toBeGreaterThan(15))
+  await until(() => expect(states.slice(-3)).toEqual(Array(3).fill(expect.stringMatching(`^${state};`))))
 })
