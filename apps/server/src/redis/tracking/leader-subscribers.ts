@@ -14,7 +14,19 @@ import {
 } from './tracking-format.js'
 
 /** Time without a request after which a leader drops a subscription. */
-const subscriptionTtlMs = 3000
+const subscriptionTtlMs = 10_000
+/**
+ * Time for which a leader may lack its lease before its keys count as changed. If it regains the lease without an
+ * interruption of its leadership, as after a long garbage collection, no other node can have accepted a write.
+ */
+const leaseGraceMs = 750
+
+interface Leadership {
+  /** The result of `leadsSince`. */
+  readonly term: number
+  /** When a request first found the lease missing, or `undefined` if the latest request found it. */
+  leaseMissedAtMs?: number | undefined
+}
 
 /** A leader's state for one node's subscription. */
 class Subscriber implements Watcher {
@@ -25,8 +37,8 @@ class Subscriber implements Watcher {
   needsHint = false
   /** The partition of each watched key. */
   readonly keys = new Map<string, number>()
-  /** The result of `leadsSince` for each partition, when the watch of its keys began. */
-  readonly terms = new Map<number, number>()
+  /** This node's leadership of each partition with watched keys. */
+  readonly leaderships = new Map<number, Leadership>()
   /** The changes for the next response. */
   readonly changes = new Map<string, number>()
   readonly #hint: () => void
@@ -93,19 +105,21 @@ export class LeaderSubscribers {
     return subscriber.takeResponse()
   }
 
-  /** Identifies this node's current leadership of the partition. Returns 0 if another node may be leading it. */
-  #termOf(partition: number): number {
-    const { strong } = this.#partitions.node
-    return strong?.hasLease(partition) === true ? strong.leadsSince(partition) : 0
+  #stillLeads(partition: number, leadership: Leadership): boolean {
+    const { node, runtime } = this.#partitions
+    if (node.strong?.leadsSince(partition) !== leadership.term) return false
+    if (node.strong.hasLease(partition)) leadership.leaseMissedAtMs = undefined
+    else leadership.leaseMissedAtMs ??= runtime.nowMs()
+    return runtime.nowMs() - (leadership.leaseMissedAtMs ?? Number.POSITIVE_INFINITY) < leaseGraceMs
   }
 
   #add(subscriber: Subscriber, key: string): void {
     const partition = this.#partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
-    const term = this.#termOf(partition)
+    const term = this.#partitions.node.strong?.leadsSince(partition) ?? 0
     if (term === 0) return void subscriber.changed(key, 0)
     // The node asks only for keys that it does not track, so an unsent change is of no use to it.
     subscriber.changes.delete(key)
-    subscriber.terms.set(partition, term)
+    if (!subscriber.leaderships.has(partition)) subscriber.leaderships.set(partition, { term })
     subscriber.keys.set(key, partition)
     this.#watch.add(subscriber, key)
   }
@@ -116,12 +130,13 @@ export class LeaderSubscribers {
   }
 
   #dropLostPartitions(subscriber: Subscriber): void {
-    const { terms, keys } = subscriber
-    const { size } = terms
-    for (const [partition, term] of terms) if (this.#termOf(partition) !== term) terms.delete(partition)
-    if (terms.size === size) return
+    const { leaderships, keys } = subscriber
+    const { size } = leaderships
+    for (const [partition, leadership] of leaderships)
+      if (!this.#stillLeads(partition, leadership)) leaderships.delete(partition)
+    if (leaderships.size === size) return
     const lost: string[] = []
-    for (const [key, partition] of keys) if (!terms.has(partition)) lost.push(key)
+    for (const [key, partition] of keys) if (!leaderships.has(partition)) lost.push(key)
     sweepKeys(this.#partitions.runtime, lost, (key) => {
       this.#watch.remove(subscriber, key)
       subscriber.changed(key, 0)
@@ -133,7 +148,7 @@ export class LeaderSubscribers {
     this.#unsubscribe(node)
     if (this.#subscribers.size === 0) {
       partitions.onExecuted = this.#onExecuted
-      this.#stopTimer = every(partitions.runtime, subscriptionTtlMs / 3, () => this.#expire())
+      this.#stopTimer = every(partitions.runtime, subscriptionTtlMs / 4, () => this.#expire())
     }
     const hint: TrackingHint = { about: 'tracking-hint', leader: partitions.node.member }
     const sendHint = () => void partitions.callMember(node, hint)
