@@ -242,6 +242,15 @@ describe.each(routes)('$route', ({ node, other }) => {
     await writer.last(`SET ${keys[4]} 1`)
   })
 
+  test('keys that fill several messages between nodes are each invalidated once', async () => {
+    const { pipeline, writer, settled } = await connect()
+    const keys = Array.from({ length: 70 }, () => newKey().padEnd(10_000, '.'))
+    await pipeline(['MGET', ...keys])
+    expect(await settled()).toEqual([])
+    await writer.raw.call('MSET', ...keys.flatMap((key) => [key, '1']))
+    expect(await settled()).toEqual(keys)
+  })
+
   test('many keys are dropped over several turns, and are tracked again meanwhile', async () => {
     const { pipeline, all, last, writer, until } = await connect()
     const keys = Array.from({ length: 9000 }, newKey)
@@ -301,6 +310,8 @@ test('options are checked, and reported', async () => {
     ['HELLO 2', /^-ERR RESP2 cannot carry invalidations/],
     ['CLIENT TRACKING ON', '+OK'],
     ['CLIENT TRACKINGINFO', '%3 flags ~1 on redirect :0 prefixes *0'],
+    ['CLIENT TRACKING ON OPTOUT', '+OK'],
+    ['CLIENT HELP', /TRACKING \(ON\|OFF\)/],
     ['RESET', '+RESET'],
     ['CLIENT GETREDIR', ':-1'],
   ] as const)
