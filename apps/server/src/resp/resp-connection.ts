@@ -646,6 +646,7 @@ export class RespConnection implements SessionLink {
     if (this.#ended) return
     this.#out.protocol = this.session.protocol
     this.#node.lastMonotonicMs = this.#node.monotonic()
+    this.session.tracking?.flush()
     if (this.session.subscriber !== undefined) this.#out.raw(this.session.subscriber.take())
     const { errors, length: start } = this.#out
     reply(this.#out)

@@ -208,8 +208,8 @@ export class SimulatedServer {
    */
   trackingClient(id: number, noLoop: boolean, receive: (text: string) => void): (argv: readonly string[]) => void {
     const node = this.#node
-    const subscriber = { receive: (messages: Uint8Array) => receive(keyName(messages)) }
-    const tracking = Object.assign(new ClientTracking({ id, user: this, subscriber, node }), { noLoop })
+    const subscriber = { append: (messages: Uint8Array) => receive(keyName(messages)) }
+    const tracking = Object.assign(new ClientTracking({ id, user: node.users.default, subscriber, node }), { noLoop })
     const run = async (argv: readonly string[]): Promise<string> => {
       const args = argumentsOf(argv)
       const next = { command: findCommand(node, args)!, args, database: 0 }

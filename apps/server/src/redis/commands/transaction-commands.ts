@@ -221,6 +221,7 @@ function execInCluster(session: Session, args: CommandArguments, out: ReplyWrite
   const { queue } = transaction
   const refusal = refusalInCluster(session, queue)
   if (refusal !== undefined) {
+    session.tracking?.discardReads()
     session.endTransaction()
     out.error(execAbort(refusal))
     return undefined
@@ -265,6 +266,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
       session.tracking?.noLoop === true ? session.id : undefined,
     )
     replies = decodeReplies(reply)
+    if (replies === undefined) session.tracking?.discardReads()
     if (!session.closed) session.setPendingBytes(bytes + reply.length)
   } catch (error) {
     // On CASKADE_TOO_LARGE, the leader has rolled back the transaction, and the error message is its reply.

@@ -74,7 +74,7 @@ function runAccepted(
     return runAsync(session, command, run, args, out)
   }
   const timeoutMs = command.blocking && blockingMs(command, args)
-  if (isInCluster && timeoutMs !== undefined) return blockInCluster(session, command, args, timeoutMs)
+  if (isInCluster && timeoutMs !== undefined) return block(session, command, args, timeoutMs)
   const { loader } = node.store
   if (!isInCluster && loader?.isNeeded === true) runOrLoad(loader, session, command, args, out)
   else runCommand(session, command, args, out)
@@ -113,18 +113,13 @@ function failure({ node }: Session, { fullName }: Command, error: unknown): Repl
   return (out) => out.error(message)
 }
 
-const block = (session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> =>
-  session.node.waiters
-    .wait(session, command, args.clone(), timeoutMs)
-    .catch((error: unknown) => failure(session, command, error))
-
-/** A read that blocks cannot be tracked, because its keys may change while it waits. */
-function blockInCluster(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
+function block(session: Session, command: Command, args: CommandArguments, timeoutMs: number): Promise<Reply> {
   const { tracking, database } = session
-  const blocked = block(session, command, args, timeoutMs)
-  if (tracking === undefined) return blocked
-  const read = { command, args: args.clone(), database }
-  return blocked.finally(() => tracking.afterRead(read))
+  const own = args.clone()
+  const blocked = session.node.waiters
+    .wait(session, command, own, timeoutMs)
+    .catch((error: unknown) => failure(session, command, error))
+  return tracking === undefined ? blocked : blocked.finally(() => tracking.afterBlock({ command, args: own, database }))
 }
 
 /** Starts loading the keys of a later pipelined command, while an earlier command waits for the disk. */

@@ -19,6 +19,7 @@ interface SubscribedClient {
   readonly id: number
   readonly protocol: 2 | 3
   readonly closed: boolean
+  readonly tracking?: { flush(): void } | undefined
   readonly link: { kill(): void; sendMessages(): void }
   readonly node: ClientMemory &
     EventLog & {
@@ -91,11 +92,14 @@ export class Subscriber {
     link.kill()
   }
 
-  /**
-   * Appends a message, either a RESP2 array or a MONITOR line, to the inbox. Closes the connection instead if the inbox
-   * is full.
-   */
+  /** Queues a message, either a RESP2 array or a MONITOR line, after the invalidations of earlier writes. */
   receive(message: Uint8Array): void {
+    this.session.tracking?.flush()
+    this.append(message)
+  }
+
+  /** Appends a message to the inbox. Closes the connection instead if the inbox is full. */
+  append(message: Uint8Array): void {
     const { node, link, protocol } = this.session
     const inbox = this.#inbox
     const { length } = inbox

@@ -16,8 +16,8 @@ export interface Script {
    * and only in a cluster.
    */
   keyUse?: KeyUse
-  /** Whether the script may call a read-only command. Computed on first use, and only for client tracking. */
-  mayRead?: boolean
+  /** The commands that the script calls, with `''` for a computed name. Found on first use by client tracking. */
+  calls?: readonly string[]
   /** The number of runs in the current second, for `KeySampler`. */
   readonly runs: { sinceMs: number; count: number }
 }

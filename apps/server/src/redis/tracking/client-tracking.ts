@@ -1,16 +1,22 @@
 import { databaseOfKey, databasePrefixes } from '@caskade/engine'
-import type { Runtime } from '@caskade/engine/internal'
+import type { Cancel } from '@caskade/engine/internal'
+import type { Router } from '../../routing/router.js'
 import type { Command, QueuedCommand } from '../command.js'
 import type { ScriptLookup } from '../scripts/undeclared-keys.js'
-import { declaredKeys, isCacheable, mayRead, writtenKeys } from './command-keys.js'
+import { declaredKeys, isCacheable, type ScriptUser, scriptReads, writtenKeys } from './command-keys.js'
 import type { Reader, TrackingTable } from './tracking-table.js'
 
 /** Size of a client's unsent invalidations above which it is told to empty its cache instead. */
 const pendingBytesMax = 1024 * 1024
 /** Estimated size of an invalidation, excluding its key. */
 const invalidationBytes = 40
+/**
+ * Time after which an invalidation that waits for a slow reply is also sent ahead of it. A node that can join a cluster
+ * uses `timeoutMsMin`, which has this default.
+ */
+const heldMsMax = 250
 const pushStart = '>2\r\n$10\r\ninvalidate\r\n'
-/** Stands in `#unanswered` for a command that may invalidate all keys. No tracked key is empty. */
+/** Stands for all keys. No tracked key is empty. */
 const allKeys = ''
 
 export type TrackingMode = 'plain' | 'optin' | 'optout'
@@ -18,13 +24,13 @@ export type TrackingMode = 'plain' | 'optin' | 'optout'
 /** The parts of a session that `ClientTracking` needs. */
 export interface TrackingSession {
   readonly id: number
-  readonly user: object
-  readonly transaction?: { readonly queue: readonly QueuedCommand[] } | undefined
+  readonly user: ScriptUser
+  readonly transaction?: { readonly queue: readonly QueuedCommand[]; readonly isAborted: boolean } | undefined
   /** Queues a push message, which the connection sends after the replies that it has written. */
-  readonly subscriber: { receive(message: Uint8Array): void } | undefined
+  readonly subscriber: { append(message: Uint8Array): void } | undefined
   readonly node: ScriptLookup & {
     readonly tracking: TrackingTable<ClientTracking>
-    readonly router: { readonly runtime: Runtime }
+    readonly router: Pick<Router, 'runtime' | 'partitions'>
   }
 }
 
@@ -45,13 +51,16 @@ export class ClientTracking implements Reader {
   keys: Set<string> = new Set()
   readonly #session: TrackingSession
   readonly #table: TrackingTable<ClientTracking>
-  #user: object
+  #user: ScriptUser
   /** The keys of the commands whose replies have not been written yet. */
   readonly #unanswered = new Set<string>()
   readonly #pending = new Set<string>()
   #pendingBytes = 0
   #mustEmptyCache = false
   #willSend = false
+  #cancelHeldTimer: Cancel | undefined
+  /** The keys that the latest `beforeSubmit` has begun to track. */
+  #newKeys: string[] = []
 
   constructor(session: TrackingSession) {
     this.id = session.id
@@ -93,19 +102,25 @@ export class ClientTracking implements Reader {
   }
 
   #commandsOf(next: QueuedCommand): readonly QueuedCommand[] {
-    const queue = this.#session.transaction?.queue
-    return queue === undefined ? [next] : next.command.name === 'exec' ? queue : []
+    const { transaction } = this.#session
+    if (transaction === undefined) return [next]
+    return next.command.name === 'exec' && !transaction.isAborted ? transaction.queue : []
   }
 
-  /** A script runs at a leader, where its reads are not tracked. Its declared keys stand in for them. */
+  /** A script runs at a leader, where its reads are not tracked, so its source must tell. */
+  #readsOf(queued: QueuedCommand): ReturnType<typeof scriptReads> {
+    if (!this.tracksReads) return 'none'
+    if (queued.command.script !== undefined) return scriptReads(this.#session.node, this.#session.user, queued)
+    return isCacheable(queued) ? 'declared' : 'none'
+  }
+
   #readKeys(queued: QueuedCommand): string[] {
-    if (!this.tracksReads) return []
-    const reads = queued.command.script === undefined ? isCacheable(queued) : mayRead(this.#session.node, queued)
-    return reads ? declaredKeys(queued) : []
+    return this.#readsOf(queued) === 'declared' ? declaredKeys(queued) : []
   }
 
   /** Call it before a command's keys are read or written at other nodes. */
   beforeSubmit(next: QueuedCommand): void {
+    if (this.#newKeys.length > 0) this.#newKeys = []
     if (!this.tracksReads && this.keys.size === 0) return
     const commands = this.#commandsOf(next)
     // The leader would report the client's own write only after the reply, and the client could meanwhile read its
@@ -114,8 +129,10 @@ export class ClientTracking implements Reader {
     for (const key of written) this.#invalidateAfterReply(key)
     for (const queued of commands) {
       const mayBeStale = queued.command.recordSpec?.versionNeeded(queued.args) !== undefined
+      if (this.#readsOf(queued) === 'any') this.#invalidateAfterReply(allKeys)
       for (const key of this.#readKeys(queued)) {
         this.#unanswered.add(key)
+        if (!this.keys.has(key) && !written.has(key) && !this.#pending.has(key)) this.#newKeys.push(key)
         if (mayBeStale || written.has(key)) this.#invalidateAfterReply(key)
         else this.#table.track(this, key)
       }
@@ -124,8 +141,17 @@ export class ClientTracking implements Reader {
 
   #invalidateAfterReply(key: string): void {
     this.#unanswered.add(key)
-    this.#table.untrack(this, key)
-    this.invalidate(key)
+    if (key === allKeys) this.#table.untrackAll(this)
+    else this.#table.untrack(this, key)
+    this.invalidate(key === allKeys ? undefined : key)
+  }
+
+  /** Call it if an EXEC has read nothing, because a watched key has changed. */
+  discardReads(): void {
+    for (const key of this.#newKeys) {
+      this.#table.untrack(this, key)
+      if (this.#pending.delete(key)) this.#pendingBytes -= key.length + invalidationBytes
+    }
   }
 
   /** Call it before a command that replies later. */
@@ -139,7 +165,14 @@ export class ClientTracking implements Reader {
    * followed CLIENT TRACKING or CLIENT CACHING inside MULTI.
    */
   afterRead(queued: QueuedCommand): void {
+    if (this.#readsOf(queued) === 'any') this.#invalidateAfterReply(allKeys)
     for (const key of this.#readKeys(queued)) if (!this.keys.has(key)) this.#invalidateAfterReply(key)
+  }
+
+  /** Call it when a command has stopped blocking, before its reply is written. */
+  afterBlock(queued: QueuedCommand): void {
+    for (const key of declaredKeys(queued)) this.#unanswered.add(key)
+    this.afterRead(queued)
   }
 
   /** Call it after each command, except one that will run again. */
@@ -159,44 +192,69 @@ export class ClientTracking implements Reader {
     }
     if (this.#willSend) return
     this.#willSend = true
-    this.#session.node.router.runtime.soon(() => {
+    const { runtime, partitions } = this.#session.node.router
+    runtime.soon(() => {
       this.#willSend = false
       this.#send()
+      if (this.#hasPending)
+        this.#cancelHeldTimer ??= runtime.after(partitions?.timeoutMsMin ?? heldMsMax, () => this.#sendHeld())
     })
+  }
+
+  get #hasPending(): boolean {
+    return this.#pending.size > 0 || this.#mustEmptyCache
+  }
+
+  /** Queues the invalidations so far that await no reply. Call it before anything else is sent to the client. */
+  flush(): void {
+    this.#table.watch.report()
+    this.#send()
   }
 
   /** Queues all invalidations so far as push messages. Call it when the replies to all commands have been written. */
   answered(): void {
-    this.#table.watch.report()
     if (this.#unanswered.size > 0) this.#unanswered.clear()
+    this.#cancelHeldTimer?.()
+    this.#cancelHeldTimer = undefined
     // A user must not learn of changes to the keys that the connection's previous user has read.
     if (this.#user !== this.#session.user) {
       this.#user = this.#session.user
       this.#mustEmptyCache ||= this.keys.size + this.#pending.size > 0
       this.#table.untrackAll(this)
     }
-    this.#send()
+    this.flush()
   }
 
   #send(): void {
-    if (this.#pending.size === 0 && !this.#mustEmptyCache) return
-    let messages = ''
+    if (!this.#hasPending) return
     if (this.#mustEmptyCache && this.#unanswered.size === 0) {
-      messages = `${pushStart}_\r\n`
       this.#mustEmptyCache = false
       this.#pending.clear()
       this.#pendingBytes = 0
+      return void this.#push([allKeys])
     }
-    for (const key of this.#pending) {
-      if (this.#unanswered.has(key)) continue
-      const name = withoutPrefix(key)
-      messages += `${pushStart}*1\r\n$${name.length}\r\n${name}\r\n`
+    const keys = [...this.#pending].filter((key) => !this.#unanswered.has(key))
+    for (const key of keys) {
       this.#pending.delete(key)
       this.#pendingBytes -= key.length + invalidationBytes
     }
-    if (messages !== '') this.#session.subscriber!.receive(Buffer.from(messages, 'latin1'))
+    this.#push(keys)
+  }
+
+  /** Sends copies of the invalidations that wait for a reply, because the client may have cached an earlier one. */
+  #sendHeld(): void {
+    this.#cancelHeldTimer = undefined
+    this.#push(this.#mustEmptyCache ? [allKeys] : [...this.#pending])
+  }
+
+  #push(keys: readonly string[]): void {
+    if (keys.length > 0) this.#session.subscriber!.append(Buffer.from(keys.map(invalidationOf).join(''), 'latin1'))
   }
 }
 
-const withoutPrefix = (key: string): string =>
-  key.charCodeAt(0) === 0 ? key.slice(databasePrefixes[databaseOfKey(Buffer.from(key, 'latin1'))]!.length) : key
+function invalidationOf(key: string): string {
+  if (key === allKeys) return `${pushStart}_\r\n`
+  const database = key.charCodeAt(0) === 0 ? databaseOfKey(Buffer.from(key, 'latin1')) : 0
+  const name = key.slice(databasePrefixes[database]!.length)
+  return `${pushStart}*1\r\n$${name.length}\r\n${name}\r\n`
+}

@@ -1,6 +1,6 @@
 import type { Runtime } from '@caskade/engine/internal'
 
-const keysPerTurn = 2000
+export const keysPerTurn = 2000
 
 /**
  * Calls `visit` for each key: for the first ones at once, and for the others in later event loop turns. Dropping a full

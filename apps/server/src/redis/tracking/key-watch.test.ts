@@ -17,7 +17,7 @@ function start(trackedBytesMax = defaultLimits.trackedBytesMax) {
   const put = (key: string, ttlMs = 0) =>
     store.putSync(bytes(key), bytes('value'), { expiresAt: ttlMs && runtime.wallMs() + ttlMs })
   const after = (ms: number) => runtime.advance(ms).then(() => reports.splice(0))
-  return { store, watch, a: a!, b: b!, put, after }
+  return { runtime, store, watch, a: a!, b: b!, put, after }
 }
 
 test('a range deletion reports the keys in its range, and the last report removes the listener', async () => {
@@ -29,6 +29,22 @@ test('a range deletion reports the keys in its range, and the last report remove
   await store.clear()
   expect(await after(1)).toEqual(['a: k1', 'a: k4'])
   expect(store.writeListener).toBeUndefined()
+})
+
+test.each(['a clear', 'expiry'])('the keys of %s are reported over several turns', async (cause) => {
+  const { runtime, store, watch, put, after } = start()
+  let [reported, turns] = [0, new Set<number>()]
+  let turn = 0
+  const watcher = { changed: () => void [reported++, turns.add(turn)] }
+  for (let i = 0; i < 5000; i++) {
+    put(`k${i}`, 1000)
+    watch.add(watcher, `k${i}`)
+  }
+  const { soon } = runtime
+  Object.assign(runtime, { soon: (task: () => void) => soon(() => [turn++, task()]) })
+  if (cause === 'a clear') await store.clear()
+  await after(1200)
+  expect([reported, turns.size, watch.size]).toEqual([5000, 3, 0])
 })
 
 test('above its memory limit, the watch reports its oldest keys', async () => {

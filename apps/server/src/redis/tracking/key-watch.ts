@@ -4,6 +4,7 @@ import { loadKeys } from '../../keyspace/key-loading.js'
 import { keyName } from '../../keyspace/keys.js'
 import { ExpirySchedule, groupMs } from '../pubsub/keyspace/expiry-schedule.js'
 import type { RespLimits } from '../resp-limits.js'
+import { keysPerTurn } from './key-sweep.js'
 
 /** Estimated memory of a watched key, excluding the key itself. */
 const watchedKeyBytes = 250
@@ -49,7 +50,13 @@ export class KeyWatch implements WriteListener {
   /** The watched keys, oldest first. */
   readonly #keys = new Map<string, WatchedKey>()
   readonly #expiries = new ExpirySchedule(Number.POSITIVE_INFINITY)
-  #changed: WatchedKey[] = []
+  /** The keys with unreported changes, oldest first. */
+  readonly #changed = new Set<WatchedKey>()
+  /** The keys that have expired, and have not been added to `#changed` yet. */
+  #expired: string[] = []
+  /** Number of keys that may still be reported before the next call of `#nextTurn`. */
+  #allowance = keysPerTurn
+  #willReport = false
   #bytes = 0
   #stopTimer: Cancel | undefined
 
@@ -83,12 +90,14 @@ export class KeyWatch implements WriteListener {
     if (watched.watchers.length === 0) this.#delete(watched)
   }
 
-  /** Tells the watchers of all changes so far. */
+  /** Tells the watchers of the changes so far. Beyond `keysPerTurn`, the others follow in later event loop turns. */
   report(): void {
-    if (this.#changed.length === 0) return
-    const changed = this.#changed
-    this.#changed = []
-    for (const watched of changed) {
+    if (this.#changed.size === 0) return
+    this.#reportSoon()
+    for (const watched of this.#changed) {
+      if (this.#allowance === 0) return
+      this.#allowance--
+      this.#changed.delete(watched)
       const { key, watchers, changes, attributed, writer } = watched
       const kept = attributed === changes ? writer : undefined
       Object.assign(watched, { changes: 0, attributed: 0, writer: undefined })
@@ -127,8 +136,24 @@ export class KeyWatch implements WriteListener {
   }
 
   #markChanged(watched: WatchedKey): void {
-    if (watched.changes++ > 0) return
-    if (this.#changed.push(watched) === 1) this.#runtime.soon(() => this.report())
+    if (watched.changes++ === 0) this.#changed.add(watched)
+    this.#reportSoon()
+  }
+
+  #reportSoon(): void {
+    if (!this.#willReport) this.#runtime.soon(() => this.#nextTurn())
+    this.#willReport = true
+  }
+
+  #nextTurn(): void {
+    this.#willReport = false
+    this.#allowance = keysPerTurn
+    for (const key of this.#expired.splice(-keysPerTurn)) {
+      const watched = this.#keys.get(key)
+      if (watched !== undefined) this.#markChanged(watched)
+    }
+    if (this.#expired.length > 0) this.#reportSoon()
+    this.report()
   }
 
   #readExpiry(watched: WatchedKey): void {
@@ -164,6 +189,8 @@ export class KeyWatch implements WriteListener {
 
   /** Reports the oldest keys as changed. It frees 2 % at a time, to amortize the search. */
   #evictOldest(): void {
+    // Keys that are marked already free their memory when they are reported.
+    if (this.#changed.size > 0) return
     let excess = this.#bytes - 0.98 * this.#limits.trackedBytesMax
     for (const watched of this.#keys.values()) {
       if (excess <= 0) break
@@ -176,7 +203,8 @@ export class KeyWatch implements WriteListener {
   #start(): void {
     this.#store.writeListener = this
     this.#stopTimer = every(this.#runtime, groupMs, () => {
-      for (const key of this.#expiries.due(this.#store.clock.now())) this.#markChanged(this.#keys.get(key)!)
+      if (this.#expired.length === 0) this.#expired = this.#expiries.due(this.#store.clock.now())
+      if (this.#expired.length > 0) this.#reportSoon()
     })
   }
 

@@ -1,6 +1,6 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand } from '@caskade/loadgen/testing'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
 import { createTestCluster, type TestCluster } from '../../test-cluster/index.js'
 import { clientOf } from '../../testing/api-client.js'
@@ -95,7 +95,7 @@ describe.each(routes)('$route', ({ node, other }) => {
     [`RPUSH KEY ${'element '.repeat(5000)}last`, 'LINDEX KEY 2500', 'LSET KEY 2500 replace'],
     ['XADD KEY 1-1 a 1', 'XREAD STREAMS KEY 0', 'XADD KEY 2-1 a 1'],
     ['SET KEY old', "EVAL_RO return(redis.call('get',KEYS[1])) 1 KEY", 'APPEND KEY x'],
-    ['SET KEY old', 'EVAL return(redis.call(ARGV[1],KEYS[1])) 1 KEY get', 'APPEND KEY x'],
+    ['SET KEY old', "EVAL return(redis.call('get',KEYS[1])) 1 KEY", 'APPEND KEY x'],
   ])('case %#: one invalidation follows a read and a write', async (...commands) => {
     const key = newKey()
     const [create, read, write] = commands.map((command) => command.replace(/\bKEY\b/g, key))
@@ -150,9 +150,15 @@ describe.each(routes)('$route', ({ node, other }) => {
   test("the invalidation of a client's own write arrives with the reply", async () => {
     const { client, all, settled } = await connect()
     const key = newKey()
-    for (const commands of [[`SET ${key} 1`], ['MULTI', `INCR ${key}`, 'EXEC'], [`MSET {b}x 1 ${key} 1`]]) {
-      await all(`GET ${key}`)
-      await client.all(...commands)
+    for (const [before, write] of [
+      ['PING', 'SET KEY 1'],
+      ['PING', 'MULTI,INCR KEY,EXEC'],
+      ['PING', 'MSET {b}x 1 KEY 1'],
+      ['DEL KEY,SELECT 1,SET KEY 1,SELECT 0', 'MULTI,SELECT 1,MOVE KEY 0,SELECT 0,EXEC'],
+      ['DEL KEY,XGROUP CREATE KEY g 0 MKSTREAM,XADD KEY * a 1', 'XREADGROUP GROUP g c STREAMS KEY >'],
+    ]) {
+      await all(...before!.replaceAll('KEY', key).split(','), `TYPE ${key}`)
+      await client.all(...write!.replaceAll('KEY', key).split(','))
       expect(await client.all('PING')).toEqual([`>2 invalidate *1 ${key}`])
       await client.read(1)
     }
@@ -215,6 +221,44 @@ describe.each(routes)('$route', ({ node, other }) => {
     await all(`GET ${key}`, `SET ${key} own EX 100`)
     for (const nodes of [standalone, cluster]) nodes.advance(101_000)
     expect(await until(key)).toEqual([key])
+  })
+
+  test('a read that has blocked is invalidated after its reply, even if its key has changed meanwhile', async () => {
+    const { client, writer, until } = await connect()
+    const key = newKey()
+    client.raw.send(`XREAD BLOCK 0 STREAMS ${key} 1-1\r\n`)
+    await expect.poll(() => writer.last('CLIENT LIST')).toMatch(/flags=bt /)
+    await writer.last(`XADD ${key} 1-1 a 1`)
+    await writer.last(`XADD ${key} 2-1 a 1`)
+    while ((await client.read(1))[0]!.startsWith('>'));
+    await writer.last(`XADD ${key} 3-1 a 1`)
+    expect(await until(key)).toEqual([key])
+  })
+
+  test.each([
+    ["return(redis.call('get',KEYS[1]..'x'))", 'SET KEYx 1'],
+    ["return(redis.call(ARGV[1],'KEYx'))", 'SET KEYx 1'],
+    ["redis.call('select',2)return(redis.call('get',KEYS[1]))", 'SELECT 2,SET KEY 1'],
+  ])('the reply of %s is invalidated', async (script, writes) => {
+    const { last, writer, settled } = await connect()
+    const key = newKey()
+    expect(await last(`EVAL ${script.replace('KEYx', `${key}x`)} 1 ${key} get`)).toBe('_')
+    const early = await settled()
+    await writer.all(...writes.replace('KEY', key).split(','), 'SELECT 0')
+    expect([...early, ...(await settled())]).toEqual([node() === other() ? expect.stringContaining(key) : '_'])
+  })
+
+  test('a transaction that fails, and a script that may not read, track nothing', async () => {
+    const { all, last, writer, settled } = await connect()
+    const [key, watched] = [newKey(), newKey()]
+    expect(await last('MULTI', `GET ${key}`, 'GET', 'EXEC')).toMatch(/^-EXECABORT/)
+    await all(`WATCH ${watched}`)
+    await writer.last(`SET ${watched} 1`)
+    expect(await last('MULTI', `GET ${key}`, 'EXEC')).toBe('_')
+    await all('ACL SETUSER blind on >secret ~* +@all -strlen', 'AUTH blind secret')
+    expect(await last(`EVAL return(redis.call('strlen',KEYS[1])) 1 ${key}`)).toMatch(/^-/)
+    await writer.last(`SET ${key} 1`)
+    expect(await settled()).toEqual([])
   })
 
   test('a blocked client gets its invalidations', async () => {
@@ -328,6 +372,41 @@ test.each(['lsm', 'bitcask'] as const)('eviction and the undeclared reads of a s
   await all('GET hidden')
   expect(await writer.last('CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru')).toBe('+OK')
   expect(await until('hidden')).toEqual(['hidden'])
+})
+
+test('on a standalone node, an invalidation precedes the pop or message that a later command causes', async () => {
+  const { client, all, writer } = await trackingClient(alone())
+  const [key, queue] = [newKey(), newKey()]
+  await all(`GET ${key}`)
+  client.raw.send(`BLPOP ${queue} 0\r\n`)
+  await expect.poll(() => writer.last('CLIENT LIST')).toMatch(/flags=bt /)
+  await writer.all(`SET ${key} 1`, `RPUSH ${queue} job`)
+  expect(await client.read(2)).toEqual([`>2 invalidate *1 ${key}`, `*2 ${queue} job`])
+  await all(`GET ${key}`, 'SUBSCRIBE news')
+  await writer.all(`SET ${key} 2`, 'PUBLISH news changed')
+  expect(await client.read(2)).toEqual([`>2 invalidate *1 ${key}`, '>3 message news changed'])
+})
+
+test('an invalidation that waits for a slow reply is sent before it and after it', async () => {
+  const { client, all, writer } = await trackingClient(member(false)())
+  const key = newKey()
+  await all(`GET ${key}`)
+  const partitions = member(false)().partitions!
+  const { transact } = Object.getPrototypeOf(partitions) as typeof partitions
+  let release: (() => void) | undefined
+  vi.spyOn(partitions, 'transact').mockImplementationOnce(async (...parameters) => {
+    const response = await transact.apply(partitions, parameters)
+    const reply = Uint8Array.from(response.reply)
+    await new Promise<void>((resolve) => (release = resolve))
+    return { ...response, reply }
+  })
+  await client.all('MULTI', `EXISTS ${key}`)
+  client.raw.send('EXEC\r\n')
+  await vi.waitUntil(() => release)
+  await writer.last(`SET ${key} 1`)
+  expect(await client.read(1)).toEqual([`>2 invalidate *1 ${key}`])
+  release!()
+  expect(await client.read(2)).toEqual(['*1 :0', `>2 invalidate *1 ${key}`])
 })
 
 test('very many invalidations at once become one for all keys', async () => {
