@@ -98,7 +98,9 @@ export class ClientTracking implements Reader {
 
   /** Returns the keys that the next command will track. For EXEC, they are those of the queued commands. */
   keysToTrack(next: QueuedCommand): string[] {
-    return this.#commandsOf(next).flatMap((queued) => this.#readKeys(queued))
+    return this.#commandsOf(next).flatMap((queued) =>
+      this.#readsOf(queued) === 'declared' ? declaredKeys(queued) : [],
+    )
   }
 
   #commandsOf(next: QueuedCommand): readonly QueuedCommand[] {
@@ -114,8 +116,11 @@ export class ClientTracking implements Reader {
     return isCacheable(queued) ? 'declared' : 'none'
   }
 
-  #readKeys(queued: QueuedCommand): string[] {
-    return this.#readsOf(queued) === 'declared' ? declaredKeys(queued) : []
+  /** Returns the keys that the command reads. If they cannot be known, invalidates all keys after its reply instead. */
+  #readKeysOrInvalidate(queued: QueuedCommand): string[] {
+    const reads = this.#readsOf(queued)
+    if (reads === 'any') this.#invalidateAfterReply(allKeys)
+    return reads === 'declared' ? declaredKeys(queued) : []
   }
 
   /** Call it before a command's keys are read or written at other nodes. */
@@ -129,8 +134,7 @@ export class ClientTracking implements Reader {
     for (const key of written) this.#invalidateAfterReply(key)
     for (const queued of commands) {
       const mayBeStale = queued.command.recordSpec?.versionNeeded(queued.args) !== undefined
-      if (this.#readsOf(queued) === 'any') this.#invalidateAfterReply(allKeys)
-      for (const key of this.#readKeys(queued)) {
+      for (const key of this.#readKeysOrInvalidate(queued)) {
         this.#unanswered.add(key)
         if (!this.keys.has(key) && !written.has(key) && !this.#pending.has(key)) this.#newKeys.push(key)
         if (mayBeStale || written.has(key)) this.#invalidateAfterReply(key)
@@ -165,8 +169,7 @@ export class ClientTracking implements Reader {
    * followed CLIENT TRACKING or CLIENT CACHING inside MULTI.
    */
   afterRead(queued: QueuedCommand): void {
-    if (this.#readsOf(queued) === 'any') this.#invalidateAfterReply(allKeys)
-    for (const key of this.#readKeys(queued)) if (!this.keys.has(key)) this.#invalidateAfterReply(key)
+    for (const key of this.#readKeysOrInvalidate(queued)) if (!this.keys.has(key)) this.#invalidateAfterReply(key)
   }
 
   /** Call it when a command has stopped blocking, before its reply is written. */
