@@ -1,5 +1,11 @@
 /* `@caskade/cluster/checking`: the checkers that `caskade verify` and the simulator share. */
 
+export {
+  type ConditionalOperation,
+  type CounterOperation,
+  checkConditionalWrites,
+  checkCounters,
+} from './conditional-writes.js'
 export { type CommandResult, execute, isRead, type KeyCommand, valueAfter } from './key-command.js'
 export type { KeyOperation } from './key-operation.js'
 export { checkLinearizability, describeConflict } from './linearizability.js'
