@@ -15,6 +15,7 @@ export type {
   ScanRounds,
 } from './multi-master/listing/quorum-scan.js'
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
+export { decodeContext } from './multi-master/record/context-format.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { type DiskSpace, spaceNeededFor } from './placement/space-policy.js'
 export { takeoverFactor } from './placement/takeover.js'
@@ -24,11 +25,13 @@ export { gates } from './port/protocol.js'
 export { replicationFactorRefusal } from './port/replication-factor.js'
 export type { PausedMember } from './rebalance/copy-pause.js'
 export { isMissingData, toleratedFailures } from './rebalance/tolerance-policy.js'
+export { reservationKeys } from './runtime/engine-strong-store.js'
 export type { StoredBucketRecord } from './runtime/stored-buckets.js'
 export { byPartition, sortedByPartition } from './strong/commands/by-partition.js'
 export { deferAsLarge, type ExecutedCommand, executedWrite, sharedVersionOf } from './strong/journal/command-view.js'
 export type { PageFilter } from './strong/listing/page-format.js'
 export type { CompilePattern, KeyFilter } from './strong/listing/page-reader.js'
+export { respondsLater } from './strong/partitions/strong-partitions.js'
 export type {
   LargeJob,
   LargeRun,
@@ -49,4 +52,4 @@ export const evictionProtocol: number = gates.eviction.protocol
 export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
-export type { RestoredRecord } from './port/client-request.js'
+export type { ConditionalMint, RestoredRecord } from './port/client-request.js'

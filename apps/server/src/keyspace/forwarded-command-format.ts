@@ -48,6 +48,7 @@ export const commandKind = {
   leased: 22,
   deletions: 23,
   memberPage: 24,
+  reservation: 25,
 } as const
 
 /** Flag in the database byte of a forwarded script: the last argument is the name of the user who runs the script. */

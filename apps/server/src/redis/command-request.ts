@@ -3,10 +3,16 @@ import type { Transaction } from '@caskade/cluster'
 import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
-import type { QuorumAccess } from '../routing/buckets/quorum-run.js'
 import type { Request } from '../routing/request.js'
 import type { Router } from '../routing/router.js'
-import { type Command, firstScriptKey, keyIndexes, type QueuedCommand, scriptKeyCount } from './command.js'
+import {
+  type BucketAccess,
+  type Command,
+  firstScriptKey,
+  keyIndexes,
+  type QueuedCommand,
+  scriptKeyCount,
+} from './command.js'
 import { errorReply } from './error-replies.js'
 
 /** The connection or script that sends a command. */
@@ -97,10 +103,9 @@ export class CommandRequest implements Request {
   }
 
   /**
-   * How the command uses its records in a multi-master bucket. `undefined` if the command is correct only when a leader
-   * orders all commands.
+   * How the command uses its records in a multi-master bucket. `undefined` if the command needs a strong bucket.
    */
-  get access(): QuorumAccess | undefined {
+  get access(): BucketAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
     // `emitsOwnEvents` identifies commands on collections, such as hashes and lists. They need a leader, because a
     // collection is stored as a B-tree, and concurrent changes to it on different replicas cannot be merged.
@@ -117,8 +122,7 @@ export class CommandRequest implements Request {
     if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket)
     // CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
     if (recordSpec !== undefined) return undefined
-    if (this.access === undefined)
-      return needsStrongMessage(name === 'set' ? 'SET with NX, XX or GET' : name.toUpperCase(), bucket)
+    if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket)
     if (!hasStrongKeys || merge !== undefined) return undefined
     return `${name.toUpperCase()} has keys of a strong bucket and of the multi-master ${bucketLabel(bucket)}: split it`
   }

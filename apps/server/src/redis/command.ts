@@ -1,6 +1,7 @@
 import type { CommandStore } from '@caskade/cluster'
 import type { CollectionType, RecordLoader } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
+import type { ConditionalRequest } from '../routing/buckets/conditions/conditional-run.js'
 import type { QuorumAccess, QuorumRequest } from '../routing/buckets/quorum-run.js'
 import type { Router } from '../routing/router.js'
 import type { AclCheck } from './acl-checks.js'
@@ -93,6 +94,15 @@ export type PutEvent =
   | 'rename'
   | 'move'
 
+/**
+ * How a command uses its keys in multi-master buckets. Besides those of `QuorumAccess`, there are two kinds of
+ * conditional writes, which have one key and run at its leader:
+ *
+ * - `conditional`: whether it writes, or its reply, depends on the old value.
+ * - `modify`: the new value is computed from the old one.
+ */
+export type BucketAccess = QuorumAccess | 'conditional' | 'modify'
+
 /** The parts of a node that CASKADE.READ and CASKADE.WRITE use in a multi-master bucket. */
 export interface QuorumNode extends EventLog, Pick<CommandContext, 'clock'> {
   readonly router: Pick<Router, 'multiMasterOf'>
@@ -130,7 +140,7 @@ export interface RecordCommandSpec {
     command: Command,
     args: CommandArguments,
     respond: (reply: Reply) => void,
-  ): QuorumRequest | undefined
+  ): QuorumRequest | ConditionalRequest | undefined
 }
 
 /** Argument index of a script's first key. The preceding argument is the number of keys. */
@@ -160,10 +170,10 @@ export interface KeyCommandFields {
   /** If set, the command may be split across partitions, and this field says how to merge the replies. */
   merge?: Merge
   /**
-   * How a write uses its records in a multi-master bucket. If it is absent or returns `undefined`, the command needs a
-   * leader to order it, and such buckets reject it.
+   * How a write uses its records in a multi-master bucket. If it is absent or returns `undefined`, such buckets reject
+   * the command.
    */
-  access?: QuorumAccess | ((args: CommandArguments) => QuorumAccess | undefined)
+  access?: BucketAccess | ((args: CommandArguments) => BucketAccess | undefined)
   /**
    * Whether the command overwrites its keys without reading them. By default, this is true for keys whose `keyFlags`
    * are `OW update`.

@@ -3,20 +3,31 @@ import { gates, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
 import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
+import { decodeOutcome } from '../keyspace/forwarded-command-format.js'
 import type { KeyList } from '../keyspace/keys.js'
-import { applyWrites, type Operation, OperationList, withoutValue } from '../keyspace/operations.js'
+import {
+  applyWrites,
+  type FailedCondition,
+  type Operation,
+  OperationList,
+  withoutValue,
+} from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { ListedKey } from './buckets/bucket-pages.js'
+import { conditionalWriteOf, needsLeader, onlyMustExist } from './buckets/conditions/conditional-operations.js'
+import { type ConditionalRequest, ConditionalRun } from './buckets/conditions/conditional-run.js'
+import type { ConditionalWrite } from './buckets/conditions/conditional-write-format.js'
 import { FetchedStore } from './buckets/fetched-store.js'
 import {
   type BucketEntry,
   checkValueBytes,
   entryOf,
   errorOf,
+  restoredValues,
   type SuccessResult,
   siblingsOf,
-  withTag,
 } from './buckets/multi-master.js'
+import type { OrderedRun } from './buckets/ordered-run.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
 import { badContext, contextFrom, contextText } from './context-text.js'
 import { throwPartialClear } from './partition-error.js'
@@ -43,7 +54,7 @@ export interface WriteResult {
   readonly siblings?: readonly Entry[]
 }
 
-/** An unconditional put or deletion that `checkedWrites` has validated. */
+/** A put or deletion that needs no leader, and that `checkedWrites` has validated. */
 export interface QuorumWrite {
   readonly operation: Operation
   readonly context: Uint8Array | undefined
@@ -55,11 +66,17 @@ export interface QuorumWrite {
   readonly restoredRecord?: RestoredRecord
 }
 
-/** The writes of one batch to one key, in order. */
-export interface KeyWrites {
+/** The operations of one batch on one key, in order, and their indexes in the batch. */
+export interface KeyOperations {
   readonly bucket: MultiMasterBucket
-  readonly key: Buffer
-  readonly writes: QuorumWrite[]
+  readonly operations: Operation[]
+  readonly indexes: number[]
+}
+
+/** The outcome of a key's operations. `result` is that of the write, if there was one. */
+interface KeyOutcome {
+  readonly failed: readonly FailedCondition[]
+  readonly result: SuccessResult | undefined
 }
 
 /**
@@ -81,8 +98,8 @@ const noValue = Buffer.alloc(0)
  * Executes requests for keys of multi-master buckets. The command runs on this node, between a quorum read and a quorum
  * write (see `QuorumRun`). `Router` calls it for HTTP requests, and Redis commands use `prepare`.
  *
- * No leader orders the writes, so clients' conditions and transactions are rejected, and writes to several keys are not
- * atomic. Key counts and bulk deletions run as scatter-gather jobs (`RangeJobs`).
+ * Only conditional writes go through a leader (`ConditionalWrites`). Transactions are rejected, and writes to several
+ * keys are not atomic. Key counts and bulk deletions run as scatter-gather jobs (`RangeJobs`).
  */
 export class MultiMasterRoute {
   readonly #partitions: Partitions
@@ -97,10 +114,12 @@ export class MultiMasterRoute {
   }
 
   /**
-   * Creates the `QuorumRun` that executes a request. Start it with `startAfter`. The bytes of the keys must not change
+   * Prepares the execution of a request. Start it with `startAfter`. The bytes of the keys must not change
    * until the request has ended.
    */
-  prepare(keys: KeyList, request: QuorumRequest): QuorumRun {
+  prepare(keys: KeyList, request: QuorumRequest | ConditionalRequest): OrderedRun {
+    if ('modifies' in request)
+      return new ConditionalRun(this.#partitions, keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request)
     const store = new FetchedStore(keys.keyCount > 1)
     for (let i = 0; i < keys.keyCount; i++) {
       const key = keys.keyBytes(i).subarray(keys.keyStart(i), keys.keyEnd(i))
@@ -161,13 +180,17 @@ export class MultiMasterRoute {
     quorum: Quorum,
     requester: Requester,
   ): Promise<WriteResult> {
-    const { type, key, conditions } = operation
-    // Multi-master buckets support only one write condition: "the key exists", on a deletion. That condition needs no
-    // leader, because it only decides whether the client is told that there was nothing to delete.
-    const mustExist = type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
-    const [write] = checkedWrites(mustExist ? { ...operation, conditions: [] } : operation, bucket, quorum)
-    const result = await this.write(bucket, key, write!, mustExist)
-    if (result.status === 'notFound') checkConditions(conditions, 0)
+    const { key, conditions } = operation
+    let result: SuccessResult | undefined
+    if (needsLeader(operation)) {
+      const outcome = await this.#writeAtLeader(this.#conditionalWrite(bucket, [operation], quorum))
+      for (const { version } of outcome.failed) checkConditions(conditions, version)
+      result = outcome.result
+      if (result === undefined) return { version: 0 }
+    } else {
+      result = await this.write(bucket, key, checkedWrites(operation, bucket, quorum)[0]!, onlyMustExist(operation))
+      if (result.status === 'notFound') checkConditions(conditions, 0)
+    }
     const { version, context } = result
     requester.setContext(contextText(context))
     const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
@@ -175,35 +198,68 @@ export class MultiMasterRoute {
     return { version, timestamp, context, siblings }
   }
 
+  #conditionalWrite(bucket: MultiMasterBucket, operations: readonly Operation[], quorum: Quorum): ConditionalWrite {
+    const { n } = bucket.replication
+    const w = quorum.w ?? (levelOf(quorum, bucket) === 'all' ? n : 0)
+    if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, not ${w}`)
+    this.#partitions.conditionalWrites.checkProtocol()
+    return conditionalWriteOf(bucket, operations, w, this.#partitions.node.records.clock.now())
+  }
+
+  async #writeAtLeader(write: ConditionalWrite): Promise<KeyOutcome> {
+    const { conditionalWrites, multiMaster } = this.#partitions
+    const { reply, written } = await conditionalWrites.run(write, multiMaster.deadlineMs)
+    return { failed: decodeOutcome(reply, write.command).failed, result: written }
+  }
+
   /**
-   * Writes different keys concurrently, and the writes of each key in order. Waits for all keys before it throws the
-   * first error.
+   * Writes different keys concurrently, and returns the failed conditions. It validates all operations first, and waits
+   * for all keys before it throws an error.
    */
-  async writeEach(all: readonly KeyWrites[]): Promise<void> {
-    const inOrder = async ({ bucket, key, writes }: KeyWrites) => {
-      for (const write of writes) await this.write(bucket, key, write)
+  async writeEach(keys: readonly KeyOperations[], quorum: Quorum, mode: PutMode): Promise<FailedCondition[]> {
+    const writers = keys.map((each) => this.#writerOf(each, quorum, mode))
+    const failed: FailedCondition[] = []
+    for (const [i, outcome] of (await Promise.allSettled(writers.map((write) => write()))).entries()) {
+      if (outcome.status === 'rejected') throw outcome.reason
+      for (const { operation, version } of outcome.value)
+        failed.push({ operation: keys[i]!.indexes[operation]!, version })
     }
-    for (const result of await Promise.allSettled(all.map(inOrder)))
-      if (result.status === 'rejected') throw result.reason
+    return failed
+  }
+
+  /**
+   * Validates a key's operations, and returns the function that writes them. Without conditions they are written one by
+   * one, and otherwise all or none.
+   */
+  #writerOf({ bucket, operations }: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
+    const first = operations[0]!
+    if (operations.some((each, i) => needsLeader(each) || (i > 0 && onlyMustExist(each)))) {
+      const write = this.#conditionalWrite(bucket, operations, quorum)
+      return async () => (await this.#writeAtLeader(write)).failed
+    }
+    const writes = operations.flatMap((each) => this.#batchWrites(each, bucket, quorum, mode))
+    return async () => {
+      for (const write of writes) {
+        const mustExist = onlyMustExist(write.operation)
+        const { status } = await this.write(bucket, first.key, write, mustExist)
+        if (mustExist && status === 'notFound') return [{ operation: 0, version: 0 }]
+      }
+      return []
+    }
   }
 
   /**
    * Converts one batch operation to its quorum writes, in order. Throws if the bucket does not support the operation.
    */
-  batchWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
+  #batchWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum, mode: PutMode): QuorumWrite[] {
     const { resolution } = bucket.replication
     const { siblings } = original
     if (resolution.rule === 'lww') return checkedWrites(original, bucket, quorum)
     const replaces = mode !== 'add' && !original.context?.length
     const copied = siblings ?? (replaces && original.type === 'put' ? [original] : undefined)
     if (copied !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
-      if (copied.some(hasConditions)) throw needsStrongError('a condition', bucket)
       if (siblings === undefined) checkValueBytes(bucket, original.value.length)
-      const now = this.#partitions.node.records.clock.now()
-      const values = copied.map(({ tag, value, expiresAt, ttlMs }) => ({
-        value: withTag(tag, value),
-        expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
-      }))
+      const values = restoredValues(copied, this.#partitions.node.records.clock.now())
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
       // value is still needed, only to trigger the keyspace events.
       const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
@@ -316,8 +372,6 @@ export class MultiMasterRoute {
   }
 }
 
-const hasConditions = ({ conditions }: Operation): boolean => conditions.length > 0
-
 const needsStrongError = (what: string, bucket: MultiMasterBucket) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
 
@@ -332,7 +386,6 @@ function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | un
  */
 export function checkedWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
   const { context, siblings } = original
-  if (hasConditions(original) || siblings?.some(hasConditions)) throw needsStrongError('a condition', bucket)
   return (siblings?.toReversed() ?? [original]).map((operation) => {
     checkValueBytes(bucket, operation.value.length)
     return { operation, context: context?.length ? context : undefined, level: levelOf(quorum, bucket), w: quorum.w }

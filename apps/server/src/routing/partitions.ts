@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import {
   type Asker,
+  type CommandStore,
   type EncodedCommand,
   type HereOutcome,
   type ListedPage,
@@ -31,11 +32,13 @@ import { runEncodedGarbageStep } from '../keyspace/garbage-step.js'
 import { runIndexWork } from '../keyspace/index-work.js'
 import { inBuckets } from '../keyspace/key-view.js'
 import { continuation } from '../keyspace/keys.js'
-import { runRecordCommand } from '../keyspace/operations.js'
+import { runEncoded, runRecordCommand } from '../keyspace/operations.js'
 import { BucketChanges } from './buckets/bucket-changes.js'
 import { BucketKeys } from './buckets/bucket-keys.js'
 import { BucketListing, type EntryPage } from './buckets/bucket-listing.js'
 import { BucketPages } from './buckets/bucket-pages.js'
+import { conditionalWriteKind } from './buckets/conditions/conditional-write-format.js'
+import { ConditionalWrites } from './buckets/conditions/conditional-writes.js'
 import { MultiMaster } from './buckets/multi-master.js'
 import { isMinority } from './minority.js'
 import { partitionError } from './partition-error.js'
@@ -63,6 +66,8 @@ export interface CommandServices {
   readonly run: RunCommand
   /** Fast path of `run` for a single forwarded Redis command. */
   readonly runInPlace: RunInPlace
+  /** Runs a Redis command on multi-master records that were read before. */
+  readonly runOnFetched: (store: CommandStore, command: Uint8Array) => Uint8Array
   /** Prefetches the keys of all Redis commands in a peer message. */
   readonly prefetch: PrefetchCommands
   readonly largeRunner: LargeRunner
@@ -126,6 +131,7 @@ export class Partitions {
   /** The buckets of the current topology, or `undefined` if all keys are in the default bucket. */
   buckets: BucketTable | undefined
   readonly multiMaster: MultiMaster = new MultiMaster(this)
+  readonly conditionalWrites: ConditionalWrites = new ConditionalWrites(this)
   readonly listing: BucketListing = new BucketListing(this)
   readonly bucketKeys: BucketKeys = new BucketKeys(this)
   readonly bucketPages: BucketPages = new BucketPages(this)
@@ -526,6 +532,8 @@ export class Partitions {
     if (command[0] === commandKind.memberPage) return runMemberPageRead(partitionStore, command)
     if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(partitionStore, command)
     if (command[0] === commandKind.evictionStep) return this.runEvictionStep(partitionStore, command)
+    if (command[0] === commandKind.reservation)
+      return this.conditionalWrites.reservations.run(partitionStore, command, partition)
     if (command[0] === commandKind.leased) return this.runLeased(partitionStore, command, partition)
     if (command[0] === commandKind.inLane)
       return this.lanes.run(partitionStore, command, partition, (inner) =>
@@ -559,6 +567,13 @@ export class Partitions {
     }
   }
 
+  /** Runs the command of a conditional write on the record that the leader has read, and returns its reply. */
+  runOnFetched(store: CommandStore, command: Uint8Array): Uint8Array {
+    const { runOnFetched, observer } = this.#services!
+    if (command[0] !== commandKind.operations) return runOnFetched(store, command)
+    return observer.observe(store, (view) => runEncoded(view, command, this.node.records.clock.now()))
+  }
+
   /** Lets the cluster node offload commands that are too large for a leader's event loop to a worker thread. */
   readonly largeRunner: LargeRunner = {
     keysOf: (command) => this.#services?.largeRunner.keysOf(command),
@@ -575,9 +590,10 @@ export class Partitions {
    * Called by the cluster node to answer a peer request. An unknown request, as from a later release, gets an empty
    * response.
    */
-  readonly handlePeerRequest = (bytes: Uint8Array): Uint8Array => {
+  readonly handlePeerRequest = (bytes: Uint8Array, from: number, id: number): Uint8Array => {
     if (this.#services === undefined) return noBytes
     if (bytes[0] === batchVersion) return this.#services.deliver(bytes)
+    if (bytes[0] === conditionalWriteKind) return this.conditionalWrites.onRequest(bytes, from, id)
     const request = JSON.parse(Buffer.from(bytes).toString()) as { about: string }
     const response = this.requestHandlers.get(request.about)?.(request as never)
     return response === undefined ? noBytes : Buffer.from(JSON.stringify(response))

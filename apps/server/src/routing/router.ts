@@ -13,14 +13,15 @@ import {
   type MemberPageRead,
 } from '../keyspace/forwarded-command-format.js'
 import { type KeyRange, keyName } from '../keyspace/keys.js'
-import { type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
+import { type FailedCondition, type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
+import { conditionsOf } from './buckets/conditions/conditional-operations.js'
 import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
 import {
   checkedWrites,
-  type KeyWrites,
+  type KeyOperations,
   MultiMasterRoute,
   type PutMode,
   type Quorum,
@@ -307,7 +308,7 @@ export class Router {
   ): Promise<OperationsResult> {
     this.#admit(new OperationsRequest(operations), requester)
     const strong: number[] = []
-    const byKey = new Map<string, KeyWrites>()
+    const byKey = new Map<string, KeyOperations>()
     for (let index = 0; index < operations.length; index++) {
       const operation = operations[index]!
       const { key } = operation
@@ -318,17 +319,22 @@ export class Router {
         continue
       }
       const name = keyName(key)
-      const writes = this.multiMaster!.batchWrites(operation, bucket, quorum, mode)
       const earlier = byKey.get(name)
-      if (earlier === undefined) byKey.set(name, { bucket, key, writes })
-      else earlier.writes.push(...writes)
+      if (earlier === undefined) byKey.set(name, { bucket, operations: [operation], indexes: [index] })
+      else {
+        earlier.operations.push(operation)
+        earlier.indexes.push(index)
+      }
     }
+    let failed: FailedCondition[] = []
     if (byKey.size > 0) {
       // Parse the session token early, so that a malformed one is rejected before the first write.
       void new SessionToken(requester.session)
-      await this.multiMaster!.writeEach([...byKey.values()])
+      failed = await this.multiMaster!.writeEach([...byKey.values()], quorum, mode)
     }
-    return throwIfConditionFailed(operations, await this.route.runPerPartition(operations, strong, requester))
+    const done = await this.route.runPerPartition(operations, strong, requester)
+    failed = [...failed, ...done.failed].sort((a, b) => a.operation - b.operation)
+    return throwIfConditionFailed(operations, { ...done, failed })
   }
 
   /** Returns the next page of records, under their stored keys. A page may be empty even if more pages follow. */
@@ -388,6 +394,6 @@ function checkStrong({ context, siblings }: Operation, { consistency, w }: Quoru
 function throwIfConditionFailed(operations: readonly Operation[], done: OperationsResult): OperationsResult {
   const { failed } = done
   for (const { operation, version } of failed)
-    checkConditions(operations[operation]!.conditions, version, `the key of operation ${operation}`, failed)
+    checkConditions(conditionsOf(operations[operation]!), version, `the key of operation ${operation}`, failed)
   return done
 }

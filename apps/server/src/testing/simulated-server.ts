@@ -5,16 +5,16 @@
 import type { RunningNode, Topology } from '@caskade/cluster'
 import type { LargeRunner } from '@caskade/cluster/internal'
 import { ClusterHistory, type ModelStrongStore, replayingRunner } from '@caskade/cluster/testing'
-import { argumentsOf } from '../keyspace/command-arguments.js'
+import { argumentsOf, type CommandArguments } from '../keyspace/command-arguments.js'
 import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/forwarded-command-format.js'
 import { keyName } from '../keyspace/keys.js'
 import { unobserved } from '../keyspace/operations.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { type CollectionDeps, collectionDeps, localCollectionDeps } from '../redis/collections/collection-deps.js'
 import { LeaderBudget } from '../redis/collections/leader-budget.js'
-import { findCommand } from '../redis/command.js'
+import { type Command, findCommand } from '../redis/command.js'
 import { LeaderContext } from '../redis/command-context.js'
-import { lockedKeys } from '../redis/command-request.js'
+import { keyRefusal, lockedKeys } from '../redis/command-request.js'
 import { dump, load } from '../redis/commands/client/dump-commands.js'
 import { CommandTable } from '../redis/commands/command-table.js'
 import { compilePattern } from '../redis/commands/keyspace/key-filter.js'
@@ -23,6 +23,7 @@ import { blockingMs } from '../redis/execution/blocking/waiter.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { forwardedKeys } from '../redis/execution/forwarded-request.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
+import { prepareAtQuorum } from '../redis/execution/quorum-command.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits } from '../redis/resp-limits.js'
 import { noConnection, type RespNode, Session } from '../redis/sessions/session.js'
@@ -175,7 +176,8 @@ export class SimulatedServer {
       largeRunner,
       compilePattern,
       told: progress.onResponse,
-      tell: (request: Uint8Array) => history!.answer(request) ?? handlePeerRequest(request),
+      tell: (request: Uint8Array, from: number, id: number) =>
+        history!.answer(request) ?? handlePeerRequest(request, from, id),
     }
   }
 
@@ -273,10 +275,25 @@ export class SimulatedServer {
     return error
   }
 
+  #replyAtQuorum(command: Command, args: CommandArguments): Promise<string> {
+    const session = new Session(0, this.#node, noConnection)
+    const refusal = keyRefusal(session, command, args)
+    if (refusal !== undefined) return Promise.resolve(`-${refusal}\r\n`)
+    return new Promise((resolve) => {
+      const replies = {
+        hasFailed: false,
+        answered: (_: number, __: string, reply: Uint8Array) => resolve(keyName(reply)),
+      }
+      prepareAtQuorum(session, command, encodeRedisCommand(2, 0, args), replies, 0)?.startAfter(undefined)
+    })
+  }
+
   async #reply(argv: readonly string[], client?: number): Promise<string> {
     const args = argumentsOf(argv)
     const command = findCommand(this.#node, args)!
     const timeoutMs = blockingMs(command, args)
+    if (command.firstKey > 0 && this.router.multiMasterOf(args.view(command.firstKey)) !== undefined)
+      return this.#replyAtQuorum(command, args)
     if (timeoutMs === undefined) {
       const keys = lockedKeys([{ command, args, database: 0 }])
       const bytes = encodeRedisCommand(2, 0, args)

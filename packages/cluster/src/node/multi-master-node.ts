@@ -130,7 +130,7 @@ export class MultiMasterNode {
     this.hints = new HintStore(this.#deps)
     this.messenger = new Messenger(this.#deps, this.epoch)
     this.gets = new GetCoordinator(this.#deps, this.messenger)
-    this.minter = new Minter(this.#deps, this.messenger, this.hints)
+    this.minter = new Minter(this.#deps, this.messenger, this.hints, this.gets)
     this.forwarder = new Forwarder(this.#deps, this.messenger, this.minter)
     this.replica = new Replica(this.#deps, this.messenger, this.hints)
     this.hintReplay = new HintReplay(this.#deps, this.messenger, this.hints)
@@ -150,6 +150,11 @@ export class MultiMasterNode {
       isRefetching: this.local.watermarks.incomplete.size > 0,
       isCollectionStopped: this.absences.sinceMs.size > 0,
     }
+  }
+
+  /** A time that is well above the fences of all members. New timestamps must not precede it. */
+  get stampFloorMs(): number {
+    return this.#deps.clock.floorMs
   }
 
   /** The members that the membership protocol does not consider alive. */

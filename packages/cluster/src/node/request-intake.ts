@@ -63,6 +63,8 @@ export class RequestIntake {
           protocolOf(routes.topology) < gates.recordCopies.protocol
         )
           throw new BadRequest(`a copy of a record needs protocol ${gates.recordCopies.protocol}`)
+        if (request.conditional !== undefined && protocolOf(routes.topology) < gates.bucketConditions.protocol)
+          throw new BadRequest(`a conditional write needs protocol ${gates.bucketConditions.protocol}`)
         const key = keyOf(bucket, request.key)
         this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
       } else if (this.#admitsReads(id, 1))
@@ -135,11 +137,12 @@ function readOf(
   const session = level === 'session' && context?.length ? decodeSession(context) : undefined
   if (session !== undefined) for (const each of session) checkContextKey(each, key)
   const r = request.r === undefined ? readQuorums[level] : checkedInteger('r', request.r, 1, bucket.n)
-  return { client, id, bucket, key, r, session, deadlineMs }
+  const isForUpdate = request.type === 'get' && request.isForUpdate
+  return { client, id, bucket, key, r, session, isForUpdate, deadlineMs }
 }
 
 function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): ClientWrite {
-  const { level = 'quorum', condition, requestId } = request
+  const { level = 'quorum', condition, conditional, requestId } = request
   const context = request.context?.length ? request.context : undefined
   if (context !== undefined) checkContextKey(decodeContext(context), key)
   const put = request.type === 'put' ? request : undefined
@@ -150,7 +153,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
   return {
     endsAtMs: Math.min(now.wallMs + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
     w: request.w === undefined ? writeQuorums[level] : checkedInteger('w', request.w, 1, bucket.n),
-    sloppy: level === 'eventual',
+    sloppy: level === 'eventual' && conditional === undefined,
     tombstone: put === undefined,
     expiresAt: expiryOf(put?.expiresAt ?? 0),
     requestHigh: (requestId?.high ?? 0) >>> 0,
@@ -159,6 +162,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     context,
     value,
     restoredRecord: put?.restoredRecord && checkedRestoredRecord(put.restoredRecord, bucket),
+    conditional,
   }
 }
 

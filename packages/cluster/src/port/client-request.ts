@@ -23,6 +23,19 @@ export interface RequestId {
  */
 export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: number }
 
+/**
+ * How a replica must mint a conditional write that a leader has ordered (docs/cluster/conditions.md). The write needs a
+ * majority, and fails with CASKADE_CONDITION if the replica has a write that the leader's read has not seen.
+ */
+export interface ConditionalMint {
+  /** The write's timestamp. */
+  readonly stampMs: number
+  readonly stampLogical: number
+  /** The context and `repairedMs` of the leader's read. The write replaces `seen` unless it has a context of its own. */
+  readonly seen: Uint8Array | undefined
+  readonly repairedMs: number
+}
+
 interface Request {
   /** Id chosen by the caller. `NodeSink.reply` passes it back with the result. */
   readonly id: number
@@ -45,6 +58,11 @@ export interface GetRequest extends Request {
    * responses to the session's writes and `session` reads of this key.
    */
   readonly sessionContext?: Uint8Array
+  /**
+   * Whether a conditional write will act on the result. The read then asks at least a majority, leaves its result on a
+   * majority, and returns `repairedMs`.
+   */
+  readonly isForUpdate?: boolean | undefined
 }
 
 export interface GetManyRequest extends Request {
@@ -65,6 +83,8 @@ interface Write extends Request {
   readonly w?: number
   readonly requestId?: RequestId
   readonly condition?: Condition
+  /** Not allowed if the cluster's protocol version is below that of `gates.bucketConditions`. */
+  readonly conditional?: ConditionalMint | undefined
 }
 
 /** All sibling values of a key from a backup or export. The `siblingsMax` limit does not apply to them. */

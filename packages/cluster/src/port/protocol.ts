@@ -187,6 +187,11 @@ export const gates = {
   },
   /** Every member answers the `disk-usage` request. Older releases send an empty response. */
   diskUsage: { protocol: 10 },
+  /** Enables the request that runs a conditional write at a leader, its reservation record, and `ConditionalMint`. */
+  bucketConditions: {
+    protocol: 10,
+    text: 'Conditions, and commands such as INCR and SET NX, work in multi-master buckets.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -47,6 +47,8 @@ export interface ValueResult {
   readonly context: Uint8Array
   /** Write time of the newest value, in milliseconds since 1970. */
   readonly timestampMs: number
+  /** After a read with `isForUpdate`: the timestamp up to which every replica has received all writes. */
+  readonly repairedMs?: number | undefined
 }
 
 export interface NotFoundResult {
@@ -54,6 +56,8 @@ export interface NotFoundResult {
   readonly version: number
   /** Causal context that covers the deletion or expiry. Empty if the key has no record. */
   readonly context: Uint8Array
+  /** See `ValueResult.repairedMs`. */
+  readonly repairedMs?: number | undefined
 }
 
 export interface ErrorResult {

@@ -72,6 +72,12 @@ export function tokenKeys(partitions: number): (token: Uint8Array, partition?: n
     hiddenKey(prefixOf(partition), hiddenKind.token, token)
 }
 
+/** Returns a function that gives the key of each partition's `hiddenKind.reservation` record. */
+export function reservationKeys(partitions: number): (partition: number) => Uint8Array {
+  const prefixOf = hiddenPrefixes(partitions)
+  return (partition) => hiddenKey(prefixOf(partition), hiddenKind.reservation, new Uint8Array())
+}
+
 /**
  * The `StrongStore` on top of an engine `Store`: holds the records of all strong partitions on this node, under the
  * clients' own keys. `openStrongDisk` creates it, and the replication code applies committed entries and snapshots to

@@ -81,6 +81,11 @@ export abstract class NodeRequests {
     return this.core?.node?.scans
   }
 
+  /** See `MultiMasterNode.stampFloorMs`. */
+  get stampFloorMs(): number {
+    return this.core?.node?.stampFloorMs ?? 0
+  }
+
   /** This node's member number, or 0 while it is standalone or still joining. */
   get member(): MemberNumber {
     return this.core?.member ?? 0
@@ -180,6 +185,24 @@ export abstract class NodeRequests {
   ask(to: MemberNumber, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
     if (this.isClosed) return Promise.resolve(undefined)
     const id = ++this.#requestId
+    this.strong?.ask(id, to, request)
+    return this.#responseTo(id, to, timeoutMs)
+  }
+
+  /** Like `ask`, but returns `undefined` if the request was not sent, because the member is dead or its queue is full. */
+  tryAsk(to: MemberNumber, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> | undefined {
+    const id = ++this.#requestId
+    const isSent = !this.isClosed && this.strong?.isDead(to) === false && this.strong.ask(id, to, request)
+    return isSent ? this.#responseTo(id, to, timeoutMs) : undefined
+  }
+
+  /** Sends the response to a request for which `tell` has returned `respondsLater`. Returns whether it was queued. */
+  respond(to: MemberNumber, id: number, response: Uint8Array): boolean {
+    this.wake()
+    return this.strong?.respond(id, to, response) === true
+  }
+
+  #responseTo(id: number, to: MemberNumber, timeoutMs: number): Promise<Uint8Array | undefined> {
     return new Promise((resolve) => {
       const end = (response: Uint8Array | undefined) => {
         cancelTimer()
@@ -188,7 +211,6 @@ export abstract class NodeRequests {
       }
       const cancelTimer = this.runtime.after(timeoutMs, () => end(undefined))
       this.#pendingRequests.set(id, { to, end })
-      this.strong?.ask(id, to, request)
       this.wake()
     })
   }

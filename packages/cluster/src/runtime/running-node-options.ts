@@ -195,7 +195,7 @@ export interface RunningNodeOptions {
    * Handles an application request that another node has sent with `RunningNode.ask`, and returns the response. Without
    * this option, such requests get an empty response.
    */
-  readonly tell?: (request: Uint8Array) => Uint8Array
+  readonly tell?: (request: Uint8Array, from: number, id: number) => Uint8Array
   /** Callbacks for the node's log events and fatal errors. */
   readonly sink: RunningNodeSink
 }

@@ -628,10 +628,10 @@ export class RunningNode extends NodeRequests {
         prefetch: this.#options.prefetch,
         compilePattern: this.#options.compilePattern,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
-        tell: (request) =>
+        tell: (request, from, id) =>
           history.answer(request) ??
           handleClockRequest(request, this.clusterClock) ??
-          tell?.(request) ??
+          tell?.(request, from, id) ??
           new Uint8Array(),
         told: this.progress.onResponse,
       },

@@ -27,7 +27,7 @@ export const multiMasterBugs = {
     'this.#lastId = (this.#lastId + 1) & idMask;',
     'for (this.#lastId = 0; this.pending.has(this.#lastId); ) this.#lastId++;',
   ),
-  'retry-minted-twice': local('write.context, write,', 'write.context, { ...write, requestHigh: 0, requestLow: 0 },'),
+  'retry-minted-twice': local('context, write,', 'context, { ...write, requestHigh: 0, requestLow: 0 },'),
   'tombstone-collected-by-age': inFile('repair-rounds.js')(
     'const intervalMs =',
     `for (const partition of claim.keys()) {

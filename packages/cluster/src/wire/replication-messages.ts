@@ -1,4 +1,4 @@
-import type { RestoredRecord } from '../port/client-request.js'
+import type { ConditionalMint, RestoredRecord } from '../port/client-request.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
@@ -83,9 +83,14 @@ export interface ClientWrite {
   readonly value: Uint8Array
   /** The siblings of a restored or imported record, which are written instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
+  readonly conditional?: ConditionalMint | undefined
 }
 
 const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
+/** Added to the kind of a write if a `ConditionalMint` follows its value. */
+const conditionalFlag = 0x80
+/** Maximum encoded size of a `ConditionalMint` without its context. */
+const conditionalFixedBytesMax = 22
 /** Maximum encoded size of the expiry and length of one sibling value in a `RestoredRecord`. */
 const copiedFixedBytesMax = 12
 
@@ -93,24 +98,27 @@ const copiedFixedBytesMax = 12
  * Returns an upper bound on the encoded size of a write's variable-length fields: its context, value and siblings.
  * `fixedBytesMax` covers the other fields.
  */
-export const variableBytesOf = ({ context, value, restoredRecord }: ClientWrite): number =>
+export const variableBytesOf = ({ context, value, restoredRecord, conditional }: ClientWrite): number =>
   (context?.length ?? 0) +
   value.length +
+  (conditional === undefined ? 0 : conditionalFixedBytesMax + (conditional.seen?.length ?? 0)) +
   (restoredRecord?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
 
 export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
-  const { restoredRecord } = write
+  const { restoredRecord, conditional } = write
+  const flag = conditional === undefined ? 0 : conditionalFlag
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
   writer.u8(Number(write.sloppy))
-  if (restoredRecord === undefined) writer.u8(write.tombstone ? writeKind.tombstone : writeKind.put)
-  else writer.u8(restoredRecord.replaces ? writeKind.replacingCopy : writeKind.addingCopy)
+  if (restoredRecord === undefined) writer.u8(flag | (write.tombstone ? writeKind.tombstone : writeKind.put))
+  else writer.u8(flag | (restoredRecord.replaces ? writeKind.replacingCopy : writeKind.addingCopy))
   writer.varint(write.expiresAt)
   writer.varint(write.requestHigh)
   writer.varint(write.requestLow)
   writer.varint(write.ifVersion + 1)
   writeOptional(writer, write.context)
   writer.longBytes(write.value)
+  if (conditional !== undefined) writeConditionalMint(writer, conditional)
   if (restoredRecord === undefined) return
   writer.u16(restoredRecord.values.length - 1)
   for (const { expiresAt, value } of restoredRecord.values) {
@@ -123,7 +131,8 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
   const endsAtMs = reader.u53()
   const w = reader.u8()
   const sloppy = reader.u8() === 1
-  const kind = reader.u8()
+  const flaggedKind = reader.u8()
+  const kind = flaggedKind & ~conditionalFlag
   const write = {
     endsAtMs,
     w,
@@ -135,6 +144,7 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
     ifVersion: reader.varint() - 1,
     context: readOptional(reader),
     value: reader.longBytes(),
+    conditional: flaggedKind === kind ? undefined : readConditionalMint(reader),
   }
   if (kind !== writeKind.addingCopy && kind !== writeKind.replacingCopy) return write
   const values = Array.from({ length: reader.u16() + 1 }, () => ({
@@ -143,6 +153,20 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
   }))
   return { ...write, restoredRecord: { values, replaces: kind === writeKind.replacingCopy } }
 }
+
+function writeConditionalMint(writer: ByteWriter, { stampMs, stampLogical, repairedMs, seen }: ConditionalMint): void {
+  writer.varint(stampMs)
+  writer.u16(stampLogical)
+  writer.varint(repairedMs)
+  writeOptional(writer, seen)
+}
+
+const readConditionalMint = (reader: ByteReader): ConditionalMint => ({
+  stampMs: reader.varint(),
+  stampLogical: reader.u16(),
+  repairedMs: reader.varint(),
+  seen: readOptional(reader),
+})
 
 export interface Reply extends RequestRef {
   readonly status: number

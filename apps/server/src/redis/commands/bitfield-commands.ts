@@ -120,6 +120,7 @@ export const bitfieldCommands: readonly KeyCommandSpec[] = [
     summary: 'Get, set and increment integers at any bit of a value',
     differs: writesWholeValue,
     event: 'setbit',
+    access: 'modify',
     runOnKeys: bitfield(true),
   },
   {

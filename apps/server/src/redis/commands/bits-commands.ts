@@ -253,6 +253,7 @@ export const bitsCommands: readonly KeyCommandSpec[] = [
     summary: 'Set one bit of a value',
     differs: writesWholeValue,
     event: 'setbit',
+    access: 'modify',
     runOnKeys: setbit,
   },
   {

@@ -1,9 +1,8 @@
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import type { QuorumAccess } from '../../routing/buckets/quorum-run.js'
 import { keyPermission } from '../acl-checks.js'
 import { valueLimitReply } from '../caskade-limits.js'
-import { type KeyCommandSpec, writesWholeValue } from '../command.js'
+import { type BucketAccess, type KeyCommandSpec, writesWholeValue } from '../command.js'
 import type { CommandContext } from '../command-context.js'
 import { prefetchLaterKeys } from '../command-prefetch.js'
 import {
@@ -485,8 +484,8 @@ function hasOption(args: CommandArguments, option: string): boolean {
   return false
 }
 
-function accessOfSet(args: CommandArguments): QuorumAccess | undefined {
-  if (hasOption(args, 'nx') || hasOption(args, 'xx') || hasOption(args, 'get')) return undefined
+function accessOfSet(args: CommandArguments): BucketAccess {
+  if (hasOption(args, 'nx') || hasOption(args, 'xx') || hasOption(args, 'get')) return 'conditional'
   return hasOption(args, 'keepttl') ? 'replace' : 'overwrite'
 }
 
@@ -527,6 +526,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Set the value of a key that does not exist',
+    access: 'conditional',
     runOnKeys: setnx,
   },
   {
@@ -563,6 +563,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Set the value of a key and return the old one',
     notifiesMiss: true,
+    access: 'conditional',
     runOnKeys: getset,
   },
   {
@@ -575,6 +576,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Get the value of a key and delete it',
     notifiesMiss: true,
+    access: 'conditional',
     runOnKeys: getdel,
   },
   {
@@ -627,6 +629,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '1.0.1',
     complexity: 'O(N) where N is the number of keys.',
     summary: 'Set the values of keys, atomically, if none of them exists',
+    access: (args) => (args.count === 3 ? 'conditional' : undefined),
     runOnKeys: msetnx,
   },
   {
@@ -651,6 +654,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     summary: 'Append to a value, or create it',
     differs: writesWholeValue,
     event: 'append',
+    access: 'modify',
     runOnKeys: append,
   },
   {
@@ -686,6 +690,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     summary: 'Overwrite a part of a value from an offset on',
     differs: writesWholeValue,
     event: 'setrange',
+    access: 'modify',
     runOnKeys: setrange,
   },
   {
@@ -698,6 +703,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Add one to an integer value',
     event: 'incrby',
+    access: 'modify',
     runOnKeys: (context, args, out) => increment(context, args, out, 1),
   },
   {
@@ -710,6 +716,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Subtract one from an integer value',
     event: 'incrby',
+    access: 'modify',
     runOnKeys: (context, args, out) => increment(context, args, out, -1),
   },
   {
@@ -722,6 +729,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Add to an integer value',
     event: 'incrby',
+    access: 'modify',
     runOnKeys: (context, args, out) => incrementBy(context, args, out, 1),
   },
   {
@@ -734,6 +742,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Subtract from an integer value',
     event: 'incrby',
+    access: 'modify',
     runOnKeys: (context, args, out) => incrementBy(context, args, out, -1),
   },
   {
@@ -747,6 +756,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     summary: 'Add to a decimal value',
     differs: 'uses the same 80-bit arithmetic, but rejects hexadecimal numbers',
     event: 'incrbyfloat',
+    access: 'modify',
     runOnKeys: incrbyfloat,
   },
   {

@@ -30,6 +30,7 @@ import type { RespNode } from '../sessions/session.js'
 import type { Users } from '../users/users.js'
 import { runLoaded, withPageLoads } from './command-loading.js'
 import { forwardedRequest } from './forwarded-request.js'
+import { runOnFetched } from './quorum-command.js'
 
 /** Placeholder reply for a postponed command. */
 const noReply = new Uint8Array()
@@ -133,7 +134,9 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
 }
 
 /** Creates the services with which a node runs and prefetches Redis commands for the partitions that it leads. */
-export function leaderServices(node: RespNode): Pick<CommandServices, 'run' | 'runInPlace' | 'prefetch'> {
+export function leaderServices(
+  node: RespNode,
+): Pick<CommandServices, 'run' | 'runInPlace' | 'runOnFetched' | 'prefetch'> {
   const args = new CommandArguments()
   const pipeline = new PipelinePrefetch()
   const prefetch: PrefetchCommands = (commands) => {
@@ -145,5 +148,9 @@ export function leaderServices(node: RespNode): Pick<CommandServices, 'run' | 'r
     }
     pipeline.run(node.store, false)
   }
-  return { ...commandRunner(node, new ScriptFetches(node)), prefetch }
+  return {
+    ...commandRunner(node, new ScriptFetches(node)),
+    prefetch,
+    runOnFetched: (store, bytes) => runOnFetched(node, store, bytes, node.clock()),
+  }
 }

@@ -1,5 +1,5 @@
 import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
-import type { QuorumRun } from '../../routing/buckets/quorum-run.js'
+import type { OrderedRun } from '../../routing/buckets/ordered-run.js'
 import { tooLongMessage } from '../../routing/partition-error.js'
 import type { Merge } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -97,7 +97,7 @@ export class PartitionReplies implements Asker {
    * This connection's most recent command on each multi-master key, by the key's hash. The next command on the same key
    * starts only after that command has ended.
    */
-  readonly lastByKey = new Map<number, QuorumRun>()
+  readonly lastByKey = new Map<number, OrderedRun>()
   /** Whether later commands must wait until all pending replies have arrived. */
   hasBarrier = false
   /**

@@ -2,14 +2,18 @@ import type { CommandStore } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
-import type { QuorumAccess, QuorumRequest, QuorumRun } from '../../routing/buckets/quorum-run.js'
-import type { Command } from '../command.js'
+import type { ConditionalRequest } from '../../routing/buckets/conditions/conditional-run.js'
+import type { OrderedRun } from '../../routing/buckets/ordered-run.js'
+import type { QuorumAccess, QuorumRequest } from '../../routing/buckets/quorum-run.js'
+import { type BucketAccess, type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
+
+type Replies = Pick<PartitionReplies, 'answered' | 'hasFailed'>
 
 /* Scratch objects that all commands share. Their contents are valid only during one call. */
 const args = new CommandArguments()
@@ -29,9 +33,9 @@ export function prepareAtQuorum(
   session: Session,
   command: Command,
   bytes: Buffer,
-  replies: PartitionReplies,
+  replies: Replies,
   slot: number,
-): QuorumRun | undefined {
+): OrderedRun | undefined {
   const { node } = session
   const { recordSpec } = command
   const own = recordSpec === undefined ? args : new CommandArguments()
@@ -39,7 +43,7 @@ export function prepareAtQuorum(
   request.reset(session, command, own)
   const body =
     recordSpec === undefined
-      ? new QuorumCommand(node, command, request.access!, bytes, replies, slot)
+      ? requestOf(node, command, request.access!, bytes, replies, slot)
       : recordSpec.quorumRequest(node, command, own, (reply) => {
           node.statistics.add(command.number, 0)
           reply(out)
@@ -48,24 +52,58 @@ export function prepareAtQuorum(
   return body && node.router.multiMaster!.prepare(request, body)
 }
 
+function requestOf(
+  node: RespNode,
+  command: Command,
+  access: BucketAccess,
+  bytes: Buffer,
+  replies: Replies,
+  slot: number,
+): QuorumRequest | ConditionalRequest {
+  if (access !== 'conditional' && access !== 'modify')
+    return new QuorumCommand(node, command, access, bytes, replies, slot)
+  return {
+    command: bytes,
+    modifies: access === 'modify',
+    w: 0,
+    replied: ({ reply }) => replies.answered(slot, 'ok', reply),
+    failed: (error) => fail(node, command, replies, slot, error),
+  }
+}
+
+/** Runs an encoded command on records that a quorum read has fetched, and returns its reply. */
+export function runOnFetched(
+  node: RespNode,
+  store: CommandStore,
+  bytes: Uint8Array,
+  now: number,
+  command?: Command,
+): Uint8Array {
+  const { clock, valueBytesMax, counters, scripts, collections } = node
+  readRedisCommand(bytes, args)
+  out.protocol = bytes[0] === 3 ? 3 : 2
+  const context = { store, clock, now, valueBytesMax, counters, scripts, collections }
+  runOnKeys(node, command ?? findCommand(node, args)!, context, 0, args, out)
+  return takeReply()
+}
+
+function fail(node: RespNode, command: Command, replies: Replies, slot: number, error: unknown): void {
+  out.error(failureMessage(node, command.fullName, error))
+  replies.hasFailed ||= noReplyCodes.includes(out.errorCode)
+  replies.answered(slot, 'ok', takeReply())
+}
+
 /** Runs a Redis command as a quorum request in a multi-master bucket, with the same handler as in a strong bucket. */
 class QuorumCommand implements QuorumRequest {
   readonly access: QuorumAccess
   readonly #node: RespNode
   readonly #command: Command
   readonly #bytes: Buffer
-  readonly #replies: PartitionReplies
+  readonly #replies: Replies
   readonly #slot: number
   #reply: Uint8Array | undefined
 
-  constructor(
-    node: RespNode,
-    command: Command,
-    access: QuorumAccess,
-    bytes: Buffer,
-    replies: PartitionReplies,
-    slot: number,
-  ) {
+  constructor(node: RespNode, command: Command, access: QuorumAccess, bytes: Buffer, replies: Replies, slot: number) {
     this.access = access
     this.#node = node
     this.#command = command
@@ -75,15 +113,9 @@ class QuorumCommand implements QuorumRequest {
   }
 
   body(store: CommandStore): boolean {
-    const { clock, now, valueBytesMax, counters, scripts, collections } = this.#node
-    readRedisCommand(this.#bytes, args)
-    out.protocol = this.#bytes[0] === 3 ? 3 : 2
     const { errors } = out
-    const context = { store, clock, now, valueBytesMax, counters, scripts, collections }
-    runOnKeys(this.#node, this.#command, context, 0, args, out)
-    const hasRun = out.errors === errors
-    this.#reply = takeReply()
-    return hasRun
+    this.#reply = runOnFetched(this.#node, store, this.#bytes, this.#node.now, this.#command)
+    return out.errors === errors
   }
 
   succeeded(): void {
@@ -91,9 +123,7 @@ class QuorumCommand implements QuorumRequest {
   }
 
   failed(error: unknown): void {
-    out.error(failureMessage(this.#node, this.#command.fullName, error))
-    this.#replies.hasFailed ||= noReplyCodes.includes(out.errorCode)
-    this.#replies.answered(this.#slot, 'ok', takeReply())
+    fail(this.#node, this.#command, this.#replies, this.#slot, error)
   }
 }
 

@@ -21,15 +21,18 @@ export interface FetchedKey {
 }
 
 /**
- * An in-memory store on which `QuorumRun` runs a command for multi-master keys. It serves the latest sibling of each
+ * An in-memory store on which `QuorumRun` or `ConditionalLeader` runs a command for multi-master keys. It serves the latest sibling of each
  * key from the preceding quorum read, and buffers the command's writes.
  */
 export class FetchedStore implements CommandStore {
   /** The command's keys, without duplicates. */
   readonly keys: FetchedKey[] = []
   readonly #byName: Map<string, FetchedKey> | undefined
+  readonly #hasVersions: boolean
 
-  constructor(hasSeveralKeys: boolean) {
+  /** Without `hasVersions`, borrowed records have no version, which saves computing it. */
+  constructor(hasSeveralKeys: boolean, hasVersions = false) {
+    this.#hasVersions = hasVersions
     this.#byName = hasSeveralKeys ? new Map() : undefined
   }
 
@@ -57,7 +60,8 @@ export class FetchedStore implements CommandStore {
     const latest = fetched.isWritten ? fetched : fetched.found?.values[0]
     if (latest?.value === undefined) return undefined
     const { value: bytes, expiresAt } = latest
-    return { bytes, valueStart: 1, valueEnd: bytes.length, sequence: 0, expiresAt, tag: bytes[0]!, stamp: 0 }
+    const sequence = this.#hasVersions && !fetched.isWritten ? fetched.found!.version : 0
+    return { bytes, valueStart: 1, valueEnd: bytes.length, sequence, expiresAt, tag: bytes[0]!, stamp: 0 }
   }
 
   /** Returns the record as it was fetched, ignoring buffered writes. */

@@ -1,7 +1,8 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
-import type { RestoredRecord } from '@caskade/cluster/internal'
+import type { ConditionalMint, RestoredRecord } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import type { RecordOperation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 
@@ -10,6 +11,8 @@ export interface ReadOptions {
   readonly r?: number
   /** The causal context that a read at the level `session` must cover. */
   readonly context?: Uint8Array
+  /** Whether a conditional write will act on the result. */
+  readonly isForUpdate?: boolean
 }
 
 export interface MultiMasterWrite {
@@ -23,6 +26,7 @@ export interface MultiMasterWrite {
   readonly condition?: { readonly ifVersion: number }
   /** A complete set of siblings, from a restore or import, to write instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
+  readonly conditional?: ConditionalMint
 }
 
 /** A record of a strong or multi-master bucket. If the key has several siblings, `value` is the latest one. */
@@ -44,7 +48,7 @@ const valuesBytesMax = 4 << 20
 
 /**
  * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and
- * `QuorumRun`, `MultiMasterRoute` and `BucketPages` call it.
+ * `QuorumRun`, `ConditionalLeader`, `MultiMasterRoute` and `BucketPages` call it.
  *
  * It rejects requests for buckets that are being created or deleted, applies default TTLs, hides expired siblings, and
  * delays write results under backpressure.
@@ -71,10 +75,10 @@ export class MultiMaster {
   ): void {
     if (!this.#admits(bucket, done)) return
     const { requests, records } = this.#partitions.node
-    const { level, r, context: sessionContext } = options
+    const { level, r, context: sessionContext, isForUpdate } = options
     const id = requests.nextId()
     requests.submit(
-      { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, deadlineMs },
+      { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, isForUpdate, deadlineMs },
       (result) => done(withoutExpired(result, records.clock)),
     )
   }
@@ -90,7 +94,7 @@ export class MultiMaster {
     const { node } = this.#partitions
     const { requests, records } = node
     const name = bucket.multiMaster
-    const { value, context, level, w, condition } = write
+    const { value, context, level, w, condition, conditional } = write
     const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
     const restoredRecord = write.restoredRecord && {
       ...write.restoredRecord,
@@ -102,7 +106,7 @@ export class MultiMaster {
     const id = requests.nextId()
     requests.submit(
       value === undefined
-        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, deadlineMs }
+        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, conditional, deadlineMs }
         : {
             type: 'put',
             id,
@@ -112,6 +116,7 @@ export class MultiMaster {
             level,
             w,
             condition,
+            conditional,
             deadlineMs,
             value,
             expiresAt,
@@ -163,11 +168,11 @@ function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
   if (result.status !== 'ok') return result
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)
   if (result.values.every(isLive)) return result
-  const { version, context, timestampMs } = result
+  const { version, context, timestampMs, repairedMs } = result
   const values = result.values.filter(isLive)
   return values.length === 0
-    ? { status: 'notFound', version: 0, context }
-    : { status: 'ok', values, version, context, timestampMs }
+    ? { status: 'notFound', version: 0, context, repairedMs }
+    : { status: 'ok', values, version, context, timestampMs, repairedMs }
 }
 
 const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>
@@ -198,12 +203,19 @@ export function taggedValue(bucket: MultiMasterBucket, tag: number, source: Uint
 }
 
 /** Encodes a value like `taggedValue`, but without checking its size. */
-export function withTag(tag: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
+function withTag(tag: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
   const value = Buffer.allocUnsafe(1 + end - start)
   value[0] = tag
   copyBytes(source, start, end, value, 1)
   return value
 }
+
+/** Converts the siblings of an imported or restored record to the values of a `RestoredRecord`. */
+export const restoredValues = (siblings: readonly RecordOperation[], now: number): RestoredRecord['values'] =>
+  siblings.map(({ tag, value, expiresAt, ttlMs }) => ({
+    value: withTag(tag, value),
+    expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
+  }))
 
 export const siblingsOf = (key: Uint8Array, { values, version }: ValueResult): Entry[] =>
   values.map(({ value, timestampMs: writtenAt, expiresAt }) => ({

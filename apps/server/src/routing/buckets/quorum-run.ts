@@ -4,6 +4,7 @@ import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import type { FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, type ReadOptions } from './multi-master.js'
+import { OrderedRun } from './ordered-run.js'
 
 /**
  * How a command uses its keys in multi-master buckets:
@@ -68,12 +69,11 @@ const hasSiblings = failure(
  * concurrent writers are retried after a new read. Side effects such as keyspace events run only on success. The keys
  * are not written atomically, so a failure after some keys were written is reported as `CASKADE_UNCERTAIN`.
  */
-export class QuorumRun {
+export class QuorumRun extends OrderedRun {
   readonly #partitions: Partitions
   readonly #observer: KeyObserver
   readonly #request: QuorumRequest
   readonly #store: FetchedStore
-  readonly #deadlineMs: number
   /** Number of reads or writes in flight. */
   #pendingCount = 0
   #readBytes = 0
@@ -84,10 +84,9 @@ export class QuorumRun {
   #hasWritten = false
   #error: ErrorResult | undefined
   #effect: (() => void) | undefined
-  #next: QuorumRun | undefined
-  #hasEnded = false
 
   constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
+    super(partitions, store.keys[0]!.key)
     // Multi-master requests must work without peers. So if this node has not yet learned the cluster's time from its
     // peers, make it use the system clock. This must happen before any expiry time is computed.
     partitions.node.clusterClock?.trust()
@@ -95,15 +94,10 @@ export class QuorumRun {
     this.#observer = observer
     this.#request = request
     this.#store = store
-    const { key } = store.keys[0]!
-    const isRefused = partitions.isOverdue && partitions.isDown(partitions.of(key, 0, key.length))
-    this.#deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
   }
 
-  /** Starts this request once the request `earlier` has ended, or immediately if `earlier` is `undefined`. */
-  startAfter(earlier: QuorumRun | undefined): void {
-    if (earlier === undefined || earlier.#hasEnded) this.#read(this.#request.read ?? quorum)
-    else earlier.#next = this
+  protected start(): void {
+    this.#read(this.#request.read ?? quorum)
   }
 
   #read(options: ReadOptions, keys: readonly FetchedKey[] = this.#store.keys): void {
@@ -119,7 +113,7 @@ export class QuorumRun {
       // that case, the read supplies the causal context that covers them.
       if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
       this.#pendingCount++
-      this.#partitions.multiMaster.submitRead(bucket, key, options, this.#deadlineMs, (result) =>
+      this.#partitions.multiMaster.submitRead(bucket, key, options, this.deadlineMs, (result) =>
         this.#onRead(fetched, result),
       )
     }
@@ -182,7 +176,7 @@ export class QuorumRun {
       restoredRecord: options?.restoredRecord,
     }
     this.#pendingCount++
-    this.#partitions.multiMaster.submitWrite(bucket, key, write, this.#deadlineMs, (result) =>
+    this.#partitions.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>
       this.#onWritten(fetched, result),
     )
   }
@@ -214,7 +208,7 @@ export class QuorumRun {
     const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
     // Retry only if enough time remains. A write that starts just before the deadline would time out with an unknown
     // outcome (`CASKADE_UNCERTAIN`).
-    if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.#deadlineMs) {
+    if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.deadlineMs) {
       runtime.after(pauseMs, () => this.#read(this.#request.read ?? quorum, this.#hasWritten ? refused : undefined))
       return
     }
@@ -234,12 +228,11 @@ export class QuorumRun {
   }
 
   #end(error: unknown = this.#error && errorOf(this.#hasWritten ? partialFailure : this.#error)): void {
-    this.#hasEnded = true
     if (error === undefined) {
       this.#effect?.()
       this.#request.succeeded(this.#store.keys)
     } else this.#request.failed(error)
     this.#store.keys.length = 0
-    this.#next?.startAfter(undefined)
+    this.startNext()
   }
 }

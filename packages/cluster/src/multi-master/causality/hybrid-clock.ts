@@ -30,9 +30,11 @@ export class HybridClock {
    * clock is wrong.
    */
   refused = 0
-  readonly #maxSkewMs: number
   /** The highest time passed to `raise`. */
-  #floorMs = 0
+  floorMs = 0
+  /** The highest fence of any member, as `FenceClock` knows it. */
+  fenceMs = 0
+  readonly #maxSkewMs: number
 
   /** `maxSkewMs` is how far an observed timestamp may be ahead of this node's wall clock. */
   constructor(maxSkewMs: number) {
@@ -78,7 +80,7 @@ export class HybridClock {
    * nodes.
    */
   observe(ms: number, logical: number, wallMs: number): boolean {
-    if (ms > Math.max(wallMs, this.#floorMs) + this.#maxSkewMs) {
+    if (ms > Math.max(wallMs, this.floorMs) + this.#maxSkewMs) {
       this.refused++
       return false
     }
@@ -94,7 +96,7 @@ export class HybridClock {
    * their fences, so `FenceClock` calls this to keep new timestamps above all of them.
    */
   raise(ms: number): void {
-    this.#floorMs = Math.max(this.#floorMs, ms)
+    this.floorMs = Math.max(this.floorMs, ms)
     if (ms <= this.ms) return
     this.ms = ms
     this.logical = 0

@@ -29,7 +29,7 @@ export class FenceClock {
     if (this.#baseMs === 0) return 0
     this.#sinceMs ??= monotonicMs
     const fenceMs = this.#baseMs + Math.floor((monotonicMs - this.#sinceMs) * speed)
-    this.#clock.raise(fenceMs + this.#leadMs)
+    this.#raiseClock(fenceMs)
     return fenceMs
   }
 
@@ -40,6 +40,11 @@ export class FenceClock {
     if (fenceMs <= (monotonicMs === undefined ? this.#baseMs : this.at(monotonicMs))) return
     this.#baseMs = fenceMs
     this.#sinceMs = monotonicMs
+    this.#raiseClock(fenceMs)
+  }
+
+  #raiseClock(fenceMs: number): void {
+    this.#clock.fenceMs = Math.max(this.#clock.fenceMs, fenceMs)
     this.#clock.raise(fenceMs + this.#leadMs)
   }
 }

@@ -17,7 +17,7 @@ const write = (value: string, requestLow = 0) => ({
   requestHigh: 0,
   requestLow,
 })
-const mintOf = (member: number, resolution: Resolution): MintParams => ({
+const mintOf = (member: number, resolution: Resolution): MintParams & { clock: HybridClock } => ({
   actor: actorOf(member, 0),
   clock: new HybridClock(1000),
   resolution,

@@ -40,6 +40,9 @@ export interface NewWrite {
   requestLow: number
 }
 
+/** Issues the timestamps of new writes. */
+export type StampSource = Pick<HybridClock, 'stampMs' | 'stampLogical' | 'tick' | 'observe'>
+
 /**
  * The inputs for assigning a write's dot and timestamp: the writer's identity and clock, and the bucket's conflict
  * rule. One object is reused for all writes.
@@ -51,7 +54,7 @@ export interface MintParams {
    * purged.
    */
   counterFloor?: number
-  clock: HybridClock
+  clock: StampSource
   resolution: Resolution
 }
 
@@ -140,7 +143,7 @@ export function mintState(
   return { history, siblings: [...kept, sibling].sort(compareDots) }
 }
 
-function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: HybridClock): Sibling {
+function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: StampSource): Sibling {
   return {
     actor,
     counter,

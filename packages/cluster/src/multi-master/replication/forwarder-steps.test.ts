@@ -3,13 +3,18 @@ import { keyOf, ReplicaRig, type StatusName, writeOf } from '../../testing/repli
 import { siblingsBucket } from '../../testing/small-cluster.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import { Forwarder } from './forwarder.js'
+import { GetCoordinator } from './get-coordinator.js'
 import { Minter } from './minter.js'
 
 const to = (member: number, remainingMs = 1000) => [`${member} forward k=v within ${remainingMs}`]
 
 /** Writes have the id 7 and the deadline 2000. */
 class Rig extends ReplicaRig {
-  readonly forwarder = new Forwarder(this.deps, this.messenger, new Minter(this.deps, this.messenger, this.hints))
+  readonly forwarder = new Forwarder(
+    this.deps,
+    this.messenger,
+    new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger)),
+  )
 
   queue(write: Partial<ClientWrite> = {}): void {
     this.forwarder.start(7, siblingsBucket, keyOf('k'), writeOf(write), 2000, this.now)

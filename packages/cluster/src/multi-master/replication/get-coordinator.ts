@@ -10,7 +10,7 @@ import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
 import type { MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
-import { intersectsReadQuorums, isQuorum, responsesNeeded } from './quorum.js'
+import { conditionalQuorum, intersectsReadQuorums, isQuorum, responsesNeeded } from './quorum.js'
 import { isTopologyMismatch, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, type Route } from './route.js'
@@ -30,6 +30,8 @@ export interface ClientRead {
    * the result must cover.
    */
   readonly session: readonly Context[] | undefined
+  /** See `GetRequest.isForUpdate`. */
+  readonly isForUpdate?: boolean | undefined
   readonly deadlineMs: number
 }
 
@@ -39,6 +41,8 @@ interface PendingRead extends PendingRequest {
   readonly route: Route
   readonly bucket: Bucket
   readonly r: number
+  /** The read ends when fewer than this many replicas lack its result, so that a later read of this many finds it. */
+  readonly laterR: number
   readonly beganAtMs: number
   readonly avoided: number
   queried: number
@@ -110,6 +114,8 @@ export class GetCoordinator {
     const { key, deadlineMs } = read
     const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
+    const rMin = read.isForUpdate ? conditionalQuorum(bucket) : 1
+    const r = Math.max(rMin, Math.min(read.r || bucket.r, bucket.n))
     const request: PendingRead = {
       requester: requesterKind.reads,
       id: -1,
@@ -121,7 +127,8 @@ export class GetCoordinator {
       read,
       route,
       bucket,
-      r: Math.min(read.r || bucket.r, bucket.n),
+      r,
+      laterR: read.isForUpdate ? bucket.n - rMin + 1 : r,
       beganAtMs: now.monotonicMs,
       avoided,
       queried: avoided,
@@ -309,7 +316,7 @@ export class GetCoordinator {
   }
 
   #check(request: PendingRead, now: Now): void {
-    const { route, r, read } = request
+    const { route, r, laterR, read } = request
     if (now.monotonicMs >= request.deadlineMs) {
       this.#fail(request)
       return
@@ -330,9 +337,14 @@ export class GetCoordinator {
     }
     if (!hasEnoughResponses(request, request.responded | request.holders)) return
     // A read with r = 1 does not wait for read repair.
-    if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, r))
-      this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs))
+    if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, laterR))
+      this.#succeed(request, now)
     else if (request.unwritable !== 0) this.#retryWithoutHolders(request, now)
+  }
+
+  #succeed(request: PendingRead, now: Now): void {
+    const repairedMs = request.read.isForUpdate ? request.provenMs : undefined
+    this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs, repairedMs))
   }
 
   /** Whether the repetition of a disputed read should wait for more replicas, which it does until the first resend. */
@@ -362,8 +374,8 @@ export class GetCoordinator {
    * the key could be neither read nor deleted.
    */
   #retryWithoutHolders(request: PendingRead, now: Now): void {
-    const { route, holders, unwritable, r } = request
-    if (request.avoided !== 0 || holders === 0 || intersectsReadQuorums(route.writeSets, ~unwritable, r)) return
+    const { route, holders, unwritable, laterR } = request
+    if (request.avoided !== 0 || holders === 0 || intersectsReadQuorums(route.writeSets, ~unwritable, laterR)) return
     this.table.remove(request)
     this.start(request.read, now, holders)
   }
@@ -373,8 +385,8 @@ export class GetCoordinator {
    * replicas that responded, the record is sent to the remaining replicas too.
    */
   #readRepair(request: PendingRead, now: Now): void {
-    const { route, r, responded, holders } = request
-    const targets = r === 1 || intersectsReadQuorums(route.writeSets, responded, r) ? responded : route.membersMask
+    const { route, r, laterR, responded, holders } = request
+    const targets = r === 1 || intersectsReadQuorums(route.writeSets, responded, laterR) ? responded : route.membersMask
     if (targets === holders) return
     this.repairs++
     this.table.add(request)

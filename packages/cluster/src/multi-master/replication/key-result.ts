@@ -48,12 +48,18 @@ class RecordResult implements ValueResult {
   }
 }
 
+/** Builds the response to a read. For `repairedMs`, see `ValueResult`. */
 export function resultOfRead(
   target: KeyInBucket,
   record: Uint8Array | undefined,
   merges: MergeFunctions,
   wallMs: number,
+  repairedMs?: number,
 ): KeyResult {
+  if (repairedMs !== undefined) {
+    const result = resultOfRead(target, record, merges, wallMs)
+    return Object.assign(result === notFound ? { ...result } : result, { repairedMs })
+  }
   if (record === undefined) return notFound
   const values = valuesOf(record, target.bucket, merges, wallMs)
   if (values.length === 0) return { status: 'notFound', version: 0, context: contextOf(target.key, record) }

@@ -1,5 +1,6 @@
 import { ownedCopy } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
+import type { ConditionalMint } from '../../port/client-request.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
@@ -9,9 +10,10 @@ import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import { isDeletion, isStampedUpTo } from '../record/collectable.js'
+import { fixedStamp, isOutdated } from '../record/conditional-mint.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
-import { type MintParams, mintRecord } from '../record/mint-record.js'
+import { type MintParams, mintRecord, type StampSource } from '../record/mint-record.js'
 import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
 import { purgedValues, unseenSiblings } from '../record/purged-values.js'
 import { recordVersion } from '../record/read-record.js'
@@ -54,6 +56,7 @@ export class LocalReplica {
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
   readonly #unsynced = new UnsyncedKeys()
+  readonly #clock: HybridClock
   readonly #mintParams: MintParams
   readonly #sink: NodeSink
 
@@ -68,6 +71,7 @@ export class LocalReplica {
     this.#sink = sink
     this.#store = store
     this.#epoch = epoch
+    this.#clock = clock
     this.#mintParams = { actor: epoch.actor, counterFloor: 0, clock, resolution: lww }
   }
 
@@ -191,7 +195,7 @@ export class LocalReplica {
     wallMs: number,
     other?: Uint8Array,
   ): ReplyStatus {
-    const { restoredRecord } = write
+    const { restoredRecord, conditional } = write
     const dots = restoredRecord?.values.length ?? 1
     try {
       this.#epoch.reserve(dots, wallMs)
@@ -203,13 +207,16 @@ export class LocalReplica {
     const base = before && other ? this.merge(before, other, bucket) : (before ?? other)
     let record: Uint8Array
     try {
+      if (conditional !== undefined && isOutdated(conditional, write.context, base)) return replyStatus.condition
+      const context = write.context ?? conditional?.seen
+      this.#mintParams.clock = conditional === undefined ? this.#clock : this.#stampOf(conditional, wallMs)
       this.#mintParams.actor = this.#epoch.actor
       this.#mintParams.counterFloor = this.#epoch.counterFloor + 1 - dots
       this.#mintParams.resolution = bucket.resolution
       record =
         restoredRecord === undefined
-          ? mintRecord(base, write.context, write, this.#mintParams, wallMs)
-          : mintRestored(base, write.context, restoredRecord, this.#mintParams, wallMs)
+          ? mintRecord(base, context, write, this.#mintParams, wallMs)
+          : mintRestored(base, context, restoredRecord, this.#mintParams, wallMs)
     } catch (error) {
       if (!(error instanceof RecordError)) throw error
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
@@ -219,7 +226,7 @@ export class LocalReplica {
     if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, wallMs) : 0))
       return replyStatus.condition
     const isNewWrite = record !== base
-    if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#mintParams.clock.ms))
+    if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
     if (isNewWrite) this.#checkNewWrite(base, record)
     if (record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)) return replyStatus.tooLarge
@@ -227,9 +234,15 @@ export class LocalReplica {
     return this.put(partition, key, before, record)
   }
 
+  /** Returns the timestamp of a conditional write, and advances the hybrid clock as any other write would. */
+  #stampOf(conditional: ConditionalMint, wallMs: number): StampSource {
+    this.#clock.tick(wallMs, conditional.stampMs, conditional.stampLogical)
+    return fixedStamp(conditional)
+  }
+
   #putFirst(partition: number, key: Uint8Array, record: Uint8Array): ReplyStatus {
     try {
-      this.beforeFirstWrite!(this.#mintParams.clock.ms)
+      this.beforeFirstWrite!(this.#clock.ms)
     } catch (error) {
       return statusOf(error)
     }

@@ -3,6 +3,7 @@ import type { Bucket } from '../../port/topology.js'
 import { keyOf, ReplicaRig, type RigOptions, type StatusName, statusName, writeOf } from '../../testing/replica-rig.js'
 import { defaultBucket, siblingsBucket, text } from '../../testing/small-cluster.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
+import { GetCoordinator } from './get-coordinator.js'
 import { Minter } from './minter.js'
 
 const minted = 'A2 | A2=v@1000'
@@ -12,7 +13,7 @@ const sloppy = { sloppy: true }
 
 /** Writes have the id 7 and the deadline 2000. */
 class Rig extends ReplicaRig {
-  readonly minter = new Minter(this.deps, this.messenger, this.hints)
+  readonly minter = new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger))
 
   start(write: Partial<ClientWrite> = {}, bucket: Bucket = siblingsBucket, origin = 1, name = 'k'): string {
     const route = this.deps.routes.writeRoute(0, bucket)

@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
+import { storeErrorOf } from '../../store/store-error.js'
 import {
   type ClientWrite,
   type KeyMessage,
@@ -8,13 +9,15 @@ import {
   requesterKind,
   variableBytesOf,
 } from '../../wire/replication-messages.js'
+import { stampMsMax } from '../causality/hybrid-clock.js'
 import { withoutLargeValue } from '../record/read-record.js'
+import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
 import { resultOfWrite, writeError } from './key-result.js'
 import type { Messenger } from './messenger.js'
 import type { MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
-import { canReachQuorum, isQuorum } from './quorum.js'
+import { canReachQuorum, conditionalQuorum, isQuorum } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
@@ -56,6 +59,11 @@ interface MintedWrite extends PendingRequest {
   fallbacks: Map<MemberNumber, number> | undefined
 }
 
+const noClient = { reply(): void {} }
+
+const writeQuorum = ({ w, conditional }: ClientWrite, bucket: Bucket): number =>
+  conditional === undefined ? w || bucket.w : Math.max(w, bucket.w, conditionalQuorum(bucket))
+
 /**
  * The write coordinator of a replica (docs/cluster/multi-master.md). It mints each write, which assigns a dot and
  * timestamp on top of the local record, and sends the record to all other replicas. Writes come from the `Forwarder` of
@@ -69,12 +77,14 @@ export class Minter {
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
+  readonly #gets: GetCoordinator
 
-  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore) {
+  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator) {
     this.table = new RequestTable(deps.random())
     this.#deps = deps
     this.#messenger = messenger
     this.#hints = hints
+    this.#gets = gets
   }
 
   onForward(from: MemberNumber, message: KeyMessage, remainingMs: number, write: ClientWrite, now: Now): void {
@@ -90,7 +100,15 @@ export class Minter {
     if (status === replyStatus.ok) {
       const bucket = routes.bucketByNumber(bucketOfKey(message.key))!
       const route = routes.writeRoute(message.partition, bucket)
-      status = this.start(from, message.id, bucket, route, message.key, write, now.monotonicMs + remainingMs, now)
+      const { id, key } = message
+      const deadlineMs = now.monotonicMs + remainingMs
+      status = this.start(from, id, bucket, route, key, write, deadlineMs, now)
+      // The leader will read again, and may miss this replica again. Read repair puts the record on a majority.
+      if (status === replyStatus.condition && write.conditional !== undefined)
+        this.#gets.start(
+          { client: noClient, id, bucket, key, r: 0, session: undefined, isForUpdate: true, deadlineMs },
+          now,
+        )
     }
     if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
   }
@@ -122,7 +140,8 @@ export class Minter {
     if (!this.#mayMint(route)) return replyStatus.stale
     if (!write.tombstone && this.#deps.store.refusesValues) return replyStatus.diskFull
     if (!this.#freeSlot()) return replyStatus.overloaded
-    if (!this.#areEnoughAlive(route, write.w || bucket.w, write.sloppy)) return replyStatus.unavailable
+    if (!this.#areEnoughAlive(route, writeQuorum(write, bucket), write.sloppy)) return replyStatus.unavailable
+    if (write.conditional !== undefined && !this.#acceptsStamp(write.conditional.stampMs)) return replyStatus.condition
     const status = local.mint(partition, key, write, bucket, now.wallMs)
     if (status !== replyStatus.ok) return status
     const request: MintedWrite = {
@@ -150,6 +169,16 @@ export class Minter {
     }
     this.#replicate(request, true, now)
     return status
+  }
+
+  /**
+   * Whether this node may mint with a timestamp that the leader has chosen. Like one from its own clock, it must lie
+   * above all fences, and be reported to the peers whose fences are not known yet (docs/cluster/repair.md#wrong-clocks).
+   */
+  #acceptsStamp(stampMs: number): boolean {
+    const { clock, local, handshake } = this.#deps
+    if (stampMs <= Math.max(clock.fenceMs, local.watermarks.fencedMs) || stampMs > stampMsMax) return false
+    return stampMs >= handshake.unreportedBelowMs || storeErrorOf(() => handshake.beforeWrite(stampMs)) === undefined
   }
 
   #mayMint({ minters, members }: Route): boolean {
@@ -268,7 +297,7 @@ export class Minter {
 
   #check(request: MintedWrite, now: Now): void {
     const { route, acks } = request
-    const w = request.write.w || request.bucket.w
+    const w = writeQuorum(request.write, request.bucket)
     if (request.phase !== 'answered') {
       if (now.monotonicMs >= request.deadlineMs || !canReachQuorum(route.writeSets, request.failed, w))
         this.#end(request)
@@ -291,11 +320,11 @@ export class Minter {
     const { local } = this.#deps
     const { partition, key, bucket, route, laterRecord } = request
     const write = { ...request.write, ifVersion: -1, context: undefined }
-    // Do not reissue a conditional deletion. Its condition was not checked against the competing value, which the
-    // reissued deletion would remove.
-    const isConditionalDeletion = request.write.tombstone && request.write.ifVersion >= 0
+    // Do not reissue a write that a leader has ordered, or a deletion of one version. Its condition was not checked
+    // against the competing value, which the reissued write would remove.
+    const isConditional = write.conditional !== undefined || (write.tombstone && request.write.ifVersion >= 0)
     if (
-      isConditionalDeletion ||
+      isConditional ||
       !this.#mayMint(route) ||
       local.mint(partition, key, write, bucket, now.wallMs, laterRecord) !== replyStatus.ok
     ) {

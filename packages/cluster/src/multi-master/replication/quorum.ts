@@ -5,6 +5,8 @@
  * partition moves, there are two replica sets, and a quorum must be reached in each.
  */
 
+import type { Bucket } from '../../port/topology.js'
+
 /** Maximum number of replicas in one request, counting both sets during a move. */
 export const membersMax = 30
 
@@ -41,6 +43,15 @@ export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : 
 
 export function majority(n: number): number {
   return (n >>> 1) + 1
+}
+
+/**
+ * Returns the fewest replicas that take part in the read and in the write of a conditional write: a majority. While `n`
+ * changes, that many of them include a majority of the first `ownersMin`, which are the replicas before or afterwards.
+ */
+export function conditionalQuorum({ n, change }: Pick<Bucket, 'n' | 'change'>): number {
+  const kept = change?.ownersMin ?? n
+  return n - kept + majority(kept)
 }
 
 /**

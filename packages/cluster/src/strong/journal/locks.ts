@@ -20,6 +20,8 @@ export const hiddenKind = {
   outcome: 2,
   /** The stored reply for an idempotency token. */
   token: 3,
+  /** The timestamps that leaders have reserved for conditional multi-master writes (docs/cluster/conditions.md). */
+  reservation: 4,
 } as const
 
 /** How long the reply for an idempotency token is kept, in milliseconds. */
@@ -175,8 +177,8 @@ export class Locks {
   ): void {
     // Do not track internal records that have an expiry time, such as the stored replies of idempotency tokens. They
     // disappear without any cleanup.
-    if (expiresAt !== 0) return
     const kind = name.charCodeAt(this.#prefix.length)
+    if (expiresAt !== 0 || kind === hiddenKind.reservation) return
     const keys = kind === hiddenKind.lock ? lockedKeys(bytes, start, end) : []
     const isEarly = kind === hiddenKind.lock && readLock(bytes.subarray(start, end)).isEarly === true
     const record = this.#open.get(name) ?? { name, kind, sinceMs, wasLoaded, keys, isEarly }

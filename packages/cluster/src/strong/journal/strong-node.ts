@@ -671,6 +671,12 @@ export class StrongNode {
     return replica?.leaderState !== undefined && this.#leaderRole.hasLease(replica, replica.leaderState)
   }
 
+  /** Returns `leadsSince` if this node holds the partition's lease at the time `now`, and otherwise 0. */
+  leasedSince(partition: number, now: Now): number {
+    this.#deps.now = now
+    return this.hasLease(partition) ? this.leadsSince(partition) : 0
+  }
+
   /**
    * Whether the local records of the partition may be missing writes of a transaction that was answered before
    * `beforeMs`.

@@ -62,12 +62,12 @@ export class MessageSender {
     this.#sendNumbered(to, strongType.pagePending, id, new Uint8Array())
   }
 
-  nodeRequest(to: MemberNumber, id: number, request: Uint8Array): void {
-    this.#sendNumbered(to, strongType.nodeRequest, id, request)
+  nodeRequest(to: MemberNumber, id: number, request: Uint8Array): boolean {
+    return this.#sendNumbered(to, strongType.nodeRequest, id, request)
   }
 
-  nodeResponse(to: MemberNumber, id: number, response: Uint8Array): void {
-    this.#sendNumbered(to, strongType.nodeResponse, id, response)
+  nodeResponse(to: MemberNumber, id: number, response: Uint8Array): boolean {
+    return this.#sendNumbered(to, strongType.nodeResponse, id, response)
   }
 
   /** Broadcasts to all other members that a long transaction attempt is still running. */
@@ -118,14 +118,14 @@ export class MessageSender {
     return writer.buffer.subarray(0, writer.length)
   }
 
-  #sendNumbered(to: MemberNumber, type: number, id: number, bytes: Uint8Array): void {
+  #sendNumbered(to: MemberNumber, type: number, id: number, bytes: Uint8Array): boolean {
     const node = this.#ids.get(to)
-    if (node === undefined) return
+    if (node === undefined) return false
     const writer = this.#writer
     writer.clear()
     writer.varint(id)
     writer.bytes(bytes)
-    this.#options.send(node, type, writer.buffer.subarray(0, writer.length))
+    return this.#options.send(node, type, writer.buffer.subarray(0, writer.length))
   }
 
   #trySend(to: MemberNumber, type: number, body: Uint8Array): boolean {

@@ -49,6 +49,9 @@ import { type MessageHandlers, MessageReceiver } from './message-receiver.js'
 import { MessageSender, type SenderOptions } from './message-sender.js'
 import { type ReconcilerOptions, TopologyReconciler } from './topology-reconciler.js'
 
+/** See `StrongOptions.tell`. */
+export const respondsLater: Uint8Array = new Uint8Array()
+
 /** The storage, configuration and callbacks that a node needs for strong partitions. */
 export interface StrongOptions {
   readonly config: StrongConfig
@@ -70,9 +73,9 @@ export interface StrongOptions {
   readonly compilePattern?: CompilePattern | undefined
   /**
    * Handles a request that another node has sent with `ask`, and returns the response. Without it, the response is
-   * empty.
+   * empty. If it returns `respondsLater`, it must pass `from` and `id` to `respond`.
    */
-  readonly tell?: (request: Uint8Array) => Uint8Array
+  readonly tell?: (request: Uint8Array, from: MemberNumber, id: number) => Uint8Array
   /**
    * Receives another node's response to `ask`. A response may never arrive, and its bytes are valid only during the
    * call.
@@ -264,9 +267,9 @@ export class StrongPartitions implements ColdReceiver {
     let response: Uint8Array | undefined
     // After a store error, the response is empty.
     storeErrorOf(() => {
-      response = this.#options.tell?.(request)
+      response = this.#options.tell?.(request, from, id)
     })
-    this.#sender.nodeResponse(from, id, response ?? new Uint8Array())
+    if (response !== respondsLater) this.#sender.nodeResponse(from, id, response ?? new Uint8Array())
   }
 
   #reportPending(to: MemberNumber, id: number): boolean {
@@ -465,6 +468,14 @@ export class StrongPartitions implements ColdReceiver {
   /** Whether this node holds the partition's lease as of the latest tick, so that no other node can be leading it. */
   hasLease(partition: number): boolean {
     return this.#node.hasLease(partition)
+  }
+
+  /**
+   * Returns `leadsSince` if this node holds the partition's lease, and otherwise 0. `now` must have been read after the
+   * event that the lease is to cover.
+   */
+  leasedSince(partition: number, now: Now): number {
+    return this.#node.leasedSince(partition, now)
   }
 
   /** Whether a partition is available: its leader and a majority of its replicas are considered alive. */
@@ -711,8 +722,13 @@ export class StrongPartitions implements ColdReceiver {
    * Sends a request to another member for information that only that member has. `StrongOptions.tell` handles the
    * request there, and `StrongOptions.told` receives the response here.
    */
-  ask(id: number, to: MemberNumber, request: Uint8Array): void {
-    this.#sender.nodeRequest(to, id, request)
+  ask(id: number, to: MemberNumber, request: Uint8Array): boolean {
+    return this.#sender.nodeRequest(to, id, request)
+  }
+
+  /** Sends the response to a request for which `tell` has returned `respondsLater`. Returns false if the queue is full. */
+  respond(id: number, to: MemberNumber, response: Uint8Array): boolean {
+    return this.#sender.nodeResponse(to, id, response)
   }
 
   // Work done in each event loop turn

@@ -1,9 +1,11 @@
 import type { Level } from '@caskade/cluster'
 import { type MultiMasterBucket, needsStrongMessage } from '../../../keyspace/bucket-table.js'
-import type { CommandArguments } from '../../../keyspace/command-arguments.js'
+import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
+import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { loadOperations } from '../../../keyspace/key-loading.js'
 import { applyWrites } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
+import type { ConditionalRequest } from '../../../routing/buckets/conditions/conditional-run.js'
 import { entryOf, type ReadOptions } from '../../../routing/buckets/multi-master.js'
 import type { QuorumRequest } from '../../../routing/buckets/quorum-run.js'
 import { type Command, keyIndexes, type QuorumNode, type RecordCommandSpec, type Reply } from '../../command.js'
@@ -69,7 +71,9 @@ export const writeSpec: RecordCommandSpec = {
   quorumRequest: forOneKey(write),
 }
 
-function forOneKey(request: (command: BucketCommand) => QuorumRequest): RecordCommandSpec['quorumRequest'] {
+function forOneKey(
+  request: (command: BucketCommand) => QuorumRequest | ConditionalRequest,
+): RecordCommandSpec['quorumRequest'] {
   return (node, command, args, respond) => {
     const failed = (error: unknown) => respond(failureReply(node, command.name, error))
     const bucket = keyIndexes(command, args)
@@ -125,7 +129,8 @@ function read({ node, command, args, bucket, respond, failed }: BucketCommand): 
  * Builds the quorum request for CASKADE.WRITE. Without a causal context, the write replaces all siblings that a read
  * finds, so it behaves as in a strong bucket.
  */
-function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRequest {
+function write(request: BucketCommand): QuorumRequest | ConditionalRequest {
+  const { node, args, bucket, respond, failed } = request
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
     throw new RequestError('CASKADE_UNCERTAIN', 'the write may have been made, and a multi-master bucket cannot tell')
@@ -133,8 +138,10 @@ function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRe
   const type = operations.typeOf(0)
   const condition = args.view(1 + field.condition)
   const context = condition[0] === contextPrefix ? condition.subarray(1) : undefined
-  if (type === 'check' || (condition.length > 0 && context === undefined)) throw wrongKind('a condition', bucket)
+  if (type === 'check') throw wrongKind('a transaction', bucket)
   const quorum = quorumAt(args, tailAt + tail.level, bucket)
+  if (condition.length > 0 && context === undefined)
+    return conditionalWrite(request, quorum.level === 'all' ? bucket.replication.n : (quorum.r ?? 0))
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
   return {
     access: type === 'delete' || keepsExpiry ? 'replace' : 'overwrite',
@@ -150,6 +157,19 @@ function write({ node, args, bucket, respond, failed }: BucketCommand): QuorumRe
       const version = fetched!.isWritten ? fetched!.result!.version || 1 : 0
       respond((out) => out.integer(version))
     },
+    failed,
+  }
+}
+
+/** Builds the request for CASKADE.WRITE with a version condition, which the key's leader runs without the lane. */
+function conditionalWrite({ args, respond, failed }: BucketCommand, w: number): ConditionalRequest {
+  const operation = Array.from({ length: 1 + argumentsPerOperation }, (_, index) => args.view(index))
+  return {
+    command: encodeRedisCommand(2, 0, argumentsOf([...operation, ...Array<string>(writeTail).fill('')])),
+    modifies: false,
+    w,
+    // The leader's handler replies before the write has a version.
+    replied: ({ reply, written }) => respond((out) => (written ? out.integer(written.version || 1) : out.raw(reply))),
     failed,
   }
 }

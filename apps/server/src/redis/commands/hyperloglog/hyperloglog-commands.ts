@@ -131,6 +131,7 @@ export const hyperloglogCommands: readonly KeyCommandSpec[] = [
     summary: 'Add elements to a HyperLogLog',
     differs: 'rewrites the whole value, up to 12 KiB, whenever it returns 1',
     event: 'pfadd',
+    access: 'modify',
     runOnKeys: pfadd,
   },
   {

@@ -1,0 +1,193 @@
+import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
+import { type ConditionalMint, decodeContext } from '@caskade/cluster/internal'
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { keyName } from '../../../keyspace/keys.js'
+import { RequestError } from '../../../keyspace/request-error.js'
+import type { Partitions } from '../../partitions.js'
+import { type FetchedKey, FetchedStore } from '../fetched-store.js'
+import { errorOf, type SuccessResult } from '../multi-master.js'
+import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
+import type { Reservations } from './reservations.js'
+import type { ReservedStamps } from './reserved-stamps.js'
+
+/** A conditional write that has reached the leader of its partition. */
+export interface LeaderWrite {
+  readonly write: ConditionalWrite
+  readonly bucket: MultiMasterBucket
+  readonly partition: number
+  /** The write is refused unless it is minted by this time, because it would probably end with an unknown outcome. */
+  readonly mintByMs: number
+  readonly deadlineMs: number
+}
+
+/** One execution of a command on the record that was read. */
+interface Execution {
+  readonly reply: Uint8Array
+  /** The key with its new value, or `undefined` if the command wrote nothing. */
+  readonly changed: FetchedKey | undefined
+  readonly effect: (() => void) | undefined
+}
+
+const retryPauseMsMax = 50
+/** The first byte of a Redis error reply. */
+const errorPrefix = 0x2d
+const tooFewReplicas = 'too few replicas of the key answer'
+const contended = 'plain writes kept changing the key'
+
+export const notRunError = (reason: string): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', `the conditional write has not run, because ${reason}: try again`)
+
+export const uncertainError = (reason: string): RequestError =>
+  new RequestError('CASKADE_UNCERTAIN', `${reason}, so the conditional write may have been made: read the key`)
+
+/** Converts an error. A refusal gets `reason`, because its own message advises a smaller quorum. */
+const failureOf = (result: ErrorResult, reason: string): RequestError =>
+  result.code === 'CASKADE_UNAVAILABLE' ? notRunError(reason) : errorOf(result)
+
+/**
+ * Runs the conditional writes to multi-master keys in the partitions that this node leads, one at a time for each key
+ * (docs/cluster/conditions.md). It reads at a majority, runs the command, and writes to a majority with a reserved
+ * timestamp. `ConditionalWrites` owns it.
+ */
+export class ConditionalLeader {
+  readonly #partitions: Partitions
+  readonly #reservations: Reservations
+  /** The end of each key's queue: a promise that resolves once all its writes have ended. */
+  readonly #queues = new Map<string, Promise<unknown>>()
+
+  constructor(partitions: Partitions, reservations: Reservations) {
+    this.#partitions = partitions
+    this.#reservations = reservations
+  }
+
+  /** Resolves to `undefined`, without any effect, if this node does not lead the partition. */
+  run(request: LeaderWrite): Promise<ConditionalResult | undefined> {
+    const name = keyName(request.write.key)
+    const earlier = this.#queues.get(name)
+    const result =
+      earlier === undefined
+        ? this.#runAlone(request)
+        : this.#await(earlier, request, 'earlier writes to the key took too long').then(() => this.#runAlone(request))
+    const onEnded = (): void => void (this.#queues.get(name) === ended && this.#queues.delete(name))
+    const ended: Promise<unknown> = Promise.allSettled([earlier, result]).then(onEnded)
+    this.#queues.set(name, ended)
+    return result
+  }
+
+  /** Waits for `promise`, but refuses the write with `reason` once it is too late to mint it. */
+  #await(promise: Promise<unknown>, { mintByMs }: LeaderWrite, reason: string): Promise<unknown> {
+    const { runtime } = this.#partitions
+    return new Promise((resolve, reject) => {
+      const cancel = runtime.after(mintByMs - runtime.nowMs(), () => reject(notRunError(reason)))
+      promise.then(resolve, reject).finally(cancel)
+    })
+  }
+
+  async #runAlone(request: LeaderWrite): Promise<ConditionalResult | undefined> {
+    const { partition, mintByMs, deadlineMs } = request
+    const { runtime } = this.#partitions
+    const reservations = this.#reservations
+    for (let conflicts = 0; ; ) {
+      if (runtime.nowMs() >= mintByMs) throw notRunError(conflicts > 0 ? contended : "the key's leader was too busy")
+      const stamps = reservations.stampsOf(partition)
+      if (stamps === undefined) return undefined
+      if (!this.#isReserved(partition, stamps)) {
+        await this.#reserve(request, stamps)
+        continue
+      }
+      const read = await this.#read(request, conflicts > 0 ? contended : tooFewReplicas)
+      // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
+      if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
+        return undefined
+      const { reply, changed, effect } = this.#execute(request, read)
+      let written: ValueResult | undefined
+      if (changed !== undefined) {
+        written = await this.#write(request, changed, read, stamps)
+        if (written === undefined) {
+          if (conflicts++ > 0) await runtime.sleep(runtime.random() * Math.min(2 ** conflicts, retryPauseMsMax))
+          continue
+        }
+        // A successor that has read the key before the write reached a majority may have acted on the same state.
+        if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, deadlineMs)))
+          throw uncertainError("the key's leader has changed")
+      }
+      effect?.()
+      return { reply, written }
+    }
+  }
+
+  /** Whether the leadership has timestamps for a write. If they will run out soon, it reserves more in the background. */
+  #isReserved(partition: number, stamps: ReservedStamps): boolean {
+    const { clockMs } = this.#reservations
+    if (!stamps.needsRenewal(clockMs)) return true
+    // A failure is reported to the writes that have to wait for the reservation.
+    this.#reservations.renew(partition, stamps).catch(() => {})
+    return stamps.isReady(clockMs)
+  }
+
+  async #reserve(request: LeaderWrite, stamps: ReservedStamps): Promise<void> {
+    const renewal = this.#reservations.renew(request.partition, stamps).catch(async (error: RequestError) => {
+      if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
+      await this.#partitions.runtime.sleep(retryPauseMsMax)
+    })
+    await this.#await(renewal, request, "the key's leader has no majority")
+  }
+
+  #read({ bucket, write, mintByMs }: LeaderWrite, timeoutReason: string): Promise<SuccessResult> {
+    return new Promise((resolve, reject) => {
+      this.#partitions.multiMaster.submitRead(bucket, write.key, { isForUpdate: true }, mintByMs, (result) =>
+        result.status === 'error' ? reject(failureOf(result, timeoutReason)) : resolve(result),
+      )
+    })
+  }
+
+  #execute({ bucket, write }: LeaderWrite, read: SuccessResult): Execution {
+    const { effects } = this.#partitions
+    const store = new FetchedStore(false, true)
+    store.add(bucket, write.key)
+    const fetched = store.keys[0]!
+    fetched.found = read.status === 'ok' ? read : undefined
+    if (write.modifies && read.status === 'ok' && read.values.length > 1)
+      throw new RequestError(
+        'CASKADE_BAD_REQUEST',
+        'the key has siblings, and this command would use only one of them: merge them first, or replace them with SET',
+      )
+    let reply: Uint8Array
+    let effect: (() => void) | undefined
+    effects.hold()
+    try {
+      reply = this.#partitions.runOnFetched(store, write.command)
+    } finally {
+      effect = effects.release()
+    }
+    return { reply, changed: fetched.isWritten && reply[0] !== errorPrefix ? fetched : undefined, effect }
+  }
+
+  /** Writes to a majority. Resolves to `undefined`, without any effect, if the key must be read again. */
+  async #write(
+    { bucket, write, deadlineMs }: LeaderWrite,
+    { value, expiresAt }: FetchedKey,
+    read: SuccessResult,
+    stamps: ReservedStamps,
+  ): Promise<ValueResult | undefined> {
+    const seen = read.context.length === 0 ? undefined : read.context
+    const stamp = stamps.issue(
+      seen && decodeContext(seen),
+      this.#reservations.clockMs,
+      this.#partitions.node.stampFloorMs,
+    )
+    if (stamp === undefined) return undefined
+    const { key, context, siblings } = write
+    const conditional: ConditionalMint = { ...stamp, seen, repairedMs: read.repairedMs! }
+    const restoredRecord = siblings && { values: siblings, replaces: context === undefined }
+    const w = Math.min(write.w, bucket.replication.n) || undefined
+    const result = await new Promise<KeyResult>((done) => {
+      const request = { value, expiresAt, context, w, restoredRecord, conditional }
+      this.#partitions.multiMaster.submitWrite(bucket, key, request, deadlineMs, done)
+    })
+    if (result.status !== 'error') return result as ValueResult
+    if (result.code === 'CASKADE_CONDITION') return undefined
+    if (result.code === 'CASKADE_UNCERTAIN') stamps.onUncertain(stamp)
+    throw failureOf(result, tooFewReplicas)
+  }
+}

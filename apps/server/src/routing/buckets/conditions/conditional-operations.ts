@@ -1,0 +1,49 @@
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { encodeOperations } from '../../../keyspace/forwarded-command-format.js'
+import type { Operation } from '../../../keyspace/operations.js'
+import { checkValueBytes, restoredValues } from '../multi-master.js'
+import type { ConditionalWrite } from './conditional-write-format.js'
+
+const noValue = Buffer.alloc(0)
+
+/** Returns the conditions of an operation, including those of its siblings. */
+export const conditionsOf = ({ conditions, siblings }: Operation): Operation['conditions'] =>
+  siblings === undefined ? conditions : [...conditions, ...siblings.flatMap((each) => each.conditions)]
+
+/**
+ * Whether the operation is a deletion whose only condition is that the key exists. That condition needs no leader,
+ * because it only decides whether the client is told that there was nothing to delete.
+ */
+export const onlyMustExist = ({ type, conditions }: Operation): boolean =>
+  type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
+
+export const needsLeader = (operation: Operation): boolean =>
+  conditionsOf(operation).length > 0 && !onlyMustExist(operation)
+
+/**
+ * Turns the operations of a request on one key into one conditional write. As in a strong bucket, all conditions see
+ * the key as it was before the request, and the last operation decides its value. Throws if a value is too large.
+ */
+export function conditionalWriteOf(
+  bucket: MultiMasterBucket,
+  operations: readonly Operation[],
+  w: number,
+  now: number,
+): ConditionalWrite {
+  const keepsSiblings = bucket.replication.resolution.rule !== 'lww'
+  const checked = operations.map((operation) => {
+    const { key, siblings } = operation
+    // Under `lww`, only the latest sibling remains. Otherwise an empty value stands in for the siblings.
+    const source = siblings === undefined ? operation : keepsSiblings ? { ...operation, value: noValue } : siblings[0]!
+    checkValueBytes(bucket, source.value.length)
+    return { ...source, key, conditions: conditionsOf(operation) }
+  })
+  const { key, context, siblings } = operations.at(-1)!
+  const write = { key, command: encodeOperations(checked), modifies: false, w }
+  if (!keepsSiblings) return write
+  return {
+    ...write,
+    context: context?.length ? context : undefined,
+    siblings: siblings && restoredValues(siblings, now),
+  }
+}
