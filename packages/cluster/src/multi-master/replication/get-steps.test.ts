@@ -299,3 +299,30 @@ test.each([
     expect(rig.answers).toEqual(answers)
   },
 )
+
+test('a read for a conditional write asks a majority even if R is 1, and returns the repaired time', () => {
+  const rig = new Rig({ self: 4, buckets: [{ ...siblingsBucket, r: 1, w: 3 }] })
+  const results: unknown[] = []
+  const client = { reply: (_: number, result: unknown) => results.push(result) }
+  for (const [record, isForUpdate] of [
+    [undefined, true],
+    [x, true],
+    [undefined, false],
+  ] as const) {
+    expect(rig.start({ client, isForUpdate })).toEqual(isForUpdate ? gets(1, 2) : gets(1))
+    rig.replied(1, record, 'ok', 7)
+    rig.replied(2, record, 'ok', 5)
+  }
+  expect(results.map((each) => (each as { repairedMs?: number }).repairedMs)).toEqual([7, 7, undefined])
+})
+
+test.each([
+  [false, 1],
+  [true, 0],
+])('with R = N and isForUpdate %s, a read has %i answers before a majority has its result', (isForUpdate, count) => {
+  const rig = started({ self: 4, buckets: [{ ...siblingsBucket, r: 3, w: 1 }] }, { isForUpdate })
+  expect([rig.replied(1, both), rig.replied(2, x), rig.replied(3, x)]).toEqual([[], [], repairs(2, 3)])
+  expect(rig.answers).toHaveLength(count)
+  rig.replied(3)
+  expect(rig.answers).toEqual(['7 ok y x'])
+})

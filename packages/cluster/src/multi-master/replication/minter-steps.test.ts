@@ -1,8 +1,15 @@
+import { CaskadeError } from '@caskade/engine'
 import { describe, expect, test } from 'vitest'
+import type { ConditionalMint } from '../../port/client-request.js'
 import type { Bucket } from '../../port/topology.js'
 import { keyOf, ReplicaRig, type RigOptions, type StatusName, statusName, writeOf } from '../../testing/replica-rig.js'
 import { defaultBucket, siblingsBucket, text } from '../../testing/small-cluster.js'
-import type { ClientWrite } from '../../wire/replication-messages.js'
+import { recordOf } from '../../testing/test-records.js'
+import { ByteReader } from '../../wire/byte-reader.js'
+import { ByteWriter } from '../../wire/byte-writer.js'
+import { type ClientWrite, readClientWrite, writeClientWrite } from '../../wire/replication-messages.js'
+import { FenceClock } from '../convergence/fence-clock.js'
+import { contextOf } from '../record/context-format.js'
 import { GetCoordinator } from './get-coordinator.js'
 import { Minter } from './minter.js'
 
@@ -314,5 +321,126 @@ describe('a forwarded write', () => {
     rig.at(atMs)
     load()
     expect([rig.turn(), rig.wakeTimes]).toEqual([sent, wakeTimes])
+  })
+})
+
+describe('a conditional write', () => {
+  const contextFor = (record?: string) => (record === undefined ? undefined : contextOf(keyOf('k'), recordOf(record)))
+  /** A write with the timestamp 900.3, by a leader that has read `read`. */
+  const conditional = (read?: string, fields: Partial<ConditionalMint> = {}): Partial<ClientWrite> => ({
+    conditional: { stampMs: 900, stampLogical: 3, seen: contextFor(read), repairedMs: 0, ...fields },
+  })
+  const [x, both] = ['B1 | B1=x@5', 'B1 C1 | B1=x@5 C1=y@6']
+
+  test.each<[string | undefined, string | undefined, Partial<ConditionalMint>, string | undefined]>([
+    [undefined, undefined, {}, 'A2 | A2=v@900.3'],
+    [x, x, {}, 'A2 B1 | A2=v@900.3'],
+    [undefined, x, {}, 'A2 B1 | A2=v@900.3'],
+    [x, both, {}, 'A2 B1 C1 | A2=v@900.3'],
+    [x, 'B2 | B2=y@90000', { stampMs: 90_001 }, 'A2 B2 | A2=v@90001.3'],
+    [x, undefined, {}, undefined],
+    [both, x, {}, undefined],
+    ['B2 | B2-@6', x, {}, undefined],
+    ['B1 | B1-@5', undefined, { repairedMs: 4 }, undefined],
+    ['B1 | B1-@5', undefined, { repairedMs: 5 }, 'A2 B1 | A2=v@900.3 B1-@5'],
+    ['B1 | B1=x@900.2', 'B1 | B1=x@900.2', {}, 'A2 B1 | A2=v@900.3'],
+    ['B1 | B1=x@900.3', 'B1 | B1=x@900.3', {}, undefined],
+    ['B1 | B1=x@900.3', 'B1 C1 | B1=x@900.3', {}, undefined],
+    [undefined, undefined, { stampMs: 2 ** 48 }, undefined],
+  ])('on the record %s, after a read of %s, with %j, stores %s', (record, read, fields, result) => {
+    const rig = new Rig().put(record === undefined ? {} : { k: record })
+    expect([rig.start(conditional(read, fields)), rig.stored().k]).toEqual(
+      result === undefined ? ['condition', record] : ['ok', result],
+    )
+  })
+
+  test('replaces only what its own context covers, and must be later than that context', () => {
+    const rig = new Rig().put({ k: both })
+    expect(rig.start({ ...conditional(both), context: contextFor('D1 | D1=z@900.3') })).toBe('condition')
+    expect(rig.start({ ...conditional(both), context: contextFor(x) })).toBe('ok')
+    expect(rig.stored()).toEqual({ k: 'A3 B1 C1 | A3=v@900.3 C1=y@6' })
+  })
+
+  test('gives all siblings of an imported record its timestamp', () => {
+    const rig = new Rig()
+    const values = ['new', 'old'].map((value) => ({ value: text(value), expiresAt: 0 }))
+    rig.start({ ...conditional(), restoredRecord: { values, replaces: false } })
+    expect(rig.stored()).toEqual({ k: 'A3 | A2=old@900.3 A3=new@900.3' })
+  })
+
+  test('is followed by later plain writes to any key', () => {
+    const rig = new Rig()
+    rig.start(conditional(undefined, { stampMs: 3000 }))
+    rig.start({}, siblingsBucket, 1, 'other')
+    expect(rig.stored().other).toBe('A3 | A3=v@3000.5')
+  })
+
+  test.each<[string, (rig: Rig, ms: number) => unknown]>([
+    ['its own fence', (rig, ms) => rig.watermarks.raiseFence(ms)],
+    ["another member's fence", (rig, ms) => new FenceClock(rig.deps.clock, 1000, ms)],
+  ])('is refused up to %s', (_, fence) => {
+    const statusAt = (ms: number) => {
+      const rig = new Rig()
+      fence(rig, ms)
+      return rig.start(conditional())
+    }
+    expect([statusAt(899), statusAt(900)]).toEqual(['ok', 'condition'])
+  })
+
+  test('is reported to peers with unknown fences, and refused if that fails', () => {
+    const rig = new Rig()
+    const reported: number[] = []
+    const beforeWrite = (ms: number) => {
+      if (reported.push(ms) > 1) throw new CaskadeError('CASKADE_DISK_FULL', 'full')
+    }
+    Object.assign(rig.deps.handshake, { unreportedBelowMs: 901, beforeWrite })
+    const statuses = [901, 900, 899].map((stampMs) =>
+      rig.start(conditional(undefined, { stampMs }), siblingsBucket, 1, `${stampMs}`),
+    )
+    expect([statuses, reported]).toEqual([
+      ['ok', 'ok', 'condition'],
+      [900, 899],
+    ])
+  })
+
+  test.each([
+    [{ w: 1 }, 1, 1],
+    [{ w: 3 }, 1, 2],
+    [{ w: 2 }, 3, 2],
+    [{ w: 1, change: { ...siblingsBucket, ownersMin: 1, copiesMin: 1 } }, 1, 2],
+  ])('in a bucket with %j and with w = %i needs %i other replicas', (settings, w, count) => {
+    const rig = started({ ...conditional(), w }, {}, { ...siblingsBucket, ...settings } as Bucket)
+    const answerCounts = [rig.answers.length, ...[2, 3].map((member) => rig.replied(member) && rig.answers.length)]
+    expect(answerCounts.indexOf(1)).toBe(count)
+  })
+
+  test('is refused without a live majority, even with w = 1', () => {
+    const rig = new Rig()
+    rig.verdicts.set(2, 'dead').set(3, 'dead')
+    expect([rig.start({ ...conditional(), w: 1 }, { ...siblingsBucket, w: 1 }), rig.stored()]).toEqual([
+      'unavailable',
+      {},
+    ])
+  })
+
+  test('is uncertain, and not minted again, if a replica has a later timestamp', () => {
+    const rig = started(conditional(), {}, defaultBucket)
+    rig.replied(2, 'ok', 'A2 B1 | B1=x@950')
+    expect([rig.answers, rig.stored(defaultBucket)]).toEqual([['7 CASKADE_UNCERTAIN'], { k: 'A2 | A2=v@900.3' }])
+  })
+
+  test.each<[Partial<ClientWrite>, string[]]>([
+    [conditional(), ['2 get k', '4 reply 7 condition']],
+    [{ ifVersion: 0 }, ['4 reply 7 condition']],
+    [conditional(x), ['2 replicate k A2 B1 | A2=v@900.3', '3 replicate k A2 B1 | A2=v@900.3']],
+  ])('from another node starts a read repair if it is refused (%#)', (write, sent) => {
+    const rig = new Rig().put({ k: x })
+    const message = { requester: 2, id: 7, replicaEpoch: 1, partition: 0, key: keyOf('k') }
+    const writer = new ByteWriter()
+    writeClientWrite(writer, writeOf(write))
+    const reader = new ByteReader()
+    reader.reset(writer.copy())
+    rig.minter.onForward(4, message, 1000, readClientWrite(reader), rig.now)
+    expect(rig.turn()).toEqual(sent)
   })
 })
