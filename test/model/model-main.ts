@@ -1,6 +1,8 @@
 import { parseArgs } from 'node:util'
 import { allStates, smallSettings } from './all-states.js'
 import { bite } from './bite.js'
+import { biteConditions, type ConditionFinding, searchConditions } from './conditions/search.js'
+import { conditionRules } from './conditions/world.js'
 import { biteHistory, type HistoryFinding, searchHistories } from './history/search.js'
 import { historyRules } from './history/world.js'
 import { type Finding, randomHistories } from './random-histories.js'
@@ -15,6 +17,7 @@ Prints one JSON object per line. If it finds a violation, the exit code is 1.
   --seed N        of the first history, default 1
   --all-states    goes through all states of some small settings
   --history       the model of the history (docs/engine/history.md) instead; not with --all-states
+  --conditions    the model of conditional writes in multi-master buckets instead; not with --all-states
   --bite          leaves out one rule at a time; the exit code is 1 if that leads to no violation
   --without RULE  leaves out this rule, and prints a history with a violation; --bite lists the names
 `
@@ -36,6 +39,7 @@ function readOptions() {
         'all-states': flag,
         bite: flag,
         history: flag,
+        conditions: flag,
         help: flag,
       },
     }).values
@@ -44,7 +48,9 @@ function readOptions() {
   }
 }
 
-function report(head: object, found: Partial<Finding> | HistoryFinding = {}): void {
+type AnyFinding = Finding | HistoryFinding | ConditionFinding
+
+function report(head: object, found: Partial<AnyFinding> = {}): void {
   const history = found.history?.map((step) => step.join(' ')).join(', ')
   console.log(JSON.stringify({ ...head, ...found, violation: found.violation ?? null, history }))
   if (found.violation !== undefined) process.exitCode = 1
@@ -57,15 +63,18 @@ const without = options.without as Rule | undefined
 /** Each checks the names of its own rules. */
 const model: {
   rules: Record<string, number>
-  bite(rule: string): Finding | HistoryFinding | undefined
-  search(seed: number, count: number): Finding | HistoryFinding | undefined
+  bite(rule: string): AnyFinding | undefined
+  search(seed: number, count: number): AnyFinding | undefined
 } = options.history
   ? { rules: historyRules, bite: biteHistory, search: searchHistories }
-  : { rules, bite, search: randomHistories }
+  : options.conditions
+    ? { rules: conditionRules, bite: biteConditions, search: searchConditions }
+    : { rules, bite, search: randomHistories }
 if (![histories, seed].every((number) => Number.isSafeInteger(number) && number > 0))
   refuse('--histories and --seed must be whole numbers above 0')
 if (without !== undefined && !Object.hasOwn(model.rules, without)) refuse(`There is no rule '${without}'`)
-if (options.history && options['all-states']) refuse('The model of the history has no search of all states')
+if ([options.history, options.conditions, options['all-states']].filter(Boolean).length > 1)
+  refuse('Use only one of --history, --conditions and --all-states')
 
 if (options.help) process.stdout.write(usage)
 else if (options.bite)

@@ -4,6 +4,8 @@ import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { allStates } from './all-states.js'
 import { bite } from './bite.js'
+import { biteConditions, searchConditions } from './conditions/search.js'
+import { type ConditionRule, conditionRules } from './conditions/world.js'
 import { randomHistories } from './random-histories.js'
 import { type Rule, rules } from './rules.js'
 
@@ -23,6 +25,14 @@ test.each([
   expect(allStates(bounds, rule).violation).toBeDefined()
 })
 
+test('random histories of conditional writes have no violation', () => {
+  expect(searchConditions(1, rounds(20_000, 1000))).toBeUndefined()
+})
+
+test.each(Object.keys(conditionRules) as ConditionRule[])('conditional writes need the rule %s', (rule) => {
+  expect(biteConditions(rule)).toBeDefined()
+})
+
 test('the command tells its result by its exit code, and prints the history of a violation', () => {
   const main = fileURLToPath(new URL('model-main.js', import.meta.url))
   const model = (...args: string[]) => spawnSync(process.execPath, [main, ...args], { encoding: 'utf8' })
@@ -30,6 +40,10 @@ test('the command tells its result by its exit code, and prints the history of a
   expect(model('--without', 'promise-waits-for-lease')).toMatchObject({
     status: 1,
     stdout: expect.stringContaining('"history":"beat 0 2, pass, row 1 0 1 2'),
+  })
+  expect(model('--conditions', '--without', 'mint-once')).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining('takes effect twice'),
   })
   expect(model('--without', 'luck')).toMatchObject({ status: 2, stderr: expect.stringContaining("no rule 'luck'") })
 })

@@ -1,0 +1,34 @@
+import { covers, type KeyRecord, merge, type Request, type Write } from './records.js'
+import { Violation, type World } from './world.js'
+
+export function checkRead(request: Request, read: KeyRecord, acknowledgedBefore: readonly Write[]): void {
+  const missed = acknowledgedBefore.find((write) => !covers(read, write))
+  if (missed) throw new Violation(`${request.name} does not see the acknowledged ${missed.name}`)
+}
+
+export function checkRefusal({ name, isRefused, isMinted }: Request): void {
+  if (isRefused && isMinted) throw new Violation(`${name} is refused, but has an effect`)
+}
+
+/** Of two acknowledged writes, one has acted on the result of the other. */
+export function checkAcknowledgement(world: World, write: Write): void {
+  if (world.hasPlainWrites) return
+  const rival = world.acknowledged.find((other) => !write.ancestors.has(other) && !other.ancestors.has(write))
+  if (rival) throw new Violation(`${write.name} and ${rival.name} are acknowledged, and neither has seen the other`)
+}
+
+/**
+ * After a full repair, each acknowledged conditional write is there, or a write that has seen it. A plain write may
+ * replace it in an ordinary conflict, and so may the conditional writes after that.
+ */
+export function checkSurvival(world: World): void {
+  const { siblings } = world.replicas.map((node) => node.record).reduce((a, b) => merge(world.resolution, a, b))
+  for (const write of world.acknowledged) {
+    const { request } = write
+    if (!request || siblings.some((each) => each === write || each.ancestors.has(write))) continue
+    const isEarlier = ({ request: other }: Write): boolean =>
+      other !== undefined && (other.term < request.term || other.endedAt < request.beganAt)
+    if (!world.hasPlainWrites || siblings.every(isEarlier))
+      throw new Violation(`the acknowledged ${write.name} is replaced by ${siblings[0]?.name}, which has not seen it`)
+  }
+}

@@ -1,0 +1,68 @@
+/* The record of one multi-master key, as a dotted version vector (docs/cluster/multi-master.md#causality). */
+
+export type Resolution = 'lww' | 'siblings'
+
+/** A client's conditional write. The protocol never reads it: it is there for the invariants. */
+export interface Request {
+  readonly name: string
+  readonly term: number
+  readonly beganAt: number
+  endedAt: number
+  isMinted: boolean
+  isRefused: boolean
+}
+
+export interface NewWrite {
+  readonly name: string
+  readonly stamp: number
+  /** 0 for a tombstone. */
+  readonly expiresAt: number
+  /** For the invariants: the siblings that the writer read, and their ancestors. */
+  readonly ancestors: ReadonlySet<Write>
+  /** A plain write has none. */
+  readonly request?: Request
+}
+
+export interface Write extends NewWrite {
+  readonly actor: number
+  readonly counter: number
+}
+
+export interface KeyRecord {
+  /** A counter for each node. */
+  readonly history: readonly number[]
+  readonly siblings: readonly Write[]
+}
+
+export const covers = ({ history }: KeyRecord, write: Write): boolean => history[write.actor]! >= write.counter
+
+export const hasSeen = (a: KeyRecord, b: KeyRecord): boolean => a.history.every((count, i) => count >= b.history[i]!)
+
+export const latestStamp = ({ siblings }: KeyRecord): number => Math.max(0, ...siblings.map((each) => each.stamp))
+
+export const ancestorsOf = ({ siblings }: KeyRecord): Set<Write> =>
+  new Set(siblings.flatMap((each) => [each, ...each.ancestors]))
+
+const joined = (a: KeyRecord, b: KeyRecord): number[] => a.history.map((count, i) => Math.max(count, b.history[i]!))
+
+export function merge(resolution: Resolution, a: KeyRecord, b: KeyRecord): KeyRecord {
+  const all = [...new Set([...a.siblings, ...b.siblings])]
+  const siblings =
+    resolution === 'lww'
+      ? all.sort((x, y) => y.stamp - x.stamp || y.actor - x.actor || y.counter - x.counter).slice(0, 1)
+      : all.filter((each) => [a, b].every((record) => record.siblings.includes(each) || !covers(record, each)))
+  return { history: joined(a, b), siblings }
+}
+
+/** Replaces the siblings that the context covers, or all under `lww`. The new write is the last sibling. */
+export function mint(
+  resolution: Resolution,
+  own: KeyRecord,
+  context: KeyRecord,
+  actor: number,
+  write: NewWrite,
+): KeyRecord {
+  const history = joined(own, context)
+  const kept = resolution === 'lww' ? [] : own.siblings.filter((each) => !covers(context, each))
+  return { history, siblings: [...kept, { ...write, actor, counter: ++history[actor]! }] }
+}

@@ -1,0 +1,111 @@
+import { checkSurvival } from './invariants.js'
+import { isCollectable, Leadership, plainWrite, store } from './protocol.js'
+import { covers, latestStamp, merge, mint } from './records.js'
+import { type ConditionRule, Violation, World } from './world.js'
+
+export interface ConditionFinding {
+  readonly violation: string
+  readonly seed: number
+  readonly history: readonly (readonly (string | number)[])[]
+}
+
+/** A round of repair, as early as it can collect the record of one replica (docs/cluster/repair.md#rounds). */
+function collect(world: World): void {
+  const { record } = world.random.pick(world.replicas)
+  const through = latestStamp(record)
+  if (through <= world.collectedThrough || !isCollectable(world, record, through)) return
+  for (const node of world.nodes) node.fence = Math.max(node.fence, through)
+  for (const node of world.replicas) node.record = merge(world.resolution, node.record, record)
+  const older = world.replicas.flatMap((node) => node.record.siblings).filter((each) => each.stamp <= through)
+  if (!world.replicas.every((node) => older.every((each) => covers(node.record, each)))) return
+  world.collectedThrough = through
+  world.note('collected through', through)
+}
+
+/** Schedules requests and faults. Each history has its own mix, because most violations need several faults of one kind. */
+function schedule(world: World): void {
+  const { random, nodes, replicas } = world
+  const offset = (): number => random.pick([0, 0, 1000, -1000]) + random.below(100)
+  const leaderships: Leadership[] = []
+  const failOver = (): unknown => leaderships.push(new Leadership(world, random.pick(nodes)))
+  if (random.chance(0.7)) for (const node of nodes) node.clockOffset = offset()
+  // Earlier leaderships have raised the step.
+  world.reservation = { term: 0, step: random.below(8), ceiling: 0 }
+  if (random.chance(0.4)) {
+    const first = { name: 'future', stamp: 100_000, expiresAt: 0, ancestors: new Set<never>() }
+    const record = mint(world.resolution, nodes[0]!.record, nodes[0]!.record, 0, first)
+    for (const node of replicas) node.record = record
+  }
+  failOver()
+  let count = 0
+  const request = (leadership: Leadership): void => world.start(leadership.write(`w${++count}`))
+  const faults: (() => unknown)[] = [
+    failOver,
+    failOver,
+    () => request(leaderships.at(-2) ?? leaderships[0]!),
+    () => request(random.pick(leaderships)),
+    () => collect(world),
+    () => collect(world),
+    () => Object.assign(random.pick(nodes), { pausedUntil: world.now + random.below(80) }),
+    () => Object.assign(random.pick(nodes), { clockOffset: offset() }),
+    () => {
+      const node = random.pick(nodes)
+      node.fence = Math.max(node.fence, world.clockOf(node) - 50)
+    },
+    // Anti-entropy, a hint, or the read repair of a plain read.
+    () => {
+      const [{ record }, to] = [random.pick(replicas), random.pick(replicas)]
+      world.send(undefined, to, () => store(world, to, record))
+    },
+  ].filter(() => random.chance(0.6))
+  if (world.hasPlainWrites) faults.push(() => world.start(plainWrite(world, random.pick(replicas), `p${++count}`)))
+  const ticks = random.pick([60, 200])
+  for (let i = 0; i < 10; i++) world.after(random.below(ticks), undefined, () => request(leaderships.at(-1)!))
+  for (let i = 0; i < faults.length * 3; i++) world.after(random.below(ticks), undefined, random.pick(faults))
+}
+
+/** Runs one history, and returns its world and its violation. */
+function runHistory(seed: number, without?: ConditionRule): [World, string | undefined] {
+  const world = new World(seed, without)
+  try {
+    schedule(world)
+    world.run()
+    checkSurvival(world)
+    return [world, undefined]
+  } catch (error) {
+    if (error instanceof Violation) return [world, error.message]
+    throw error
+  }
+}
+
+export function searchConditions(first: number, count: number, without?: ConditionRule): ConditionFinding | undefined {
+  for (let seed = first; seed < first + count; seed++) {
+    const [world, violation] = runHistory(seed, without)
+    if (violation !== undefined) return { violation, seed, history: world.log }
+  }
+  return undefined
+}
+
+/** Where to begin the search for rules whose violations are rare. After a change of the model, it takes longer. */
+const firstSeeds: Partial<Record<ConditionRule, number>> = {
+  'reserve-before-read': 65_120,
+  'reserve-only-as-leader': 561,
+  'read-repair': 1381,
+  'repair-to-majority': 7210,
+  'confirm-after-read': 26_638,
+  'above-old-ceiling': 764,
+  'below-own-ceiling': 6563,
+  'advance-to-stamp': 442,
+  'step-for-future-keys': 319,
+  'step-after-uncertain': 1021,
+  'step-above-fence': 4246,
+  'minter-refuses': 624,
+  'no-remint': 1459,
+  'confirm-before-ack': 2418,
+}
+
+/** A history that has a violation without the rule, and none with it. */
+export function biteConditions(rule: ConditionRule): ConditionFinding | undefined {
+  const found = searchConditions(firstSeeds[rule] ?? 1, 200_000, rule)
+  return found && runHistory(found.seed)[1] === undefined ? found : undefined
+}
