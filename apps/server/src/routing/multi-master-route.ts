@@ -200,7 +200,8 @@ export class MultiMasterRoute {
 
   #conditionalWrite(bucket: MultiMasterBucket, operations: readonly Operation[], quorum: Quorum): ConditionalWrite {
     const { n } = bucket.replication
-    const w = quorum.w ?? (levelOf(quorum, bucket) === 'all' ? n : 0)
+    const level = levelOf(quorum, bucket)
+    const w = quorum.w ?? (level === 'all' ? n : 0)
     if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, not ${w}`)
     this.#partitions.conditionalWrites.checkProtocol()
     return conditionalWriteOf(bucket, operations, w, this.#partitions.node.records.clock.now())
