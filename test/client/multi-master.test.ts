@@ -1,3 +1,4 @@
+import { connect } from '@caskade/client'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Redis } from 'ioredis'
@@ -42,12 +43,10 @@ test.each(['cart:', 'seen:'])('%s has put, get, del, expiry and ranges', async (
   expect(await db.has(b)).toBe(false)
 })
 
-test('what needs a leader is refused', async () => {
+test('what needs a strong bucket is refused', async () => {
   const calls = [
-    () => db.put('cart:x', 1, { ifNotExists: true }),
     () => db.batch(['x', 'cart:x'].map((key) => ({ type: 'put', key, value: 1 }))),
     () => db.transaction((tx) => tx.get('cart:x')),
-    () => db.expire('cart:x', 60_000),
     () => db.with({ consistency: 'strong' }).get('cart:x'),
     () => db.keys({ reverse: true }).toArray(),
   ]
@@ -78,6 +77,61 @@ test('concurrent updates retry beyond siblingsMax and lose nothing, and under lw
   expect(await db.get('seen:count')).toBe(1)
 })
 
+test.each(['cart:', 'seen:'])('%s has conditions and expire', async (prefix) => {
+  const key = `${prefix}seat`
+  expect([await db.put(key, 0, { ifVersion: 7 }), await db.expire(key, 60_000)]).toEqual([undefined, undefined])
+  const first = (await db.put(key, 1, { ifNotExists: true }))!
+  expect(await db.put(key, 0, { ifNotExists: true })).toBeUndefined()
+  const second = (await db.put(key, 2, { ifVersion: first }))!
+  expect(await db.getEntry(key)).toMatchObject({ value: 2, version: second })
+  expect(await db.put(key, 0, { ifVersion: first })).toBeUndefined()
+  expect(await db.batch([{ type: 'put', key, value: 0, ifVersion: first }])).toBe(false)
+  expect(await db.expire(key, 600_000, { ifVersion: first })).toBeUndefined()
+  const version = (await db.expire(key, 600_000, { ifVersion: second }))!
+  expect(await db.getEntry(key)).toMatchObject({ value: 2, version, expiresAt: expect.any(Number) })
+
+  await using client = await connect(urlOf(cluster))
+  const check = (ifVersion: number) => client.write([{ type: 'check', key, ifVersion }], patient)
+  expect([await check(second), await check(version)]).toEqual([undefined, 0])
+
+  expect([await db.del(key, { ifVersion: second }), await db.del(key, { ifVersion: version })]).toEqual([false, true])
+  expect(await db.del(key, { ifVersion: 0 })).toBe(false)
+  expect(await db.batch([{ type: 'put', key, value: 3, ifNotExists: true }])).toBe(true)
+})
+
+test.each(['cart:', 'seen:'])('conditional updates in %s lose nothing, and keep the expiry', async (prefix) => {
+  const key = `${prefix}visits`
+  await using other = await open(urlOf(cluster.node(2)), { ...patient, consistency: 'one' })
+  const handles = [db, other, db.session()]
+  const increment = (i: number) => handles[i % 3]!.update<number>(key, (n = 0) => n + 1, { conditional: true })
+  const counts = await Promise.all(Array.from({ length: 30 }, (_, i) => increment(i)))
+  expect(counts.sort((a, b) => a - b)).toEqual(Array.from({ length: 30 }, (_, i) => i + 1))
+  await db.update<number>(key, (n = 0) => n + 1, { conditional: true, ttl: 600_000 })
+  const { expiresAt } = (await db.getEntry(key))!
+  expect(expiresAt).toBeGreaterThan(Date.now())
+  await increment(0)
+  expect(await db.getEntry(key)).toMatchObject({ value: 32, expiresAt })
+})
+
+test('a conditional update merges siblings, also one that is added while it runs', async () => {
+  const key = 'cart:merged'
+  const add = (item: string) =>
+    fetch(`${cluster.url}/api/v1/kv/${key}`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ value: [item] }),
+    })
+  for (const item of ['book', 'pen']) await add(item)
+  await expect(db.update(key, adding('ink'), { conditional: true })).rejects.toThrow('give the option merge')
+  await expect(db.with({ merge }).expire(key, 60_000)).rejects.toThrow('has siblings')
+  const change = async (cart: string[] = []) => {
+    if (!cart.includes('tea')) await add('tea')
+    return [...cart, 'ink']
+  }
+  await db.with({ merge }).update(key, change, { conditional: true })
+  expect(await db.with({ merge: () => 'siblings are left' }).get(key)).toEqual(['book', 'pen', 'tea', 'ink'])
+})
+
 test('an isolated node is not ready, but takes writes with W = 1 over HTTP and the Redis port', async () => {
   const { url, port } = cluster.node(3)
   const put = (path: string, body: object) =>
@@ -102,12 +156,13 @@ test('an isolated node is not ready, but takes writes with W = 1 over HTTP and t
   expect(await redis.set('lww:alone', 1)).toBe('OK')
 })
 
-test('a write whose reply is lost is uncertain, and is not made again', async () => {
+test.each([false, true])('an update whose reply is lost is uncertain, with conditional: %s', async (conditional) => {
+  const key = `cart:lost-${conditional}`
   await using proxy = await FaultyProxy.start(cluster.port)
   await using other = await open(proxy.url, patient)
   proxy.nextWrite = 'lose the reply'
-  await expect(other.update('cart:lost', adding('tea'))).rejects.toMatchObject(withCode('UNCERTAIN'))
-  expect(await db.with({ merge: (values) => values }).get('cart:lost')).toEqual(['tea'])
+  await expect(other.update(key, adding('tea'), { conditional })).rejects.toMatchObject(withCode('UNCERTAIN'))
+  expect(await db.with({ merge: (values) => values }).get(key)).toEqual(['tea'])
 })
 
 test('both sides of a cut network write at their levels, and the callback merges their siblings', async () => {

@@ -20,7 +20,7 @@ const optionNames = {
   put: ['ttl', 'ifVersion', 'ifNotExists'],
   del: ['ifVersion'],
   expire: ['ifVersion'],
-  update: ['ttl'],
+  update: ['ttl', 'conditional'],
   batch: [],
   'tx.put': ['ttl'],
   'tx.del': [],
@@ -101,7 +101,7 @@ function checkOption(call: string, names: readonly string[], name: string, value
   if (name === 'ttl') expiryAfter(value as number, 0)
   else if (name === 'encoding' && value !== 'bytes')
     throw new TypeError(`encoding is 'bytes' or absent, not ${String(value)}`)
-  else if (name === 'reverse') checkBoolean(name, value)
+  else if (name === 'reverse' || name === 'conditional') checkBoolean(name, value)
   else if (name === 'signal') checkSignal(value as AbortSignal)
   else if (name === 'limit' && typeof value !== 'number')
     throw new TypeError(`limit is a number of records, not ${kindOf(value)}`)

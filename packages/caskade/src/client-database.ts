@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isUint8Array } from 'node:util/types'
 import {
   type CallOptions,
-  CaskadeError,
+  type CaskadeError,
   type Client,
   type Change as ClientChange,
   checkCallOptions,
@@ -37,6 +37,7 @@ import type {
   StreamChange,
   StreamOptions,
   Transaction,
+  UpdateOptions,
   WatchOptions,
 } from './database.js'
 import { createIndex, IndexResults } from './index-calls.js'
@@ -167,16 +168,18 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     checkExpire(ttl, options)
     const ttlMs = ttlOf(ttl ?? undefined)
     for (let conflicts = 0; ; conflicts++) {
-      const record = await this.#client.get(checkedKey(key), this.#strongCall).catch(refuseExpire)
+      const record = await this.#client.get(checkedKey(key), this.#latestCall)
       if (record === undefined || (options?.ifVersion ?? record.version) !== record.version) return undefined
       refuseCollection('expire', record)
+      if (record.siblings !== undefined)
+        throw new TypeError('the record has siblings, and expire would keep only one of them: merge them with update')
       const put: Operation = {
         type: 'put',
         key: record.key,
         value: record.value,
         tag: record.tag,
         ttlMs,
-        replaces: record,
+        ifVersion: record.version,
       }
       const version = await this.#write([put], conflicts)
       if (version !== undefined) return version
@@ -194,20 +197,21 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   async update<T extends V>(
     key: Key,
     change: (value: T | undefined) => T | Promise<T>,
-    options?: PutOptions,
+    options?: UpdateOptions,
   ): Promise<T> {
     checkFunction('update', change)
     checkOptions('update', options)
     const ttlMs = ttlOf(options?.ttl) ?? 'keep'
     const deadlineMs = performance.now() + (this.#call.timeoutMs ?? defaultTimeoutMs)
     for (let conflicts = 0, refusals = 0; ; ) {
-      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#strongCall)
+      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#latestCall)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
         throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
       refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
+      const basis = options?.conditional ? { ifVersion: record?.version ?? 0 } : { replaces: record ?? null }
       try {
-        if (await this.#commit([{ ...putOf(key, value), ttlMs, replaces: record ?? null }], conflicts)) return value
+        if (await this.#commit([{ ...putOf(key, value), ttlMs, ...basis }], conflicts)) return value
         conflicts++
       } catch (error) {
         // Since the read, concurrent writes have brought the key to its maximum number of siblings. This write was not
@@ -233,6 +237,11 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
 
   get #strongCall(): CallOptions {
     return { ...this.#call, consistency: 'strong' }
+  }
+
+  /** Options of a read that sees all acknowledged writes, in either kind of bucket. */
+  get #latestCall(): CallOptions {
+    return { ...this.#call, consistency: 'quorum' }
   }
 
   async #commit(operations: readonly Operation[], conflicts: number): Promise<boolean> {
@@ -367,13 +376,6 @@ async function* strongOnly(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator
 function checkedKey(key: Key): Key {
   if (!isUint8Array(key)) checkText(key)
   return key
-}
-
-function refuseExpire(error: unknown): never {
-  if (!(error instanceof CaskadeError) || error.code !== 'CASKADE_WRONG_BUCKET_KIND') throw error
-  const message =
-    'expire needs a strong bucket: in a multi-master bucket it could bring back a record that is deleted meanwhile'
-  throw new CaskadeError(error.code, message, { cause: error })
 }
 
 /** Validates a time to live, and rounds it up to whole milliseconds. */

@@ -19,6 +19,16 @@ export interface PutOptions {
   ttl?: number | undefined
 }
 
+/** Options of `update`. */
+export interface UpdateOptions extends PutOptions {
+  /**
+   * Makes `update` detect conflicts in a multi-master bucket too, by writing with `ifVersion`. It then needs the key's
+   * leader and a majority of its replicas. Everywhere else, `update` always detects conflicts.
+   * @default false
+   */
+  conditional?: boolean | undefined
+}
+
 /**
  * Conditions for a compare-and-set write, which are checked atomically with the write. Omit an unused condition:
  * passing `undefined` throws a `TypeError`.
@@ -468,7 +478,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * Writes a record only if the conditions hold (compare-and-set). Resolves to the record's new version, or to
    * `undefined` if a condition fails.
    * @throws `TypeError` or `RangeError` if the key, the value or an option is invalid, or a condition is `undefined`.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` if the key is in a multi-master bucket.
+   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until a cluster of 0.4.0 has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -497,8 +507,8 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * Sets the expiry of an existing record to `ttl` milliseconds from now, without changing its value. `null` removes
    * the expiry. Resolves to the record's new version, or to `undefined` if the key does not exist or `ifVersion` does
    * not match.
-   * @throws `TypeError` or `RangeError` if the key, `ttl` or an option is invalid.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` if the key is in a multi-master bucket.
+   * @throws `TypeError` or `RangeError` if the key, `ttl` or an option is invalid, or the record has siblings.
+   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until a cluster of 0.4.0 has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -514,8 +524,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * if a condition fails, in which case nothing is written. Conditions refer to the state before the batch.
    * @throws `TypeError` or `RangeError` if an operation is invalid.
    * @throws `CASKADE_TOO_LARGE` if the batch exceeds a server's size limit.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` if the batch uses a multi-master bucket, and has several operations or a
-   * condition.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` if the batch uses a multi-master bucket, and has several operations.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -534,9 +543,12 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * receives `undefined` if the key does not exist, and is called again with the newer value after a conflicting write.
    * The record keeps its expiry unless `ttl` is given.
    *
-   * In a multi-master bucket, conflicts are not detected: a concurrent write becomes a sibling, or the last write wins.
+   * In a multi-master bucket, conflicts are detected only with the option `conditional`. Without it, a concurrent write
+   * becomes a sibling, or the last write wins.
    * @throws `TypeError` if the new value is invalid, the key holds a Redis collection, or the record has siblings and
    * the `merge` option is not set.
+   * @throws `CASKADE_UPGRADE_NEEDED` for `conditional` in a multi-master bucket, until a cluster of 0.4.0 has finished
+   * its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -546,7 +558,11 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * console.log(visits)
    * ```
    */
-  update<T extends V = V>(key: Key, change: (value: T | undefined) => T | Promise<T>, options?: PutOptions): Promise<T>
+  update<T extends V = V>(
+    key: Key,
+    change: (value: T | undefined) => T | Promise<T>,
+    options?: UpdateOptions,
+  ): Promise<T>
   /**
    * Runs an optimistic transaction, and resolves to the result of `run`. The writes made through `tx` commit atomically
    * when `run` returns. If `run` throws, nothing is written and the error is rethrown.

@@ -62,6 +62,7 @@ import type {
   StreamChange,
   StreamOptions,
   Transaction,
+  UpdateOptions,
   WatchOptions,
 } from './database.js'
 import { createIndex, IndexResults } from './index-calls.js'
@@ -266,7 +267,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   async update<T extends V>(
     key: Key,
     change: (value: T | undefined) => T | Promise<T>,
-    options?: PutOptions,
+    options?: UpdateOptions,
   ): Promise<T> {
     checkFunction('update', change)
     checkOptions('update', options)

@@ -14,7 +14,15 @@ const codes: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^ERR internal/, 'CASKADE_INTERNAL'],
 ]
 
+/** The reply with which release 0.4.0 and earlier ones reject a conditional write to a multi-master bucket. */
+const oldConditionRefusal = /^ERR CASKADE_WRONG_BUCKET_KIND a condition needs a strong bucket/
+
 export function errorOf({ text }: ErrorReply): CaskadeError {
+  if (oldConditionRefusal.test(text))
+    return new CaskadeError(
+      'CASKADE_UPGRADE_NEEDED',
+      'conditions in multi-master buckets need a release after 0.4.0: upgrade all nodes, then run "caskade upgrade finish"',
+    )
   const [, named, message = text] = /^\S+ (?:(CASKADE_\w+) )?(.*)$/s.exec(text) ?? []
   const code = (named as ErrorCode | undefined) ?? codes.find(([pattern]) => pattern.test(text))?.[1]
   return new CaskadeError(code ?? 'CASKADE_BAD_REQUEST', message)

@@ -60,6 +60,9 @@ export interface Operation {
   /**
    * Applies the write only if the record has this version. 0 means that the key must not exist. Passing `undefined`
    * throws a `TypeError`, because it would silently drop the condition.
+   *
+   * In a multi-master bucket, the version stands for all siblings, and the write replaces them. Such a write needs the
+   * key's leader and a majority of its replicas.
    * @default no condition
    */
   readonly ifVersion?: number

@@ -279,6 +279,13 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         expect(await db.get('count')).toBe(20)
       })
 
+      test('does the same with `conditional`, which is a boolean', async () => {
+        const increment = async (count = 0) => count + 1
+        await Promise.all(Array.from({ length: 5 }, () => db.update<number>('count', increment, { conditional: true })))
+        await expect(db.update<number>('count', increment, { conditional: 1 as never })).rejects.toThrow(TypeError)
+        expect(await db.get('count')).toBe(5)
+      })
+
       test('writes nothing if the function throws', async () => {
         const failure = new Error('no')
         const fail = () => {
