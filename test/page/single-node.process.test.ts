@@ -217,7 +217,11 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     const { url, put, get } = await start({ partitions: 4 })
     await put('../buckets/cart:', '{"kind": "multi-master", "rule": "siblings"}')
     const { page, problems } = await openPage(browser, `${url}/#/keys`)
+    await put('cart:grace', '{"value": 1}')
     await button(page, 'New key').click()
+    await page.getByLabel('Key', { exact: true }).fill('cart:grace')
+    await button(page, 'Save').click()
+    await page.getByRole('alert').getByText('this key exists already').waitFor()
     await page.getByLabel('Key', { exact: true }).fill('cart:ada')
     await page.getByRole('textbox', { name: 'Value' }).fill('tea')
     await button(page, 'Save').click()
@@ -238,7 +242,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(await get('cart:ada')).toContain(`"value":${merged},"version"`)
     await confirm(page, 'Delete')
     await page.getByText('There is no record with this key.').waitFor()
-    expect(problems).toEqual([])
+    expect(problems).toEqual([expect.stringContaining('412')])
   })
 
   test('an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write', async () => {

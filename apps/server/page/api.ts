@@ -5,7 +5,6 @@ import type { HistoryStatus } from '@caskade/engine'
 import type { MemberPage } from '@caskade/engine/internal'
 import type { Explanation } from '../src/admin/cluster-schema.js'
 import type { PageLogin } from '../src/admin/live/update.js'
-import type { BucketResponse } from '../src/routing/buckets/bucket-schema.js'
 import { memberJson, splitJson } from './json-split.js'
 
 export interface Value {
@@ -46,11 +45,13 @@ async function request(method: string, path: string, body?: string, signal?: Abo
       'Nothing was changed: somebody else has written or deleted this key meanwhile. Reload it first.',
     )
   const message = `The node answered: ${error?.message ?? response.statusText}.`
+  if (error?.code === 'CASKADE_UPGRADE_NEEDED') throw new UpgradeNeededError(message)
   throw error?.code === 'CASKADE_NOT_FOUND' ? new NotFoundError(message) : new Error(message)
 }
 
 class ConflictError extends Error {}
 class NotFoundError extends Error {}
+class UpgradeNeededError extends Error {}
 
 /** Decodes a percent-encoded key into a string with one character per byte. */
 const latin1Of = (key: string) =>
@@ -117,22 +118,17 @@ function siblingOf(json: string): Sibling {
   return { type: 'json', text: memberJson(json, 'value'), timestamp, expiresAt }
 }
 
-export async function isMultiMaster(name: string): Promise<boolean> {
-  const { buckets } = await (await request('GET', 'api/v1/buckets')).json()
-  return buckets.some(({ prefix, kind }: BucketResponse) => kind === 'multi-master' && name.startsWith(prefix))
-}
-
 /** The record version that the user saw and intends to replace. Version 0 means that no record existed. */
 type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 
 /**
- * Returns a write's precondition. A strong (leader-ordered) bucket rejects the write if the record's version has
- * changed. A multi-master bucket gets the causal context instead, and resolves any conflict with its own rule.
+ * Returns a write's precondition, which rejects the write if the record's version has changed. An existing multi-master
+ * record gets its causal context instead, so that the edit needs no leader, and the bucket's rule resolves a conflict.
  */
 const preconditionOf = ({ version, context }: ExpectedVersion) =>
   context === undefined ? { condition: { ifVersion: version } } : { context }
 
-export const keyExistsMessage = 'Nothing was changed: this key exists already.'
+const keyExistsMessage = 'Nothing was changed: this key exists already.'
 
 /** Sends a single write operation. `members` is JSON text that is inserted verbatim into the operation's object. */
 const write = (key: string, fields: object, members = '') =>
@@ -168,11 +164,14 @@ export async function writeRecord(
   value: Value,
   { expected, ...expiry }: { expected?: ExpectedVersion; ttlSeconds?: number; expiresAt?: number },
 ): Promise<void> {
-  await write(key, { type: 'put', ...expiry, ...(expected && preconditionOf(expected)) }, valueMembers(value)).catch(
-    (error) => {
-      throw error instanceof ConflictError && expected?.version === 0 ? new Error(keyExistsMessage) : error
-    },
-  )
+  try {
+    await write(key, { type: 'put', ...expiry, ...(expected && preconditionOf(expected)) }, valueMembers(value))
+  } catch (error) {
+    if (expected?.version !== 0) throw error
+    // Before `caskade upgrade finish`, multi-master buckets have no conditions, so look for the key with a read.
+    if (error instanceof UpgradeNeededError && (await readRecord(key)) === null) return writeRecord(key, value, expiry)
+    throw error instanceof ConflictError || error instanceof UpgradeNeededError ? new Error(keyExistsMessage) : error
+  }
 }
 
 export const deleteRecord = (key: string, expected: ExpectedVersion) =>

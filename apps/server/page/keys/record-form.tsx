@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { editedText, shownText } from '../../src/admin/live/edited-text.js'
-import { isMultiMaster, keyExistsMessage, readRecord, type StoredRecord, type Value, writeRecord } from '../api.js'
+import { type StoredRecord, type Value, writeRecord } from '../api.js'
 import { ErrorNotice } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 
@@ -25,13 +25,11 @@ export function RecordForm({ existing, onSaved, onCancel }: RecordFormProps) {
 
   async function save(): Promise<void> {
     const key = existing?.key ?? encodeURIComponent(name)
-    const expected = existing ?? ((await isMultiMaster(name)) ? undefined : { version: 0 })
-    if (expected === undefined && (await readRecord(key)) !== null) throw new Error(keyExistsMessage)
     await writeRecord(
       key,
       { type, text },
       {
-        expected,
+        expected: existing ?? { version: 0 },
         ...(expiry === 'keep' && { expiresAt: existing?.expiresAt }),
         ...(expiry === 'after' && { ttlSeconds: Number(seconds) }),
       },
