@@ -142,6 +142,12 @@ describe('every export can be imported', () => {
       expect((await to.caskade('import', file)).out).toMatch(/^imported 2 records/)
       expect(await siblings(to)).toEqual(await siblings(from))
     }
+
+    const to = await withBucket()
+    await writeFile(file, (await from.caskade('export')).out.replace(/^\{/gm, '{"condition": "ifNotExists", '))
+    expect((await to.caskade('import', file)).out).toMatch(/^imported 2 records/)
+    expect((await to.caskade('import', file, '--skip-bad-lines')).err.match(/condition/g)).toHaveLength(2)
+    expect(await siblings(to)).toEqual(await siblings(from))
   })
 
   test('text whose escapes would be too long for a line is in base64', () => {

@@ -135,19 +135,25 @@ function compactMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
 /**
  * Re-encodes an oversized write as NDJSON lines that each fit in a request. Text is encoded as base64 instead of with
  * JSON escapes. A key's siblings (concurrent values) are spread over several lines, with the oldest on the first line.
+ * Only that line has the condition, because it changes the key's version.
  */
 export function splitIntoLines({ operation }: ImportWrite, bytesMax: number): Buffer[] {
   const { type, key, conditions, context, siblings } = operation
   const [condition] = conditions
-  const start = JSON.stringify({
+  const members = {
     type,
     key: { base64: key.toString('base64') },
-    condition: condition && (condition.kind === 'equals' ? { ifVersion: condition.versions[0] } : 'ifExists'),
     context: context && Buffer.from(context).toString('base64url'),
+  }
+  const laterStart = JSON.stringify(members).slice(0, -1)
+  const start = JSON.stringify({
+    ...members,
+    condition: condition && (condition.kind === 'equals' ? { ifVersion: condition.versions[0] } : 'ifExists'),
   }).slice(0, -1)
   if (type === 'delete') return [Buffer.from(`${start}}`)]
   if (siblings === undefined) return [Buffer.from(`${start},${compactMembers(operation)}}`)]
-  const lineOf = (group: readonly string[]) => Buffer.from(`${start},"value":0,"siblings":[${group.join()}]}`)
+  const lineOf = (group: readonly string[], index: number) =>
+    Buffer.from(`${index === 0 ? start : laterStart},"value":0,"siblings":[${group.join()}]}`)
   const groups: string[][] = []
   let freeBytes = 0
   for (const sibling of siblings) {
@@ -155,7 +161,7 @@ export function splitIntoLines({ operation }: ImportWrite, bytesMax: number): Bu
     const bytes = Buffer.byteLength(json) + 1
     if (bytes > freeBytes) {
       groups.unshift([])
-      freeBytes = bytesMax - lineOf([]).length
+      freeBytes = bytesMax - lineOf([], 0).length
     }
     groups[0]!.push(json)
     freeBytes -= bytes
