@@ -50,7 +50,11 @@ const Condition = Type.Union(
       { additionalProperties: false },
     ),
   ],
-  { description: 'Checked atomically with the operation.' },
+  {
+    description:
+      'Checked atomically with the operation. In a multi-master bucket, it needs the leader and a majority of the ' +
+      'owners, and a concurrent write without a condition is an ordinary conflict.',
+  },
 )
 
 const context = Type.Optional(
@@ -324,7 +328,7 @@ export const WriteQuery = Type.Object(
     atomic: Type.Optional(
       Type.Boolean({
         description:
-          'false: in a cluster, each partition does all its operations or none. This is faster, and needed for multi-master buckets. Default true.',
+          'false: in a cluster, each partition, and each multi-master key with a condition, does all its operations or none. This is faster, and needed for multi-master buckets. Default true.',
       }),
     ),
     replace: Type.Optional(

@@ -88,7 +88,7 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           headers: RecordWriteHeaders,
           querystring: DeleteQuery,
           body: { content: { 'application/json': { schema: DeleteBody } } },
-          response: responseSchemas(DeleteResponse, [400, 408, 412, 413, 415, 503, 507]),
+          response: responseSchemas(DeleteResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       async ({ params, query, body }, reply) =>
