@@ -130,12 +130,9 @@ const routes = [
   { route: 'in a multi-master bucket with siblings', node: member(false), prefix: 'siblings:', partitions: [0] },
 ]
 
-/**
- * Returns the expected rejection, if any. A multi-master bucket has no leader, so it rejects conditions, transactions
- * and scripts.
- */
-const refusal = (port: string, prefix: string, write: Write): Outcome | undefined =>
-  prefix !== 'k' && (write.ifAbsent || port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
+/** Returns the expected rejection, if any. A multi-master bucket rejects transactions and scripts. */
+const refusal = (port: string, prefix: string): Outcome | undefined =>
+  prefix !== 'k' && (port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
 
 const tooMuch = 'this-does-not-fit'
 
@@ -167,7 +164,7 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
     records,
     /** Performs the write and expects `outcome`, unless `refusal` says that the keys' bucket must reject it. */
     async write(write: Write, outcome: Outcome = 'done') {
-      expect(await ports[port]!(node(), keys, write)).toBe(refusal(port, prefix, write) ?? outcome)
+      expect(await ports[port]!(node(), keys, write)).toBe(refusal(port, prefix) ?? outcome)
     },
     async expectValue(value: string | undefined) {
       const found = (await records()).map(({ status, body }) => (status === 404 ? undefined : body.value))
@@ -181,7 +178,7 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
 
 describe.each(routes)('$route', ({ node, prefix, partitions }) => {
   describe.each(Object.keys(ports))('through %s', (port) => {
-    const isRefused = refusal(port, prefix, {}) !== undefined
+    const isRefused = refusal(port, prefix) !== undefined
 
     const begin = () => newKeys({ node, prefix, partitions }, port)
 
@@ -199,7 +196,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
       const { write, expectValue } = begin()
       await write({ value: 'first', ifAbsent: true })
       await write({ value: 'second', ifAbsent: true }, 'condition failed')
-      await expectValue(refusal(port, prefix, { ifAbsent: true }) ? undefined : 'first')
+      await expectValue(isRefused ? undefined : 'first')
     })
 
     test('a deletion removes the record', async () => {
@@ -252,7 +249,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
 
 // These tests must be the last to use these nodes, because a leader with a full disk transfers its leadership.
 describe.each(routes)('a full disk $route', (route) => {
-  const served = Object.keys(ports).filter((port) => refusal(port, route.prefix, {}) === undefined)
+  const served = Object.keys(ports).filter((port) => refusal(port, route.prefix) === undefined)
 
   test.each(served)('refuses a put through %s, and the record stays', async (port) => {
     const node = await vi.waitUntil(route.node, { timeout: 20_000, interval: 5 })
@@ -294,7 +291,7 @@ describe('with history, an index, collections and users', () => {
 
   describe.each(routes)('$route', (route) => {
     const { node, prefix } = route
-    const served = Object.keys(ports).filter((port) => refusal(port, prefix, {}) === undefined)
+    const served = Object.keys(ports).filter((port) => refusal(port, prefix) === undefined)
     const additions = {
       hash: 'HSET ? a b',
       list: 'RPUSH ? a',

@@ -39,7 +39,7 @@ describe('over HTTP', () => {
     expect(third.siblings).toBeUndefined()
     await a.set('s:body', 4)
     expect((await ask('DELETE', { context }, { 'caskade-context': first })).text).toContain('different contexts')
-    expect((await ask('DELETE', { condition: { ifVersion: 1 } })).text).toContain('CASKADE_WRONG_BUCKET_KIND')
+    expect((await ask('DELETE', { condition: { ifVersion: 1 } })).status).toBe(412)
     expect((await ask('DELETE', { context: third.context })).status).toBe(200)
     expect(await a.get('s:body')).toMatchObject({ status: 200, body: { value: 4 } })
     expect((await ask('DELETE', { condition: 'ifExists' })).status).toBe(200)
@@ -105,7 +105,7 @@ describe('over HTTP', () => {
       { key: 'l:no', value: 1 },
     ]
     for (const { body } of [
-      await a.put('l:no', '{"value":1,"condition":"ifNotExists"}'),
+      await a.put('l:no?consistency=strong', '{"value":1,"condition":"ifNotExists"}'),
       await a.write(...both),
       await a.transact(both),
       await writePerPartition(...both, { key: 'no', value: 1, context: 'AA' }),
@@ -164,9 +164,10 @@ describe('on the Redis port', () => {
     expect(await run(prefix)).toEqual(await run('strong:'))
   })
 
-  test('exact commands, transactions and scripts name the other kind of bucket', async () => {
+  test('commands with several keys, collections, transactions and scripts name the other kind of bucket', async () => {
     const { all, last } = await redisClient(b.node)
-    const commands = 'INCR l:n|SET l:n 1 NX|GETDEL l:n|RENAME x l:n|WATCH l:n|MSET l:n 1 x 1|EVAL return(1) 1 l:n'
+    const commands =
+      'MSETNX l:n 1 l:m 1|COPY l:n l:m|LPUSH l:n 1|RENAME x l:n|WATCH l:n|MSET l:n 1 x 1|EVAL return(1) 1 l:n'
     for (const reply of await all(...commands.split('|'), "EVAL return(redis.call('GET','l:{x}')) 1 x"))
       expect(reply).toMatch(/^-WRONGBUCKET .*strong bucket.* multi-master bucket "l:"/)
     expect(await last('MULTI', 'SET x 1', 'SET l:n 1', 'EXEC')).toContain('EXECABORT')

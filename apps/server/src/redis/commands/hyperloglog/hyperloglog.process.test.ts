@@ -140,11 +140,12 @@ describe.skipIf(!hasRedis).each([1, 3])('HyperLogLogs at %i nodes', (nodes) => {
     expect(await ours.call('PFCOUNT', 'bad')).toMatch(/^-INVALIDOBJ/)
   })
 
-  test('a multi-master bucket refuses changes, and counts a value that was set', async () => {
+  test('a multi-master bucket refuses PFMERGE, and counts values that were added to or set', async () => {
     const url = `http://127.0.0.1:${cluster.nodes[0]!.server.http.port}/api/v1/buckets/cart:`
     const headers = { 'content-type': 'application/json' }
     expect((await fetch(url, { method: 'PUT', headers, body: '{"kind":"multi-master"}' })).ok).toBe(true)
-    for (const name of ['PFADD', 'PFMERGE']) expect(await ours.call(name, 'cart:1', 'a')).toMatch(/^-WRONGBUCKET/)
+    expect(await ours.call('PFMERGE', 'cart:1', 'a')).toMatch(/^-WRONGBUCKET/)
+    await same('PFADD cart:2 a b', 'PFADD cart:2 a', 'PFCOUNT cart:2')
     await same(['SET', 'cart:1', withRanks((i) => i % 3)], 'PFCOUNT cart:1 cart:2')
   })
 })
