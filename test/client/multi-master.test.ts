@@ -1,4 +1,3 @@
-import { connect } from '@caskade/client'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Redis } from 'ioredis'
@@ -89,11 +88,6 @@ test.each(['cart:', 'seen:'])('%s has conditions and expire', async (prefix) => 
   expect(await db.expire(key, 600_000, { ifVersion: first })).toBeUndefined()
   const version = (await db.expire(key, 600_000, { ifVersion: second }))!
   expect(await db.getEntry(key)).toMatchObject({ value: 2, version, expiresAt: expect.any(Number) })
-
-  await using client = await connect(urlOf(cluster))
-  const check = (ifVersion: number) => client.write([{ type: 'check', key, ifVersion }], patient)
-  expect([await check(second), await check(version)]).toEqual([undefined, 0])
-
   expect([await db.del(key, { ifVersion: second }), await db.del(key, { ifVersion: version })]).toEqual([false, true])
   expect(await db.del(key, { ifVersion: 0 })).toBe(false)
   expect(await db.batch([{ type: 'put', key, value: 3, ifNotExists: true }])).toBe(true)

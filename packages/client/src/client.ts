@@ -169,7 +169,8 @@ export class Client implements AsyncDisposable {
    * @throws `CASKADE_BAD_REQUEST` if the node rejects a field of an operation, such as a negative `ttlMs`.
    * @throws `CASKADE_TOO_LARGE` if a value or the entire write exceeds the server's size limit, or there are more than
    * 200,000 operations.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` if the write uses a multi-master bucket, and has several operations.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` if the write uses a multi-master bucket, and has several operations or a
+   * `check`.
    * @throws `CASKADE_UPGRADE_NEEDED` for `ifVersion` in a multi-master bucket, until a cluster of 0.4.0 has finished
    * its upgrade.
    * @throws `CASKADE_DISK_FULL` or `CASKADE_READ_ONLY` if the node cannot store the write.
