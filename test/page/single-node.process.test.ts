@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer'
+import { foundTogether } from '@caskade/cluster'
 import { freePort, RespClient } from '@caskade/loadgen/testing'
 import { type NodeConfig, startNode } from '@caskade/server'
 import type { Browser, Page } from 'playwright-core'
@@ -243,6 +244,27 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await confirm(page, 'Delete')
     await page.getByText('There is no record with this key.').waitFor()
     expect(problems).toEqual([expect.stringContaining('412')])
+  })
+
+  test('a multi-master key is created before upgrade finish too, unless it exists', async () => {
+    const { node, url, put, get } = await start({ partitions: 4, testCluster: { isFounder: true } })
+    const { founder } = node.partitions!.node
+    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 4)
+    await put('../buckets/cart:', '{"kind": "multi-master"}')
+    await put('cart:grace', '{"value": "milk"}')
+    const { page } = await openPage(browser, `${url}/#/keys`)
+    await button(page, 'New key').click()
+    await page.getByLabel('Key', { exact: true }).fill('cart:grace')
+    await page.getByRole('textbox', { name: 'Value' }).fill('tea')
+    await button(page, 'Save').click()
+    await page.getByRole('alert').getByText('this key exists already').waitFor()
+    await page.getByLabel('Key', { exact: true }).fill('cart:ada')
+    await button(page, 'Save').click()
+    await page.getByText('Saved cart:ada.').waitFor()
+    expect([await get('cart:grace'), await get('cart:ada')].map((text) => JSON.parse(text).value)).toEqual([
+      'milk',
+      'tea',
+    ])
   })
 
   test('an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write', async () => {
