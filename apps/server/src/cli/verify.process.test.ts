@@ -19,7 +19,7 @@ test('verify checks both kinds of bucket, runs the --chaos command, and leaves o
   const file = join(cluster.directory, 'fault')
   const { code, out, err } = await verify('-o', 'json', '--chaos', `echo $NODE_NUMBER $NODE_HOST $NODE_PID > '${file}'`)
   expect(code, out + err).toBe(0)
-  expect(JSON.parse(out)).toMatchObject({ outcome: 'passed', faults: 1, checks: { length: 4 } })
+  expect(JSON.parse(out)).toMatchObject({ outcome: 'passed', faults: 1, checks: { length: 5 } })
   expect(readFileSync(file, 'utf8')).toMatch(new RegExp(`^[123] 127.0.0.1 ${process.pid}\n$`))
   expect(await keys()).toBe('{"key": "mine"}\n')
   expect(await run('bucket', 'list')).toMatchObject({ code: 0, out: expect.not.stringContaining('caskade-verify') })

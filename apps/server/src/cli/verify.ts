@@ -32,6 +32,8 @@ export const verify: Command = async (context) => {
   try {
     if (nodes > 1) await verification.addStrongBucket()
     if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster(await cluster.replicaCount())
+    if (verification.multiMaster && !verification.conditional)
+      err.write('Conditional writes in multi-master buckets are not checked: they need "caskade upgrade finish".\n')
     await verification.addChangeStream()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)

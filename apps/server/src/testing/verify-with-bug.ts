@@ -6,6 +6,8 @@ import { type DeliberateBug, withoutInvariants } from './bug-hooks.js'
 
 export interface BugRun {
   readonly bug?: DeliberateBug
+  /** A second patch, for a bug that another rule would make up for. */
+  readonly also?: DeliberateBug
   /** Whether each round temporarily isolates one node from the others. */
   readonly cuts?: boolean
   readonly multiMaster?: boolean
@@ -18,9 +20,9 @@ export interface BugRun {
   readonly until?: string
 }
 
-const { bug, cuts, multiMaster, history, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
+const { bug, also, cuts, multiMaster, history, roundsMax, until }: BugRun = JSON.parse(process.argv[2]!)
 // Each patch needs its own instance of the hooks.
-for (const [i, data] of (bug === undefined ? [] : [bug, withoutInvariants]).entries())
+for (const [i, data] of (bug === undefined ? [] : [bug, ...(also ? [also] : []), withoutInvariants]).entries())
   register(`./bug-hooks.js?${i}`, import.meta.url, { data })
 const { createTestCluster } = await import('../test-cluster/index.js')
 const { Verification } = await import('../cli/verify/verification.js')

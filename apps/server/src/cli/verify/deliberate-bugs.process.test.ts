@@ -51,9 +51,25 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
     { bug: ['get-coordinator.js', 'Math.min(read.r || bucket.r, bucket.n)', '1'], cuts: true, multiMaster: true },
     /FAILED +Multi-master.*\n +(stale-reads|backward-reads|resurrections|write-order)/,
   ],
+  'conditional writes to a multi-master key run at the same time': [
+    {
+      bug: ['conditional-leader.js', 'const earlier = this.#queues.get(name)', 'const earlier = undefined'],
+      also: ['conditional-mint.js', 'isOutdated(write, context, record) {', 'isOutdated() { return false;'],
+      multiMaster: true,
+    },
+    /FAILED +Conditional.*\n.*(two acknowledged|more acknowledged)/,
+  ],
+  'a conditional write with an unknown outcome is reported as refused': [
+    {
+      bug: ['conditions/conditional-writes.js', 'throw uncertainError(', 'throw notRunError('],
+      cuts: true,
+      multiMaster: true,
+    },
+    /FAILED +Conditional.*\n.*(a refused write took effect|increments can have taken effect)/,
+  ],
 }
 
-test.for(ciCases(Object.entries(bugs), 3, 4))(
+test.for(ciCases(Object.entries(bugs), 3, 4, 7))(
   'the clients find over TCP: %s',
   async ([, [run, expected]], { expect }) => {
     expect(await verdictOf({ ...run, roundsMax: 40, until: expected.source })).toMatch(expected)

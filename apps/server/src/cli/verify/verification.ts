@@ -1,6 +1,7 @@
 import { Random } from '@caskade/loadgen'
 import { CliError, exitCode } from '../exit-code.js'
 import { ChangeStreamLoad } from './change-stream-load.js'
+import { acceptsConditions, ConditionalLoad } from './conditional-load.js'
 import { HotKeyLoad } from './hot-key-load.js'
 import { HttpConnections } from './http-connections.js'
 import { sendOverResp } from './key-commands.js'
@@ -63,6 +64,8 @@ export class Verification {
   readonly partitions: PartitionLoad
   readonly transactions: TransactionLoad
   multiMaster: MultiMasterLoad | undefined
+  /** Absent if the cluster does not support conditional writes in multi-master buckets yet. */
+  conditional: ConditionalLoad | undefined
   readonly #hotKeys: HotKeyLoad
   readonly #loads: Load[]
   readonly #resp: RespConnections
@@ -106,6 +109,10 @@ export class Verification {
       await this.#addBucket(`${name}/`, { kind: 'multi-master', ...settings })
     this.multiMaster = new MultiMasterLoad(this.context, this.#http, buckets)
     this.#loads.push(this.multiMaster)
+    if (!(await acceptsConditions(this.context, this.#http, buckets[0]!))) return
+    const { faults } = this.multiMaster
+    this.conditional = new ConditionalLoad(this.context, this.#http, this.#resp, buckets, () => faults.damagedNodes > 0)
+    this.#loads.push(this.conditional)
   }
 
   /**
