@@ -7,6 +7,7 @@ interface Measured {
   readonly pastDeadline: number
   readonly pastDeadlineWithoutCore: number
   readonly convergedAfterMs: number | undefined
+  readonly conditionalWrites: number | undefined
   readonly memoryMiB: ResourceUse
   readonly descriptors: ResourceUse
 }

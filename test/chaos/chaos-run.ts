@@ -97,6 +97,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     pastDeadline: late.length,
     pastDeadlineWithoutCore: waits.filter((ms) => ms >= 1000).length,
     convergedAfterMs: clients.multiMaster?.convergedAfterMs,
+    conditionalWrites: clients.conditional?.acknowledged,
     ...resources.stop(),
   }
   const report = chaosReport(options, findings, verdict, measured)

@@ -97,6 +97,14 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
     expect(report.writableWithBrokenLinkMs).toHaveLength(report.leftOut.includes('link') ? 0 : 2)
   })
 
+  test('conditional writes outlast failovers, pauses, moves and wrong clocks', async ({ expect }) => {
+    const [[code], out, err] = await seeded('--plan conditions --nodes 5 --partitions 32 --rate 0 --seconds 30').ended
+    expect(code, out + err).toBe(0)
+    const report: ChaosReport = JSON.parse(out.trimEnd().split('\n').at(-1)!)
+    expect(Object.keys(report.faults)).toEqual(expect.arrayContaining(['kill', 'pause', 'clock', 'add', 'remove']))
+    expect(report.conditionalWrites).toBeGreaterThan(100)
+  })
+
   test('a rolling restart outlasts the faults of other nodes', async ({ expect }) => {
     const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1'
     const [[code], out, err] = await seeded(args).ended

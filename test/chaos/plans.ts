@@ -1,11 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { SeededRandom } from '@caskade/engine/testing'
+import { succeedsWithin } from '@caskade/server/verify'
 import { dataFaults } from './data-faults.js'
 import { checkFollowingBucket, setReplicas } from './factor-changes.js'
 import { cause, type FaultName, faultNames, needsCalm, processFaults, zoneFaultNames } from './faults.js'
 import { grayFaults } from './gray-faults.js'
 import type { LayoutChoices } from './layout.js'
-import { endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
+import { addViolation, endWithKill, hurryClients, type LoadedCluster } from './loaded-cluster.js'
 import { recopyWith, restartAsInRunbook, restartWith } from './operations-with-faults.js'
 import { recopyAfterSeconds, unattended } from './unattended.js'
 
@@ -34,6 +35,8 @@ export interface Plan {
 
 const faultMsMin = 300
 const faultMsMax = 30_000
+/** A small part of the rate without faults. */
+const conditionalWritesPerSecondMin = 3
 const grayNames = Object.keys(grayFaults) as FaultName[]
 const earlyRecopy = { CASKADE_RECOPY_AFTER_SECONDS: String(recopyAfterSeconds), CASKADE_RECOPY_DISK_PERCENT: '100' }
 /** Records reach a table sooner. */
@@ -167,6 +170,12 @@ export const plans: Readonly<Record<string, Plan>> = {
     },
   },
 
+  conditions: {
+    help: 'failovers, pauses and moves, also with wrong clocks: conditional multi-master writes hold, and go on',
+    faults: ['kill', 'cut', 'pause', 'clock', 'add', 'remove'],
+    run: conditions,
+  },
+
   steady: {
     help: 'no faults: do memory and descriptors grow?',
     async run(cluster, { seconds }) {
@@ -250,6 +259,36 @@ async function zones(cluster: LoadedCluster, choices: PlanChoices): Promise<void
 function withinSize(name: FaultName, moreNodes: number): FaultName {
   if (name === 'add' && moreNodes > 0) return 'remove'
   return name === 'remove' && moreNodes < 0 ? 'add' : name
+}
+
+/** With the fault `clock`, a node's clock is also wrong during each failover, so that the next leader's clock differs. */
+async function conditions(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {
+  const { nodes, clients, findings } = cluster
+  const { conditional } = clients
+  if (conditional === undefined) throw new Error('the plan conditions needs multi-master buckets')
+  const [firstCount, beganAtMs] = [nodes.members.length, performance.now()]
+  beginPhase(cluster, 'faults')
+  for (const [drawn, random] of rounds({ ...choices, isEachCaused: true })) {
+    const name = withinSize(drawn, nodes.members.length - firstCount)
+    // Other faults also hit partitions that still move after `add`.
+    if (needsCalm(name)) await nodes.complete()
+    const [node, forMs] = [random.pick(nodes.members), random.pick([1000, 3000, 6000])]
+    const hasWrongClock = choices.faults.includes('clock') && name !== 'clock' && !needsCalm(name)
+    const clockChoices = { node: random.pick([node, random.pick(nodes.members)]), forMs: forMs + 2000 }
+    await Promise.all([
+      hasWrongClock && cause(cluster, 'clock', { ...clockChoices, isOnlyFault: false, random: random.fork() }),
+      delay(1000)
+        .then(() => hurryClients(cluster))
+        .then(() => cause(cluster, name, { node, forMs, isOnlyFault: false, random })),
+    ])
+  }
+  const seconds = Math.round((performance.now() - beganAtMs) / 1000)
+  if (conditional.acknowledged < conditionalWritesPerSecondMin * seconds)
+    addViolation(findings, `only ${conditional.acknowledged} conditional writes were acknowledged in ${seconds} s`)
+  await nodes.complete()
+  const afterFaults = conditional.acknowledged
+  if (!(await succeedsWithin(30_000, async () => conditional.acknowledged >= afterFaults + 50)))
+    addViolation(findings, 'conditional writes do not resume after the faults')
 }
 
 async function mixed(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {
