@@ -197,6 +197,18 @@ describe('on the Redis port', () => {
     expect(valuesOf(await at(0).get(`${prefix}n`))).toEqual(['60'])
   })
 
+  test.for(fullPrefixes)('EXPIRE neither fails among concurrent INCRs nor undoes one in %s', async (prefix) => {
+    const key = `${prefix}limit`
+    const connections = await Promise.all(range(12).map((i) => redisClient(at(i).node)))
+    const commands = range(15).flatMap(() => [`INCR ${key}`, `EXPIRE ${key} 1000`])
+    const replies = (await Promise.all(connections.map(({ all }) => all(...commands)))).flat()
+    expect(replies.filter((_, i) => i % 2 === 1)).toEqual(Array(180).fill(':1'))
+    expect(await connections[0]!.all(`INCR ${key}`, `TTL ${key}`)).toEqual([
+      ':181',
+      expect.stringMatching(/^:(9\d\d|1000)$/),
+    ])
+  })
+
   test('commands that compute from the value refuse siblings, and the others replace them', async () => {
     const { all } = await redisClient(at(0).node)
     const withSiblings = async (key: string) => {

@@ -60,11 +60,22 @@ function requestOf(
   replies: Replies,
   slot: number,
 ): QuorumRequest | ConditionalRequest {
-  if (access !== 'conditional' && access !== 'modify')
-    return new QuorumCommand(node, command, access, bytes, replies, slot)
+  return access === 'conditional' || access === 'modify'
+    ? conditionalRequest(node, command, access === 'modify', bytes, replies, slot)
+    : new QuorumCommand(node, command, access, bytes, replies, slot)
+}
+
+function conditionalRequest(
+  node: RespNode,
+  command: Command,
+  modifies: boolean,
+  bytes: Buffer,
+  replies: Replies,
+  slot: number,
+): ConditionalRequest {
   return {
     command: bytes,
-    modifies: access === 'modify',
+    modifies,
     w: 0,
     replied: ({ reply }) => replies.answered(slot, 'ok', reply),
     failed: (error) => fail(node, command, replies, slot, error),
@@ -116,6 +127,10 @@ class QuorumCommand implements QuorumRequest {
     const { errors } = out
     this.#reply = runOnFetched(this.#node, store, this.#bytes, this.#node.now, this.#command)
     return out.errors === errors
+  }
+
+  asConditional(): ConditionalRequest {
+    return conditionalRequest(this.#node, this.#command, true, this.#bytes, this.#replies, this.#slot)
   }
 
   succeeded(): void {

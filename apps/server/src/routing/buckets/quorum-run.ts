@@ -2,6 +2,7 @@ import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/clust
 import type { RestoredRecord } from '@caskade/cluster/internal'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
+import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
 import type { FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, type ReadOptions } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
@@ -38,6 +39,8 @@ export interface QuorumRequest {
    * again if the request is retried. Returning false discards the command's writes.
    */
   body(store: CommandStore): boolean
+  /** For a `rewrite` of one key: returns the same command as a conditional write. */
+  asConditional?(): ConditionalRequest
   /** Called when the request has succeeded. Exactly one of `succeeded` and `failed` is called, once. */
   succeeded(keys: readonly FetchedKey[]): void
   failed(error: unknown): void
@@ -46,6 +49,7 @@ export interface QuorumRequest {
 /** Maximum number of bytes that a multi-key command may read. Strong buckets in a cluster have the same limit. */
 const readBytesMax = 12 << 20
 const rewritesMax = 8
+const rewritesBeforeLeader = 2
 const retryPauseMsMax = 100
 const quorum: ReadOptions = {}
 
@@ -218,11 +222,21 @@ export class QuorumRun extends OrderedRun {
 
   /**
    * Retries a TTL change, which is a write that is conditional on the version that was read. The condition has failed,
-   * because the replica that checked it had a different version than the read quorum. After repeated failures, one
-   * retry reads all replicas, so that read repair makes them agree.
+   * because the replica that checked it had a different version than the read quorum.
+   *
+   * After repeated failures, it joins the key's queue at the leader, because it would keep losing to a stream of `INCR`
+   * commands. Without a leader, one retry reads all replicas, so that read repair makes them agree.
    */
   #rewrite(): void {
-    this.#error = ++this.#rewrites < rewritesMax ? undefined : contended
+    const partitions = this.#partitions
+    const { key } = this.#store.keys[0]!
+    const isContended = ++this.#rewrites >= rewritesBeforeLeader && partitions.conditionalWrites.seemAvailable(key)
+    const conditional = isContended ? this.#request.asConditional?.() : undefined
+    if (conditional !== undefined) {
+      void runConditional(partitions, key, conditional, this.deadlineMs).then(() => this.startNext())
+      return
+    }
+    this.#error = this.#rewrites < rewritesMax ? undefined : contended
     if (this.#error === undefined) this.#read(this.#rewrites === rewritesMax / 2 ? { level: 'all' } : quorum)
     else this.#end()
   }

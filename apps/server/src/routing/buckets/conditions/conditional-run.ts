@@ -2,10 +2,20 @@ import type { Partitions } from '../../partitions.js'
 import { OrderedRun } from '../ordered-run.js'
 import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
 
-/** A Redis command on one multi-master key that the leader must run. Exactly one of its methods is called, once. */
-export interface ConditionalRequest extends Omit<ConditionalWrite, 'key'> {
-  replied(result: ConditionalResult): void
-  failed(error: unknown): void
+/** A Redis command on one multi-master key that the leader must run. Exactly one callback is called, once. */
+export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | 'modifies' | 'w'> {
+  readonly replied: (result: ConditionalResult) => void
+  readonly failed: (error: unknown) => void
+}
+
+/** Runs the request at the key's leader, and resolves after it has called one of the request's callbacks. */
+export function runConditional(
+  { conditionalWrites }: Partitions,
+  key: Uint8Array,
+  { command, modifies, w, replied, failed }: ConditionalRequest,
+  deadlineMs: number,
+): Promise<void> {
+  return conditionalWrites.run({ key, command, modifies, w }, deadlineMs).then(replied, failed)
 }
 
 /** Executes a `ConditionalRequest`, in order with the other commands of its connection. */
@@ -22,14 +32,6 @@ export class ConditionalRun extends OrderedRun {
   }
 
   protected start(): void {
-    const request = this.#request
-    const write = { key: this.#key, command: request.command, modifies: request.modifies, w: request.w }
-    void this.#partitions.conditionalWrites
-      .run(write, this.deadlineMs)
-      .then(
-        (result) => request.replied(result),
-        (error) => request.failed(error),
-      )
-      .then(() => this.startNext())
+    void runConditional(this.#partitions, this.#key, this.#request, this.deadlineMs).then(() => this.startNext())
   }
 }

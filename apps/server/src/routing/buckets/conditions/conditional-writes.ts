@@ -1,3 +1,4 @@
+import { protocolOf } from '@caskade/cluster'
 import { defaultNodeConfig, gates, respondsLater } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -43,6 +44,13 @@ export class ConditionalWrites {
   /** Throws unless all nodes support conditional writes. */
   checkProtocol(): void {
     requireGate(this.#partitions, gates.bucketConditions, 'conditional writes in multi-master buckets')
+  }
+
+  /** Whether all nodes support conditional writes, and the key's partition is considered to have a leader. */
+  seemAvailable(key: Uint8Array): boolean {
+    const partitions = this.#partitions
+    const isEnabled = protocolOf(partitions.node.topology!) >= gates.bucketConditions.protocol
+    return isEnabled && !partitions.isDown(partitions.of(key, 0, key.length))
   }
 
   /** Runs the write at its leader. Rejects with a `RequestError`. */

@@ -26,7 +26,7 @@ test('a leadership is ready from its first reservation until the clock passes th
   expect([stamps.isReady(0), stamps.needsRenewal(0)]).toEqual([false, true])
   partition.renew(stamps, 1000)
   expect(partition.stored).toEqual({ term: 7, step: 1, ceilingMs: 4000 })
-  expect([3000, 3001].map((ms) => stamps.needsRenewal(ms))).toEqual([false, true])
+  expect([3500, 3501].map((ms) => stamps.needsRenewal(ms))).toEqual([false, true])
   expect([4000, 4001].map((ms) => stamps.isReady(ms))).toEqual([true, false])
   partition.renew(stamps, 3500)
   expect([partition.stored, stamps.issue(undefined, 3500, 0)]).toEqual([

@@ -9,7 +9,7 @@ export type Stamp = Pick<ConditionalMint, 'stampMs' | 'stampLogical'>
  */
 const aheadMs = 3000
 /** A reservation is renewed in the background once its ceiling is less than this far ahead of the clock. */
-const renewalMs = 1000
+const renewalMs = 500
 /** The least that a reservation adds to the ceiling. It matters while the ceiling is far ahead of the clock. */
 const growthMs = 10
 
