@@ -38,9 +38,9 @@ const resolutionsOf = ({ siblingsMax }: Plan): Record<Rule, Resolution> => ({
 export const partitions = 32
 
 function topologyOf(plan: Plan): Topology {
-  const { seed, nodes, replicas, strong } = plan
+  const { seed, nodes, replicas, strong, conditions } = plan
   const number = (index: number) => (index % nodes) + 1
-  const buckets = plan.buckets.map(
+  const buckets = (conditions?.buckets ?? plan.buckets).map(
     ({ name, rule, n, r, w }, index): ClusterBucket => ({
       name,
       number: index + 1,
@@ -68,7 +68,11 @@ function topologyOf(plan: Plan): Topology {
           Array.from({ length: Math.min(replicaCount, nodes) }, (_, i) => number(partition * 7 + i)),
         )
   const claim = claimOf(replicas)
-  const configs = strong === undefined ? [] : initialConfigs(claimOf(strong.owners))
+  const owners = strong === undefined ? [] : claimOf(strong.owners)
+  const configs =
+    strong === undefined
+      ? []
+      : initialConfigs(conditions?.isLeaderLast ? owners.map((each) => each.toReversed()) : owners)
   // The other seeds begin like an upgraded cluster, which gets its circle with the first change of members.
   const founded = (seed % 4 === 0 || plan.locations !== undefined) && { circle }
   return {
@@ -78,6 +82,15 @@ function topologyOf(plan: Plan): Topology {
     target: claim,
     rows: configs,
     ...(strong?.history && { catalog: firstCatalog }),
+    ...(conditions && {
+      prefixes: buckets.map(({ name }) => ({
+        prefix: `${name}:`,
+        multiMaster: name,
+        ttlMs: 0,
+        state: 'active',
+        since: 1,
+      })),
+    }),
   }
 }
 
@@ -105,7 +118,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
       const { collections, indexes, history } = plan.strong ?? {}
       const server =
-        collections || indexes || history
+        collections || indexes || history || plan.conditions
           ? new SimulatedServer({
               host,
               store: strongDisk.store,

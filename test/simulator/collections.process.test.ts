@@ -102,7 +102,7 @@ test.each([...ciCases(bugs, 2, 3, 4), ...ciCases(staleCaches, 0, 2)].map(({ name
   'the checks notice that %s',
   { timeout },
   async (_, { bug, ...search }) => {
-    const main = fileURLToPath(new URL('collection-bug-main.js', import.meta.url))
+    const main = fileURLToPath(new URL('bug-search-main.js', import.meta.url))
     const args = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href, main, JSON.stringify(search)]
     const env = { ...process.env, CHAOS_BUG: JSON.stringify(bug) }
     const { stdout } = await promisify(execFile)(process.execPath, args, { env })

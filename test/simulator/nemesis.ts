@@ -5,7 +5,7 @@ import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
 import { quorumFaults } from './faults/quorums.js'
 import { rollbackFaults } from './faults/rollback.js'
-import { crashTwoInChange, restartDuring } from './faults/targeted.js'
+import { crashTwoInChange, failureInWrite, restartDuring } from './faults/targeted.js'
 import { bucketAltered } from './faults/topology.js'
 import { linkCut, zoneLost } from './faults/zones.js'
 import { outage } from './recopy-plans.js'
@@ -48,6 +48,7 @@ export class Nemesis {
         logDamaged,
         restartDuring,
         crashTwoInChange,
+        failureInWrite,
         ...grayFaults,
         ...quorumFaults,
         ...rollbackFaults,

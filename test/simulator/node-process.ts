@@ -38,7 +38,7 @@ export interface NodeProcess {
   change?(request: TopologyChangeRequest, now: Now): void
   /** Absent if the cluster has no strong partitions. */
   readonly strong?: StrongPartitions | undefined
-  /** Only in runs with collections, indexes or history. */
+  /** Only in runs with collections, indexes, history or conditional writes. */
   readonly server?: SimulatedServer | undefined
   /** If set, the process must end. */
   readonly halted?: string | undefined

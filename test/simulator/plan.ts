@@ -46,6 +46,22 @@ export interface StrongPlan {
   readonly hasOnlyCached?: boolean
 }
 
+/** Conditional writes through the server's router. They take the place of all other loads. */
+export interface ConditionsPlan {
+  /** Each has its name and a colon as its prefix. */
+  readonly buckets: readonly Bucket[]
+  /** The hash tags of the keys. */
+  readonly tags: readonly string[]
+  /** The times at which the leader gets a write for each key. */
+  readonly burstsAtMs: readonly number[]
+  /** The mean time between the other requests. */
+  readonly pauseMs: number
+  /** At first, the last replica of each partition leads it. It has no keys of buckets with a smaller N. */
+  readonly isLeaderLast: boolean
+  readonly expiryChance: number
+  readonly timeoutMs: number
+}
+
 export interface Location {
   readonly host: string
   readonly zone: string
@@ -77,6 +93,7 @@ export interface Plan {
   readonly operations: readonly PlannedOperation[]
   /** Absent: the cluster has none. */
   readonly strong: StrongPlan | undefined
+  readonly conditions?: ConditionsPlan
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number

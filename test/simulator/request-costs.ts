@@ -50,7 +50,7 @@ export function failoverTime(plan: Plan, { operations }: History): Violation[] {
 export function recordBytes(plan: Plan, { copies }: History, actors: number): Violation[] {
   return copies.flatMap(({ key, record }) => {
     if (record === undefined) return []
-    const { n, rule } = plan.buckets.find(({ name }) => key.startsWith(`${name}/`))!
+    const { n, rule } = (plan.conditions ?? plan).buckets.find(({ name }) => key.startsWith(`${name}/`))!
     const { history, siblings } = decodeRecord(Buffer.from(record, 'hex'))
     const entries = history.length / 2
     const siblingsMax = rule === 'lww' ? 1 : entries * plan.siblingsMax

@@ -3,6 +3,7 @@ import { withAlteredBuckets } from './altering-policy.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { hasCollections, withCollections } from './collection-plans.js'
+import { conditionPlan } from './condition-plans.js'
 import { withLogDamage } from './damage-plans.js'
 import { engineDisk } from './engine-disk.js'
 import { faultKinds } from './faults/all-faults.js'
@@ -29,6 +30,8 @@ export interface SeedRunOptions {
   readonly faults: readonly string[] | undefined
   /** The kind of disk that the nodes use. */
   readonly fidelity: Fidelity
+  /** Every seed gets a plan of conditional writes, which chooses its own nodes and faults. */
+  readonly hasConditions?: boolean
 }
 
 /**
@@ -66,6 +69,7 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, options: SeedRunOptions): Plan {
   const { nodes, faults, fidelity, cluster } = options
+  if (options.hasConditions) return conditionPlan(seed)
   const isFree = nodes === undefined && faults === undefined && fidelity === 'model'
   if (isFree && isGray(seed)) return grayPlan(seed)
   if (isFree && checksStatus(seed)) return statusPlan(seed)

@@ -17,7 +17,7 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --seed S         one seed
   --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
                    (gray), zones (zones), a check of status (status) or changes of quorums and lost machines (quorums), or only
-                   those without strong partitions (multi-master)
+                   those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -77,7 +77,9 @@ for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no 
 const { fidelity, only } = values
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
-const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity }
+const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity, hasConditions: only === 'conditions' }
+if (options.hasConditions && (nodes !== undefined || faults !== undefined || fidelity !== 'model'))
+  fail('--only conditions chooses its own nodes, faults and fidelity')
 const hasStrong = (seed: number) => planOf(seed, options).strong !== undefined
 const kinds = new Map<string, (seed: number) => boolean>([
   ['strong', hasStrong],
@@ -86,6 +88,7 @@ const kinds = new Map<string, (seed: number) => boolean>([
   ['zones', (seed) => planOf(seed, options).locations !== undefined],
   ['status', checksStatus],
   ['quorums', changesQuorums],
+  ['conditions', () => true],
   ['multi-master', (seed) => !hasStrong(seed)],
 ])
 const isWanted = only === undefined ? () => true : kinds.get(only)

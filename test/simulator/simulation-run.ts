@@ -7,6 +7,7 @@ import { partitionOf, partitions } from './caskade-cluster.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
+import { ConditionLoad } from './condition-load.js'
 import { diskLost } from './faults/disk.js'
 import { HistoryLoad } from './history-load.js'
 import { IndexLoad } from './index-load.js'
@@ -85,6 +86,7 @@ class SimulationRun {
   #listings: ListingLoad | undefined
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
+  #conditions: ConditionLoad | undefined
   /** The first violation of each broken rule. */
   readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -163,12 +165,14 @@ class SimulationRun {
     // So far there were only pings, to the nodes that started later and had refused a connection.
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
-    const strong = plan.strong === undefined ? undefined : new StrongLoad(world, partitions)
+    this.#conditions = plan.conditions && new ConditionLoad(world, plan)
+    const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined
+    const strong = hasStrongLoad ? new StrongLoad(world, partitions) : undefined
     this.#strong = strong
     // Over longer ways leaders are still in recovery when the clients begin, and messages are repeated before their answers come.
     const isQuick = plan.faults.length === 0 && plan.latencyMs[1] <= 30
     strong?.start(isQuick)
-    const transactions = plan.strong === undefined ? undefined : new TransactionLoad(world, partitions)
+    const transactions = hasStrongLoad ? new TransactionLoad(world, partitions) : undefined
     this.#transactions = transactions
     this.#history = plan.strong?.history ? new HistoryLoad(world, partitions) : undefined
     this.#indexes = plan.strong?.indexes ? new IndexLoad(world, partitions) : undefined
@@ -187,6 +191,7 @@ class SimulationRun {
     this.#history?.stop()
     this.#indexes?.stop()
     this.#collections?.stop()
+    this.#conditions?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + (plan.recoveryMs ?? recoveryMs))
@@ -204,6 +209,7 @@ class SimulationRun {
     if (this.#indexes !== undefined) world.failures.push(...(await this.#indexes.check()))
     if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
     if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
+    if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
     const probes = await this.#phase('probe')
     await this.#changeOnceMore()
     // A read repairs the differences that it finds. Two reads of every key repair all differences.
@@ -329,7 +335,7 @@ class SimulationRun {
 
   #copies(): ReplicaCopy[] {
     const cluster = this.#options.cluster(this.#plan)
-    return this.#keys.flatMap(({ bucket, key }) => cluster.copies(this.#world, bucket, key))
+    return (this.#conditions?.keys ?? this.#keys).flatMap(({ bucket, key }) => cluster.copies(this.#world, bucket, key))
   }
 
   #excessCosts(history: History): Violation[] {
@@ -386,6 +392,7 @@ class SimulationRun {
         ...(this.#history && prefixed('history', this.#history.counts)),
         ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
+        ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),
         ...prefixed('event', world.events),

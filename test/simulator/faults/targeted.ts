@@ -1,7 +1,11 @@
 import type { SeededRandom } from '@caskade/engine/testing'
+import { partitionOf } from '../caskade-cluster.js'
 import { defineFault } from '../fault.js'
+import type { SimulatedNode } from '../simulated-node.js'
 import { isChanging, type Mechanism, mechanisms } from '../situations.js'
 import type { Milestone, World } from '../world.js'
+import { fullPartition } from './partition.js'
+import { crash, pause, suspend } from './process.js'
 
 /**
  * Waits for a milestone for which `whom` returns nodes. After `delayMs` these nodes crash. They start again when the
@@ -118,4 +122,48 @@ export const crashTwoInChange = defineFault<{ first: number; offset: number; del
     crashAt(world, delayMs, ({ type }) =>
       type === 'new-epoch' && isChanging(world.topology!) ? [first, (first + offset) % world.nodes.length] : undefined,
     ),
+})
+
+/** The running node that leads the strong partition of a key. */
+export const leaderOf = (world: World, key: string): SimulatedNode | undefined =>
+  world.nodes.find(({ process, isPaused }) => !isPaused && process?.strong?.hasLease(partitionOf(key)))
+
+export interface WriteFault {
+  readonly key: string
+  /** The key's leader, or its first replica, which mints for a leader that is no replica. */
+  readonly whom: 'leader' | 'replica'
+  readonly how: 'cut' | 'crash' | 'pause' | 'suspend'
+  /** The number of the leader's write at which the node fails. */
+  readonly nth: number
+  /** How far the leader's clock is ahead during the fault. */
+  readonly clockAheadMs: number
+}
+
+/** A node fails between the read and the write of a conditional write. Only `condition-plans.ts` has this fault. */
+export const failureInWrite = defineFault<WriteFault>({
+  name: 'failure-in-write',
+  durationMaxMs: 1,
+  draw: () => ({ key: '', whom: 'leader', how: 'cut', nth: 1, clockAheadMs: 0 }),
+  begin(world, { key, whom, how, nth, clockAheadMs }) {
+    const leader = leaderOf(world, key)
+    if (leader === undefined) return () => {}
+    const node = whom === 'leader' ? leader.index : world.topology!.claim[partitionOf(key)]![0]! - 1
+    const { multiMaster } = leader.process!.server!.router.partitions!
+    const { submitWrite } = multiMaster
+    let writes = 0
+    let end: (() => void) | undefined
+    const strike = (): void => {
+      end = { cut: fullPartition, crash, pause, suspend }[how].begin(world, { node, side: [node] }, 0)
+    }
+    multiMaster.submitWrite = (...write) => {
+      if (write[2].conditional !== undefined && ++writes === nth) world.after(0, strike)
+      submitWrite.apply(multiMaster, write)
+    }
+    leader.jumpClock(clockAheadMs)
+    return () => {
+      multiMaster.submitWrite = submitWrite
+      leader.jumpClock(-clockAheadMs)
+      end?.()
+    }
+  },
 })

@@ -1,13 +1,15 @@
-// Program of a child process that has a deliberate bug. It runs seeds with collections until a violation matches, and prints the seed.
+// Program of a child process that has a deliberate bug. It runs seeds until a violation matches, and prints the seed.
 import { caskadeCluster } from './caskade-cluster.js'
-import { plans } from './collection-plans.js'
+import { plans as collectionPlans } from './collection-plans.js'
+import { conditionPlan } from './condition-plans.js'
 import { simulationRun } from './simulation-run.js'
 
 /** Any change of the nodes may change which seeds find a bug. */
 const seedsMax = 30
+const plans = { ...collectionPlans, conditionPlan }
 
-const { seed: first, faults, violation, plan } = JSON.parse(process.argv[2]!)
-for (let seed = first; seed < first + seedsMax; seed++) {
+const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
+for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {
   const { violations } = await simulationRun(plans[plan as keyof typeof plans](seed, faults), {
     cluster: caskadeCluster,
   })
