@@ -162,6 +162,17 @@ describe('over HTTP', () => {
   })
 })
 
+test('a batch refuses a context among several operations on a key with a condition', async () => {
+  const key = 'siblings3:mixed'
+  const { context } = (await at(0).set(key, 'seen')).body
+  await at(1).set(key, 'unseen')
+  const response = await writeBatch(at(2), [
+    { key, value: 'a', condition: 'ifExists', context },
+    { key, value: 'b' },
+  ])
+  expect([response.status, valuesOf(await at(0).get(key))]).toEqual([400, ['unseen', 'seen']])
+})
+
 describe('on the Redis port', () => {
   const commands = [
     'SET @a 1 XX|SET @a 1 NX EXAT 9000000000|SET @a 2 NX|SETNX @a 2|SET @a 2 NX GET|SET @a 3 XX KEEPTTL|GET @a',
@@ -284,6 +295,17 @@ describe('the command line', () => {
     expect((await run('import -', line('ifExists', 'e', 'f', 'g'))).code).toBe(0)
     expect(valuesOf(await at(2).get(key))).toEqual(['e', 'f', 'g'])
   })
+
+  test('import skips all parts of a large record whose condition fails', async () => {
+    const key = 'siblings3:large'
+    await at(0).set(key, 'kept')
+    const siblings = range(70).map((i) => ({ value: `${i}`.padEnd(200_000, 'x') }))
+    const { out } = await run(
+      'import - --skip-bad-lines',
+      JSON.stringify({ key, condition: 'ifNotExists', value: 0, siblings }),
+    )
+    expect([out, valuesOf(await at(1).get(key)).length]).toEqual([expect.stringContaining('skipped 1 bad line'), 1])
+  })
 })
 
 test('conditional writes wait for upgrade finish, and plain deletions do not', async () => {
@@ -336,5 +358,12 @@ test('an isolated node refuses conditional writes, and still deletes and sets ex
   const operations = [{ type: 'delete', key: 'm:b', condition: 'ifExists' }]
   const path = '/api/v1/kv/batch/write?atomic=false&consistency=one'
   expect((await alone.ask('POST', path, JSON.stringify({ operations }))).status).toBe(200)
+  const partly = await writeBatch(alone, [
+    { key: local, value: 1 },
+    { key: 'm:c', value: 1, condition: 'ifNotExists' },
+  ])
+  expect(partly.body.error.message).toMatch(
+    /^1 of the batch's 2 multi-master keys failed, and any others may have been/,
+  )
   expect(await send(`EXPIRE ${local} 500`, `GET ${local}`, `DEL ${local}`)).toEqual([':1', '1', ':1'])
 })

@@ -220,11 +220,14 @@ export class MultiMasterRoute {
   async writeEach(keys: readonly KeyOperations[], quorum: Quorum, mode: PutMode): Promise<FailedCondition[]> {
     const writers = keys.map((each) => this.#writerOf(each, quorum, mode))
     const failed: FailedCondition[] = []
+    const errors: unknown[] = []
     for (const [i, outcome] of (await Promise.allSettled(writers.map((write) => write()))).entries()) {
-      if (outcome.status === 'rejected') throw outcome.reason
-      for (const { operation, version } of outcome.value)
-        failed.push({ operation: keys[i]!.indexes[operation]!, version })
+      if (outcome.status === 'rejected') errors.push(outcome.reason)
+      else
+        for (const { operation, version } of outcome.value)
+          failed.push({ operation: keys[i]!.indexes[operation]!, version })
     }
+    if (errors.length > 0) throw batchError(errors, keys.length)
     return failed
   }
 
@@ -371,6 +374,17 @@ export class MultiMasterRoute {
     }
     return 'deleted'
   }
+}
+
+/** Chooses the error of a batch with `keyCount` keys. An unknown outcome takes precedence over refusals. */
+function batchError(errors: readonly unknown[], keyCount: number): unknown {
+  const error = errors.find((each) => (each as RequestError).code === 'CASKADE_UNCERTAIN') ?? errors[0]
+  if (keyCount === 1 || !(error instanceof RequestError)) return error
+  const share = `${errors.length} of the batch's ${keyCount} multi-master keys`
+  return new RequestError(
+    error.code,
+    `${share} failed, and any others may have been written. For one of them: ${error.message}`,
+  )
 }
 
 const needsStrongError = (what: string, bucket: MultiMasterBucket) =>

@@ -1,7 +1,7 @@
 import { MemoryStore, valueTag } from '@caskade/engine'
 import { expect, test, vi } from 'vitest'
 import { WriteListBuilder } from '../strong/journal/write-list.js'
-import { EngineStrongStore } from './engine-strong-store.js'
+import { EngineStrongStore, reservationKeys } from './engine-strong-store.js'
 
 test('hidden records belong to their partition, whatever their name is', () => {
   const partitions = 1024
@@ -26,13 +26,14 @@ test('only partitions with a hidden record that does not expire may have locks, 
   const records = new MemoryStore()
   const open = () => new EngineStrongStore(records, { partitions: 4, onDurable: () => {}, onSyncFailed: () => {} })
   const store = open()
-  const hidden = (partition: number, expiresAt: number) => {
-    const [key, list] = [store.hiddenPrefix(partition), new WriteListBuilder()]
+  const hidden = (partition: number, expiresAt: number, key = store.hiddenPrefix(partition)) => {
+    const list = new WriteListBuilder()
     list.put(key, 0, key.length, key, 0, 0, expiresAt, valueTag.hidden, 1)
     return list.take()
   }
   store.apply(1, 1, { term: 1, time: 1, writes: hidden(1, 0) })
   store.restore(hidden(2, 0))
+  store.restore(hidden(0, 0, reservationKeys(4)(0)))
   store.restore(hidden(3, Date.now() + 3_600_000))
   for (const each of [store, open()])
     expect([0, 1, 2, 3].filter((partition) => each.mayHaveLocks(partition))).toEqual([1, 2])

@@ -72,6 +72,10 @@ export function tokenKeys(partitions: number): (token: Uint8Array, partition?: n
     hiddenKey(prefixOf(partition), hiddenKind.token, token)
 }
 
+/** Whether an internal record may belong to an unfinished transaction. Its kind follows the hash tag's closing brace. */
+const mayBeLock = (key: Uint8Array, start: number, expiresAt: number): boolean =>
+  expiresAt === 0 && key[key.indexOf(0x7d, start) + 1] !== hiddenKind.reservation
+
 /** Returns a function that gives the key of each partition's `hiddenKind.reservation` record. */
 export function reservationKeys(partitions: number): (partition: number) => Uint8Array {
   const prefixOf = hiddenPrefixes(partitions)
@@ -137,7 +141,8 @@ export class EngineStrongStore implements StrongStore {
 
   #findLocks(): void {
     for (const { keyBytes, keyStart, keyEnd, expiresAt } of this.records.borrowRange({ prefix: hiddenKeys }))
-      if (expiresAt === 0) this.#mayHaveLocks[this.partitionOf(keyBytes, keyStart, keyEnd)] = true
+      if (mayBeLock(keyBytes, keyStart, expiresAt))
+        this.#mayHaveLocks[this.partitionOf(keyBytes, keyStart, keyEnd)] = true
   }
 
   get liveBytes(): number {
@@ -226,7 +231,8 @@ export class EngineStrongStore implements StrongStore {
     time: number,
   ) {
     const kind = kindOf(tag)
-    if (kind === 'note' && expiresAt === 0) this.#mayHaveLocks[this.partitionOf(bytes, keyStart, keyEnd)] = true
+    if (kind === 'note' && mayBeLock(bytes, keyStart, expiresAt))
+      this.#mayHaveLocks[this.partitionOf(bytes, keyStart, keyEnd)] = true
     this.sequence = isDelete
       ? this.records.deleteFrom(bytes, keyStart, keyEnd)
       : this.records.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp || time)

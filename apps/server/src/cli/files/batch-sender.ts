@@ -83,6 +83,8 @@ export class BatchSender {
   #queue: Promise<void> = Promise.resolve()
   #queued = 0
   #queuedEnd: InputPosition
+  /** The input lines that take several requests. Once one request is skipped, so are the rest, which have no condition. */
+  readonly #splitLines = new Map<number, 'sent' | 'skipped'>()
 
   constructor(options: SenderOptions) {
     this.#options = options
@@ -126,6 +128,7 @@ export class BatchSender {
     await this.#flush()
     const { bodyBytesMax } = this.#options
     const lines = write.bytes.length < bodyBytesMax ? [write.bytes] : splitIntoLines(write, bodyBytesMax)
+    if (lines.length > 1) this.#splitLines.set(write.line, 'sent')
     for (const bytes of lines) {
       this.#push({ ...write, bytes }, bytes === lines.at(-1) ? 1 : 0)
       await this.#flush(bytes !== lines[0])
@@ -214,6 +217,7 @@ export class BatchSender {
 
   async #send(writes: readonly PackedLine[], kind: RequestKind): Promise<void> {
     const { failover, siblingPrefixes, onRefused, onStored } = this.#options
+    if (kind === 'continued' && this.#splitLines.get(writes[0]!.line) === 'skipped') return
     const before = this.acknowledged
     const body = bodyOf(writes)
     const { slot, bytes, start, end } = writes.at(-1)!
@@ -238,9 +242,12 @@ export class BatchSender {
       throw new RefusedError(
         refused ? `line ${refused.line}: ${cause}` : `lines ${writes[0]!.line} to ${writes.at(-1)!.line}: ${cause}`,
       )
-    if (writes.length === 1) onRefused({ line: writes[0]!.line, column: '1', cause })
+    if (writes.length === 1) {
+      if (this.#splitLines.has(writes[0]!.line)) this.#splitLines.set(writes[0]!.line, 'skipped')
+      return onRefused({ line: writes[0]!.line, column: '1', cause })
+    }
     // Resend the lines one by one to find the bad ones. They have no conditions, so storing a line twice is harmless.
-    else for (const write of writes) await this.#send([write], kind)
+    for (const write of writes) await this.#send([write], kind)
   }
 }
 

@@ -166,8 +166,8 @@ export interface StrongStore {
    */
   hiddenPrefix(partition: number): Uint8Array
   /**
-   * Returns false if the partition has no internal (hidden) records, or only expiring ones, so that the scan for its
-   * transaction locks can be skipped.
+   * Returns false if the partition has no lock or outcome records of transactions, so that the scan for them can be
+   * skipped.
    */
   mayHaveLocks(partition: number): boolean
   /**

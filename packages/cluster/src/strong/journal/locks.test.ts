@@ -152,3 +152,12 @@ test("a partition's table is loaded from the store once, and its locks may be of
   store.mayHaveLocks = () => false
   expect(holders(locksOf(modelReplica(), deps))).toBe('---')
 })
+
+test('a reservation of timestamps is no record of an unfinished transaction', () => {
+  const store = new ModelStrongStore(new ModelJournalStorage())
+  const replica = modelReplica()
+  const key = hiddenKey(store.hiddenPrefix(replica.partition), hiddenKind.reservation, Buffer.alloc(0))
+  store.restore(Buffer.concat([put(key, Buffer.of(25, 1, 1, 1)), lock('x', ['a'])]))
+  const { open } = locksOf(replica, { store, now: { monotonicMs: 0, wallMs: 0 } })
+  expect([...open].map(({ kind }) => kind)).toEqual([hiddenKind.lock])
+})

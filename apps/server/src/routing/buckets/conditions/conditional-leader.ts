@@ -32,6 +32,7 @@ const retryPauseMsMax = 50
 /** The first byte of a Redis error reply. */
 const errorPrefix = 0x2d
 const tooFewReplicas = 'too few replicas of the key answer'
+const tooBusy = "the key's leader was too busy"
 const contended = 'plain writes kept changing the key'
 
 export const notRunError = (reason: string): RequestError =>
@@ -87,26 +88,29 @@ export class ConditionalLeader {
     const { partition, mintByMs, deadlineMs } = request
     const { runtime } = this.#partitions
     const reservations = this.#reservations
-    for (let conflicts = 0; ; ) {
-      if (runtime.nowMs() >= mintByMs) throw notRunError(conflicts > 0 ? contended : "the key's leader was too busy")
+    let refusal: string | undefined
+    for (let retries = 0; ; ) {
+      if (runtime.nowMs() >= mintByMs) throw notRunError(refusal ?? tooBusy)
       const stamps = reservations.stampsOf(partition)
       if (stamps === undefined) return undefined
       if (!this.#isReserved(partition, stamps)) {
         await this.#reserve(request, stamps)
         continue
       }
-      const read = await this.#read(request, conflicts > 0 ? contended : tooFewReplicas)
+      const read = await this.#read(request, refusal ?? tooFewReplicas)
       // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
       if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
         return undefined
       const { reply, changed, effect } = this.#execute(request, read)
       let written: ValueResult | undefined
       if (changed !== undefined) {
-        written = await this.#write(request, changed, read, stamps)
-        if (written === undefined) {
-          if (conflicts++ > 0) await runtime.sleep(runtime.random() * Math.min(2 ** conflicts, retryPauseMsMax))
+        const outcome = await this.#write(request, changed, read, stamps)
+        if (typeof outcome === 'string') {
+          refusal = outcome
+          if (retries++ > 0) await runtime.sleep(runtime.random() * Math.min(2 ** retries, retryPauseMsMax))
           continue
         }
+        written = outcome
         // A successor that has read the key before the write reached a majority may have acted on the same state.
         if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, deadlineMs)))
           throw uncertainError("the key's leader has changed")
@@ -163,20 +167,20 @@ export class ConditionalLeader {
     return { reply, changed: fetched.isWritten && reply[0] !== errorPrefix ? fetched : undefined, effect }
   }
 
-  /** Writes to a majority. Resolves to `undefined`, without any effect, if the key must be read again. */
+  /** Writes to a majority. If the write was refused and may be tried again from its read, resolves to the reason. */
   async #write(
     { bucket, write, deadlineMs }: LeaderWrite,
     { value, expiresAt }: FetchedKey,
     read: SuccessResult,
     stamps: ReservedStamps,
-  ): Promise<ValueResult | undefined> {
+  ): Promise<ValueResult | string> {
     const seen = read.context.length === 0 ? undefined : read.context
     const stamp = stamps.issue(
       seen && decodeContext(seen),
       this.#reservations.clockMs,
       this.#partitions.node.stampFloorMs,
     )
-    if (stamp === undefined) return undefined
+    if (stamp === undefined) return tooBusy
     const { key, context, siblings } = write
     const conditional: ConditionalMint = { ...stamp, seen, repairedMs: read.repairedMs! }
     const restoredRecord = siblings && { values: siblings, replaces: context === undefined }
@@ -186,7 +190,10 @@ export class ConditionalLeader {
       this.#partitions.multiMaster.submitWrite(bucket, key, request, deadlineMs, done)
     })
     if (result.status !== 'error') return result as ValueResult
-    if (result.code === 'CASKADE_CONDITION') return undefined
+    if (result.code === 'CASKADE_CONDITION') return contended
+    // A majority has just answered the read, so the minter is about to learn that it is alive.
+    const { n, w: bucketW } = bucket.replication
+    if (result.code === 'CASKADE_UNAVAILABLE' && Math.max(write.w, bucketW) <= (n >> 1) + 1) return tooFewReplicas
     if (result.code === 'CASKADE_UNCERTAIN') stamps.onUncertain(stamp)
     throw failureOf(result, tooFewReplicas)
   }

@@ -1,6 +1,7 @@
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { encodeOperations } from '../../../keyspace/forwarded-command-format.js'
 import type { Operation } from '../../../keyspace/operations.js'
+import { RequestError } from '../../../keyspace/request-error.js'
 import { checkValueBytes, restoredValues } from '../multi-master.js'
 import type { ConditionalWrite } from './conditional-write-format.js'
 
@@ -22,7 +23,8 @@ export const needsLeader = (operation: Operation): boolean =>
 
 /**
  * Turns the operations of a request on one key into one conditional write. As in a strong bucket, all conditions see
- * the key as it was before the request, and the last operation decides its value. Throws if a value is too large.
+ * the key as it was before the request, and the last operation decides its value. Throws if a value is too large, or if
+ * several operations would replace different siblings.
  */
 export function conditionalWriteOf(
   bucket: MultiMasterBucket,
@@ -31,6 +33,11 @@ export function conditionalWriteOf(
   now: number,
 ): ConditionalWrite {
   const keepsSiblings = bucket.replication.resolution.rule !== 'lww'
+  if (keepsSiblings && operations.length > 1 && operations.some(({ context }) => context?.length))
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      'a key with a condition and a context must have only one operation in a batch: send the others separately',
+    )
   const checked = operations.map((operation) => {
     const { key, siblings } = operation
     // Under `lww`, only the latest sibling remains. Otherwise an empty value stands in for the siblings.

@@ -66,7 +66,7 @@ export class ConditionalWrites {
       if (result !== undefined) return result
       if (runtime.nowMs() + 2 * retryMs >= deadlineMs) break
     }
-    throw notRunError("the key's partition has no leader that can be reached")
+    throw notRunError("the key's leader cannot be reached, or is too busy")
   }
 
   #runHere(write: ConditionalWrite, partition: number, deadlineMs: number): Promise<ConditionalResult | undefined> {
