@@ -104,7 +104,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     ...defaultCoordinatedNodeConfig,
     node: {
       ...defaultCoordinatedNodeConfig.node,
-      ...(plan.repair ?? repairConfig(plan.seed)),
+      ...(plan.repair ?? repairConfig(plan)),
       pageRecordsMax: (plan.pageRecordsMax ?? Number.POSITIVE_INFINITY) * (index % 3 === 2 ? 4 : 1),
       recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
     },
@@ -235,10 +235,11 @@ function readable(read: () => Uint8Array | undefined, nowMs: number): Pick<Repli
  * How often repair runs, drawn from the seed. It is off in half of the runs, and frequent in the others, so that it
  * happens at the same time as everything else.
  */
-function repairConfig(seed: number): Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs'> {
+function repairConfig({ seed, conditions }: Plan): Pick<NodeConfig, 'repairIntervalMs' | 'tombstoneGraceMs'> {
   const random = randomStream(seed, 'repair')
   return {
     repairIntervalMs: random.chance(0.5) ? Number.POSITIVE_INFINITY : random.pick([2000, 4000, 8000]),
-    tombstoneGraceMs: random.pick([0, 200, 1000, 4000]),
+    // The grace period also keeps a leader's stamps above a fence in the future, as another replica has advanced it.
+    tombstoneGraceMs: Math.max(random.pick([0, 200, 1000, 4000]), conditions === undefined ? 0 : 200),
   }
 }

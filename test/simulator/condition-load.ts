@@ -88,6 +88,10 @@ export class ConditionLoad {
     world.at(conditionsBeginMs, () => this.#repeat())
   }
 
+  get requests(): number {
+    return this.keys.reduce((sum, { history }) => sum + history.length, 0)
+  }
+
   stop(): void {
     this.#isStopped = true
     for (const { process } of this.#world.nodes)

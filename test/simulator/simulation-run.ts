@@ -382,7 +382,7 @@ class SimulationRun {
       topology: world.topology,
       violations: [...this.#brokenRules.values(), ...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
-        operations: history.operations.length,
+        operations: this.#conditions?.requests ?? history.operations.length,
         requestMessages: this.#requestMessages,
         ...counts,
         epochs: world.topology?.epoch ?? 0,
