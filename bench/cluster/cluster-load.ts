@@ -12,6 +12,8 @@ const setBytes = Buffer.from(
 /** The key and value of `setBytes`, which are those of an MSET too. */
 const pairStart = '*3\r\n$3\r\nSET\r\n'.length
 const pairBytes = setBytes.subarray(pairStart)
+/** With it, a SET of an existing key is a conditional write. */
+const conditionBytes = Buffer.from('$2\r\nXX\r\n')
 const waitBytes = Buffer.from('*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n')
 const getDigitsEnd = getBytes.length - 2
 const setDigitsEnd = setBytes.length - 2 - valueBytes - `\r\n$${valueBytes}\r\n`.length
@@ -53,6 +55,8 @@ export interface Load {
   reads: number
   /** All of a pipeline are writes, and sent as one `MSET`. */
   isTogether?: boolean
+  /** Writes are `SET … XX`. */
+  isConditional?: boolean
   /** To the HTTP port of the node. A pipeline of more than one operation is sent as a batch. */
   isHttp?: boolean
   password?: string | undefined
@@ -136,14 +140,14 @@ export class RespClient extends LoadClient {
     }
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: { buffer: received, callback } })
     this.#waits = waits
-    this.#out = Buffer.alloc(load.pipeline * setBytes.length + waitBytes.length)
+    this.#out = Buffer.alloc(load.pipeline * (setBytes.length + conditionBytes.length) + waitBytes.length)
     if (load.password === undefined) return
     this.#socket.write(`*2\r\n$4\r\nAUTH\r\n$${Buffer.byteLength(load.password)}\r\n${load.password}\r\n`)
     this.#authReplies = 1
   }
 
   protected send(): void {
-    const { pipeline, next, reads, isTogether = false } = this.load
+    const { pipeline, next, reads, isTogether = false, isConditional = false } = this.load
     const out = this.#out
     const writtenBefore = this.written
     let at = isTogether ? out.write(`*${2 * pipeline + 1}\r\n$4\r\nMSET\r\n`) : 0
@@ -157,6 +161,9 @@ export class RespClient extends LoadClient {
       if (isRead) continue
       writeNoise(out, at - 2 - valueBytes)
       this.written++
+      if (!isConditional) continue
+      out.write('4', start + 1)
+      at += conditionBytes.copy(out, at)
     }
     const waits = this.#waits && this.written > writtenBefore
     if (waits) at += waitBytes.copy(out, at)

@@ -22,6 +22,7 @@ const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(['leaders', 'any', 'transaction'], 'see above'),
   replicas: option.flag('instead of these rows, compares a standalone node with 1, 3 and 5 replicas'),
   buckets: option.flag('instead of these rows, compares a multi-master bucket with a strong one'),
+  conditions: option.flag('instead of these rows, compares a conditional multi-master write with a read and a write'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -39,7 +40,7 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const rows = options.replicas || options.buckets ? [] : options.rows
+const rows = options.replicas || options.buckets || options.conditions ? [] : options.rows
 const { nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
@@ -217,6 +218,37 @@ if (options.buckets) {
   }
 }
 
+if (options.conditions) {
+  await using subjects = new Subjects()
+  await subjects.add('caskade', startCaskadeCluster(nodes, keys, { kind: 'multi-master' }))
+  const subject = subjects.all[0]!
+  const loads = { read: { reads: 1 }, write: { reads: 0 }, conditional: { reads: 0, isConditional: true } }
+  for (const each of Object.values(loads))
+    await warmUp([subject], { pipeline: 16, connections, isAnywhere: true, ...each })
+  for (const pipeline of pipelines)
+    for (const isAnywhere of [false, true]) {
+      const suffix = `p${pipeline}${isAnywhere ? '-any' : ''}`
+      const trials = Object.entries(loads).map(([name, each]) => ({
+        bench: `cluster-${name}-${suffix}`,
+        subject,
+        shape: { pipeline, connections, isAnywhere, ...each },
+      }))
+      const found = await runTrials(trials, rounds, seconds)
+      const [readUs, writeUs, conditionalUs] = trials.map((trial) =>
+        cpuUsOfRound(medianBy(found.get(trial)!, cpuUsOfRound)),
+      )
+      const times = { readUs: rounded(readUs!), writeUs: rounded(writeUs!), conditionalUs: rounded(conditionalUs!) }
+      report({
+        bench: `cluster-${suffix}`,
+        subject: 'caskade',
+        ...times,
+        cpuTimes: rounded(conditionalUs! / (readUs! + writeUs!)),
+      })
+      if (options.split) await reportSplit(trials[2]!, found.get(trials[2]!)![0]!)
+    }
+  settings.load = settings.load!.replace(', 70 % reads', '')
+}
+
 const hasRespRows = wants('leaders', 'any')
 if (kinds.includes('strong') && rows.length > 0) {
   await using subjects = new Subjects()
@@ -249,5 +281,5 @@ if (kinds.includes('multi-master') && wants('leaders')) {
 }
 
 const part = !kinds.includes('strong') && 'multi-master'
-const comparison = options.replicas ? 'replicas' : options.buckets && 'buckets'
+const comparison = (['replicas', 'buckets', 'conditions'] as const).find((name) => options[name])
 save(settings, comparison || (nodes > 3 ? `${nodes}` : part))

@@ -22,6 +22,7 @@ export interface LoadShape {
   /** Default 0.7. */
   readonly reads?: number
   readonly isTogether?: boolean
+  readonly isConditional?: boolean
   readonly isHttp?: boolean
   readonly onAnswer?: Load['onAnswer']
 }
@@ -49,6 +50,7 @@ export async function load(
       next: next[index]!,
       reads,
       isTogether,
+      isConditional: shape.isConditional,
       isHttp,
       onAnswer: shape.onAnswer,
     })

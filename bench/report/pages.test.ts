@@ -36,7 +36,9 @@ test('each benchmark has a method and tables', () => {
   const names = files.flatMap((file) => /([\w-]+)(?<!-process|docs)-main\.ts$/.exec(file)?.[1] ?? [])
   const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
   const described = [...marked, ...unsavedBenchmarks(page).map(({ name }) => name)].sort()
-  expect(described).toEqual([...names, 'cluster-buckets', 'cluster-replicas', 'redis-collections'].sort())
+  expect(described).toEqual(
+    [...names, 'cluster-buckets', 'cluster-conditions', 'cluster-replicas', 'redis-collections'].sort(),
+  )
   expect(described).toEqual(Object.keys(tables).sort())
   for (const name of described) expect(methodOf(name), name).toMatch(/^[^<|]{40,}$/)
 })

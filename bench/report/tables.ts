@@ -136,6 +136,15 @@ export const tables: Record<string, Table[]> = {
     { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
     { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
   ],
+  'cluster-conditions': [
+    {
+      bench: 'workload',
+      readUs: 'read',
+      writeUs: 'write',
+      conditionalUs: 'conditional write',
+      cpuTimes: 'times their sum',
+    },
+  ],
   'cluster-replicas': [
     { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
     { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },

@@ -32,6 +32,12 @@ test('bench:cluster compares the kinds of bucket for `caskade size`', async () =
   expect(bucketFiguresOf({ 'cluster-buckets': requests })).toEqual({ bucketPipeline16Times: expect.any(Number) })
 })
 
+test('bench:cluster compares conditional writes with plain requests', async () => {
+  const sizes = '--keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1'
+  const { lines } = await run('cluster', `cluster --conditions ${sizes}`)
+  expect(lines).toMatchObject(Array(2).fill({ conditionalUs: expect.any(Number), cpuTimes: expect.any(Number) }))
+})
+
 test('bench:deletions gives its figures to the page', async () => {
   const { page } = await run('engine', 'deletions --keys 1000 --seconds 0.1 --jobs 2000')
   expect(page).toMatch(/live data.*random ids/s)
