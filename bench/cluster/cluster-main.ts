@@ -239,7 +239,7 @@ if (options.conditions) {
       )
       const times = { readUs: rounded(readUs!), writeUs: rounded(writeUs!), conditionalUs: rounded(conditionalUs!) }
       report({
-        bench: `cluster-${suffix}`,
+        bench: `cluster-multi-master-${suffix}`,
         subject: 'caskade',
         ...times,
         cpuTimes: rounded(conditionalUs! / (readUs! + writeUs!)),
