@@ -1,5 +1,6 @@
 import type { Asker, CommandStore, KeyResult, PartitionStore } from '@caskade/cluster'
 import { respondsLater } from '@caskade/cluster/internal'
+import { CaskadeError, valueTag } from '@caskade/engine'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { Effects } from '../../../keyspace/effects.js'
@@ -48,6 +49,11 @@ class Rig {
   reservation: Uint8Array | undefined
   isQueueFull = false
   bucketW = 2
+  protocol = 10
+  isDown = false
+  storeError: Error | undefined
+  /** The timeout of the latest strong command. */
+  timeoutMs = 0
   stampFloorMs = 0
   readonly writes: MultiMasterWrite[] = []
   readonly asked: Uint8Array[] = []
@@ -66,15 +72,19 @@ class Rig {
         return { monotonicMs: runtime.nowMs(), wallMs: runtime.wallMs() }
       },
       get topology() {
-        return { protocol: 10, rows: [[{ leader: rig.leader }]] }
+        return { protocol: rig.protocol, rows: [[{ leader: rig.leader }]] }
       },
       strong: { leadsSince: () => this.term, leasedSince: () => (this.hasLease ? this.term : 0) },
-      submit: (asker: Asker, _: number, __: number, command: Uint8Array, writes: boolean) => {
+      submit: (asker: Asker, _: number, __: number, command: Uint8Array, writes: boolean, timeoutMs: number) => {
+        this.timeoutMs = timeoutMs
         this.#steps.push(writes ? 'reserve' : 'confirm')
         const outcome = this.journalFaults.shift() ?? 'ok'
         const store = {
           getEntry: () => this.reservation && { value: this.reservation },
-          putSync: (_: Uint8Array, value: Uint8Array) => Object.assign(this, { reservation: value }),
+          putSync: (_: Uint8Array, value: Uint8Array, { tag }: { tag: number }) => {
+            if (this.storeError !== undefined) throw this.storeError
+            if (tag === valueTag.hidden) this.reservation = value
+          },
         } as unknown as PartitionStore
         asker.answered(0, outcome, outcome === 'ok' ? this.conditional.reservations.run(store, command, 0) : command, 0)
       },
@@ -100,7 +110,7 @@ class Rig {
     }
     const buckets = { multiMasterOf: () => ({ replication: { n: 3, w: this.bucketW, resolution: { rule: 'lww' } } }) }
     const fields = { node, runtime, effects, multiMaster, runOnFetched, buckets, count: 1, requestTimeoutMs: 1000 }
-    return { ...fields, of: () => 0 } as unknown as Partitions
+    return { ...fields, of: () => 0, isDown: () => this.isDown } as unknown as Partitions
   }
 
   #await(step: string, done: (result: never) => void): void {
@@ -206,6 +216,11 @@ describe('at the leader', () => {
     expect(await rig.start()).toBe('reserve, CASKADE_DISK_FULL')
   })
 
+  test('a store error of the reservation refuses the write', async () => {
+    const rig = Object.assign(new Rig(), { storeError: new CaskadeError('CASKADE_CORRUPTION', 'a bad block') })
+    expect(await rig.start()).toBe('reserve, CASKADE_CORRUPTION')
+  })
+
   test('only the current leadership gets a reservation', async () => {
     const rig = new Rig()
     const stamps = rig.conditional.reservations.stampsOf(0)!
@@ -235,8 +250,9 @@ describe('at the leader', () => {
   ])('a write that a majority has is confirmed through the journal after %s', async (_, fault, result) => {
     const rig = await started()
     await rig.answer(absent)
+    await rig.after(300)
     fault(rig)
-    expect(await rig.answer(stored)).toBe(`confirm, ${result}`)
+    expect([await rig.answer(stored), rig.timeoutMs]).toEqual([`confirm, ${result}`, 700])
   })
 
   test.each([
@@ -299,6 +315,15 @@ describe('at the leader', () => {
 })
 
 describe('between nodes', () => {
+  test.each([
+    [{}, true, 'reserve, read'],
+    [{ isDown: true }, false, 'reserve, read'],
+    [{ protocol: 9 }, false, 'CASKADE_UPGRADE_NEEDED'],
+  ])('with %j, an expiry change may go to the leader: %s', async (fields, isAvailable, steps) => {
+    const rig = Object.assign(new Rig(), fields)
+    expect([rig.conditional.seemAvailable(Buffer.from('k')), await rig.start()]).toEqual([isAvailable, steps])
+  })
+
   test('a write is sent again only if it has not run', async () => {
     const rig = Object.assign(new Rig(), { leader: 2, isQueueFull: true })
     expect(await rig.start()).toBe('')
