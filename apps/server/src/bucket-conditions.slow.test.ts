@@ -1,5 +1,5 @@
 import { foundTogether } from '@caskade/cluster'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from './test-cluster/index.js'
 import type { ApiResponse } from './testing/api-client.js'
 import { bucketClient } from './testing/bucket-client.js'
@@ -160,6 +160,20 @@ describe('over HTTP', () => {
     expect(await writeBatch(at(2), operations)).toMatchObject({ status: 200, body: { count: 2 } })
     expect(await read()).toEqual([['new'], ['new'], ['second']])
   })
+})
+
+test('a large batch has a bounded number of conditional writes in flight, and reports failures by index', async () => {
+  const { conditionalWrites } = at(0).node.partitions!
+  const run = conditionalWrites.run.bind(conditionalWrites)
+  let [inFlight, inFlightMax] = [0, 0]
+  using _ = vi.spyOn(conditionalWrites, 'run').mockImplementation((...parameters) => {
+    inFlightMax = Math.max(inFlightMax, ++inFlight)
+    return run(...parameters).finally(() => inFlight--)
+  })
+  const { version } = (await at(1).set('lww3:many44', 0)).body
+  const operations = range(600).map((i) => ({ key: `lww3:many${i}`, value: i, condition: 'ifNotExists' }))
+  expect([(await writeBatch(at(0), operations)).body.failed, inFlightMax]).toEqual([[{ operation: 44, version }], 256])
+  for (const i of [300, 556, 599]) expect(valuesOf(await at(2).get(`lww3:many${i}`))).toEqual([i])
 })
 
 test('a batch refuses a context among several operations on a key with a condition', async () => {

@@ -93,6 +93,8 @@ interface KeyOutcome {
 export type PutMode = 'add' | 'replace' | 'restore'
 
 const noValue = Buffer.alloc(0)
+/** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
+const concurrentConditionsMax = 256
 
 /**
  * Executes requests for keys of multi-master buckets. The command runs on this node, between a quorum read and a quorum
@@ -219,9 +221,18 @@ export class MultiMasterRoute {
    */
   async writeEach(keys: readonly KeyOperations[], quorum: Quorum, mode: PutMode): Promise<FailedCondition[]> {
     const writers = keys.map((each) => this.#writerOf(each, quorum, mode))
+    // Conditional writes form a few chains, in which each gets its own timeout and a failure ends the rest.
+    const chains: Promise<KeyOutcome['failed']>[] = []
+    let conditionalCount = 0
+    const started = writers.map((write, i) => {
+      if (!hasConditionalWrite(keys[i]!)) return write()
+      const chain = conditionalCount++ % concurrentConditionsMax
+      chains[chain] = chains[chain]?.then(write) ?? write()
+      return chains[chain]
+    })
     const failed: FailedCondition[] = []
     const errors: unknown[] = []
-    for (const [i, outcome] of (await Promise.allSettled(writers.map((write) => write()))).entries()) {
+    for (const [i, outcome] of (await Promise.allSettled(started)).entries()) {
       if (outcome.status === 'rejected') errors.push(outcome.reason)
       else
         for (const { operation, version } of outcome.value)
@@ -235,9 +246,10 @@ export class MultiMasterRoute {
    * Validates a key's operations, and returns the function that writes them. Without conditions they are written one by
    * one, and otherwise all or none.
    */
-  #writerOf({ bucket, operations }: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
+  #writerOf(key: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
+    const { bucket, operations } = key
     const first = operations[0]!
-    if (operations.some((each, i) => needsLeader(each) || (i > 0 && onlyMustExist(each)))) {
+    if (hasConditionalWrite(key)) {
       const write = this.#conditionalWrite(bucket, operations, quorum)
       return async () => (await this.#writeAtLeader(write)).failed
     }
@@ -375,6 +387,9 @@ export class MultiMasterRoute {
     return 'deleted'
   }
 }
+
+const hasConditionalWrite = ({ operations }: KeyOperations): boolean =>
+  operations.some((each, i) => needsLeader(each) || (i > 0 && onlyMustExist(each)))
 
 /** Chooses the error of a batch with `keyCount` keys. An unknown outcome takes precedence over refusals. */
 function batchError(errors: readonly unknown[], keyCount: number): unknown {
