@@ -16,6 +16,7 @@ export type {
 } from './multi-master/listing/quorum-scan.js'
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
 export { decodeContext } from './multi-master/record/context-format.js'
+export { majority } from './multi-master/replication/quorum.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { type DiskSpace, spaceNeededFor } from './placement/space-policy.js'
 export { takeoverFactor } from './placement/takeover.js'

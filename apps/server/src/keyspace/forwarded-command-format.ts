@@ -60,10 +60,10 @@ const lengthBytes = 4
 const shared = new ByteWriter()
 
 /**
- * Empties and returns the writer that the encoders in this file share. Sharing avoids allocating an ArrayBuffer, which
+ * Empties and returns the writer that the encoders of peer requests share. Sharing avoids allocating an ArrayBuffer, which
  * takes longer than reading a record. Call `takeBytes` before encoding anything else.
  */
-function sharedWriter(): ByteWriter {
+export function sharedWriter(): ByteWriter {
   shared.clear()
   return shared
 }
@@ -71,7 +71,7 @@ function sharedWriter(): ByteWriter {
 /**
  * Returns a copy of the written bytes and clears the writer, which releases its buffer if the buffer has grown large.
  */
-function takeBytes(writer: ByteWriter): Uint8Array {
+export function takeBytes(writer: ByteWriter): Uint8Array {
   const bytes = writer.copy()
   writer.clear()
   return bytes
@@ -449,7 +449,7 @@ export function decodeOperations(command: Uint8Array): RecordOperation[] {
 }
 
 /** Returns a reader positioned after the kind byte. */
-function readerOf(bytes: Uint8Array): ByteReader {
+export function readerOf(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader()
   reader.reset(bytes, 1)
   return reader

@@ -21,8 +21,8 @@ export interface FetchedKey {
 }
 
 /**
- * An in-memory store on which `QuorumRun` or `ConditionalLeader` runs a command for multi-master keys. It serves the latest sibling of each
- * key from the preceding quorum read, and buffers the command's writes.
+ * An in-memory store on which `QuorumRun` or `ConditionalLeader` runs a command for multi-master keys. It serves the
+ * latest sibling of each key from the preceding quorum read, and buffers the command's writes.
  */
 export class FetchedStore implements CommandStore {
   /** The command's keys, without duplicates. */

@@ -1,5 +1,5 @@
 import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
-import { type ConditionalMint, decodeContext } from '@caskade/cluster/internal'
+import { type ConditionalMint, decodeContext, majority } from '@caskade/cluster/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -193,7 +193,7 @@ export class ConditionalLeader {
     if (result.code === 'CASKADE_CONDITION') return contended
     // A majority has just answered the read, so the minter is about to learn that it is alive.
     const { n, w: bucketW } = bucket.replication
-    if (result.code === 'CASKADE_UNAVAILABLE' && Math.max(write.w, bucketW) <= (n >> 1) + 1) return tooFewReplicas
+    if (result.code === 'CASKADE_UNAVAILABLE' && Math.max(write.w, bucketW) <= majority(n)) return tooFewReplicas
     if (result.code === 'CASKADE_UNCERTAIN') stamps.onUncertain(stamp)
     throw failureOf(result, tooFewReplicas)
   }

@@ -1,6 +1,6 @@
-import { ByteReader, ByteWriter, type ValueResult } from '@caskade/cluster'
+import type { ValueResult } from '@caskade/cluster'
 import type { RestoredRecord } from '@caskade/cluster/internal'
-import { commandKind } from '../../../keyspace/forwarded-command-format.js'
+import { commandKind, readerOf, sharedWriter, takeBytes } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../../keyspace/request-error.js'
 
 // Encodes conditional writes and the reservations of their timestamps: docs/cluster/conditions.md#conditional-write-format
@@ -36,23 +36,10 @@ export interface ForwardedWrite {
   readonly endsAtMs: number
 }
 
-const writer = new ByteWriter()
 const noBytes = new Uint8Array()
 
-function takeBytes(): Uint8Array {
-  const bytes = writer.copy()
-  writer.clear()
-  return bytes
-}
-
-/** Returns a reader positioned after the first byte. */
-function readerOf(bytes: Uint8Array): ByteReader {
-  const reader = new ByteReader()
-  reader.reset(bytes, 1)
-  return reader
-}
-
 export function encodeRequest({ write, remainingMs, endsAtMs }: ForwardedWrite): Uint8Array {
+  const writer = sharedWriter()
   writer.u8(conditionalWriteKind)
   writer.varint(Math.floor(remainingMs))
   writer.varint(Math.ceil(endsAtMs))
@@ -65,7 +52,7 @@ export function encodeRequest({ write, remainingMs, endsAtMs }: ForwardedWrite):
     writer.varint(expiresAt)
     writer.longBytes(value)
   }
-  return takeBytes()
+  return takeBytes(writer)
 }
 
 /** Decodes a request. The result points into `bytes`. */
@@ -92,9 +79,10 @@ const responseKind = { unwritten: 0, written: 1, failed: 2 } as const
 export function encodeResponse(result: ConditionalResult | undefined): Uint8Array {
   if (result === undefined) return noBytes
   const { reply, written } = result
+  const writer = sharedWriter()
   writer.u8(written === undefined ? responseKind.unwritten : responseKind.written)
   writer.longBytes(reply)
-  if (written === undefined) return takeBytes()
+  if (written === undefined) return takeBytes(writer)
   writer.varint(written.version)
   writer.varint(written.timestampMs)
   writer.longBytes(written.context)
@@ -103,7 +91,7 @@ export function encodeResponse(result: ConditionalResult | undefined): Uint8Arra
     writer.varint(expiresAt)
     writer.longBytes(value)
   }
-  return takeBytes()
+  return takeBytes(writer)
 }
 
 export const encodeFailedResponse = ({ code, message }: Pick<RequestError, 'code' | 'message'>): Uint8Array =>
@@ -138,11 +126,12 @@ export interface Reservation {
 
 /** Encodes the value of a reservation record. The same bytes are the strong command that asks for that reservation. */
 export function encodeReservation({ term, step, ceilingMs }: Reservation): Uint8Array {
+  const writer = sharedWriter()
   writer.u8(commandKind.reservation)
   writer.varint(term)
   writer.varint(step)
   writer.varint(ceilingMs)
-  return takeBytes()
+  return takeBytes(writer)
 }
 
 export function decodeReservation(bytes: Uint8Array): Reservation {
