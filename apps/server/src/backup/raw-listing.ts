@@ -4,12 +4,12 @@ import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { entryAt } from '../keyspace/forwarded-command-format.js'
+import { rangeUnder } from '../keyspace/keys.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { ListedKey } from '../routing/buckets/bucket-pages.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { ListedRange, Partitions } from '../routing/partitions.js'
-import { rangeUnder } from '../routing/ranges/key-selection.js'
 import type { Router } from '../routing/router.js'
 
 /**

@@ -1,4 +1,6 @@
-import type { Bucket, BucketPrefix, Topology } from '@caskade/cluster'
+import { type Bucket, type BucketPrefix, hiddenKeys, type Topology } from '@caskade/cluster'
+import { compareBytes, databaseKeys } from '@caskade/engine'
+import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from './keys.js'
 import { RequestError } from './request-error.js'
 
 export interface KeyBucket extends BucketPrefix {
@@ -15,14 +17,30 @@ export interface MultiMasterBucket extends KeyBucket {
 export const isMultiMaster = (bucket: KeyBucket | undefined): bucket is MultiMasterBucket =>
   bucket?.replication !== undefined
 
+/** A range of keys that all belong to one bucket. It ends where the next span begins. */
+export interface KeySpan extends KeyRange {
+  /** `undefined` for strong keys without a bucket. */
+  readonly bucket: KeyBucket | undefined
+}
+
+/** The keys of databases 1 to 15 and internal records. They belong to no bucket, not even the default one. */
+const reservedRanges: readonly KeyRange[] = [databaseKeys, rangeUnder(hiddenKeys)]
+
+const isReserved = (key: Uint8Array): boolean => reservedRanges.some((range) => isInRange(key, range))
+
 /**
- * Maps keys to the buckets of one topology, by binary search over the bucket prefixes. Prefixes never nest, so a key
- * matches at most one bucket. The table is immutable: `Partitions` builds a new one for each topology.
+ * Maps keys to the buckets of one topology. The longest matching prefix wins, so the prefixes divide the key space into
+ * spans, which a binary search finds. The table is immutable: `Partitions` builds a new one for each topology.
  */
 export class BucketTable {
   /** All buckets, sorted by prefix. */
   readonly all: readonly KeyBucket[]
   readonly multiMaster: readonly MultiMasterBucket[]
+  /**
+   * The table without the buckets that are being created. It says where existing keys are stored, so listings use it.
+   */
+  readonly stored: BucketTable
+  readonly #spans: readonly KeySpan[]
 
   constructor({ prefixes = [], buckets }: Pick<Topology, 'prefixes' | 'buckets'>) {
     this.all = prefixes
@@ -33,29 +51,61 @@ export class BucketTable {
       }))
       .sort((a, b) => a.bytes.compare(b.bytes))
     this.multiMaster = this.all.filter(isMultiMaster)
+    this.#spans = spansOf(this.all)
+    const created = prefixes.filter(({ state }) => state !== 'creating')
+    this.stored = created.length === prefixes.length ? this : new BucketTable({ prefixes: created, buckets })
   }
 
   named(prefix: string): KeyBucket | undefined {
     return this.all.find((each) => each.prefix === prefix)
   }
 
-  /** Returns the key's bucket, or `undefined` for the default bucket. */
+  /** Returns the bucket of a stored key, or `undefined` if the key is strong and has no bucket. */
   of(key: Uint8Array, start = 0, end: number = key.length): KeyBucket | undefined {
-    for (let low = 0, high = this.all.length; low < high; ) {
-      const middle = (low + high) >> 1
-      const order = comparePrefix(key, start, end, this.all[middle]!.bytes)
-      if (order === 0) return this.all[middle]
-      if (order < 0) high = middle
-      else low = middle + 1
+    const spans = this.#spans
+    let low = 0
+    for (let high = spans.length - 1; low < high; ) {
+      const middle = (low + high + 1) >> 1
+      if (comparePrefix(key, start, end, spans[middle]!.gte) < 0) high = middle - 1
+      else low = middle
     }
-    return undefined
+    return spans[low]!.bucket
   }
 
-  /** Returns the key's multi-master bucket, or `undefined` if the key is in a strong bucket. */
+  /** Returns the key's multi-master bucket, or `undefined` if the key is strong. */
   multiMasterOf(key: Uint8Array, start = 0, end: number = key.length): MultiMasterBucket | undefined {
     const bucket = this.of(key, start, end)
     return isMultiMaster(bucket) ? bucket : undefined
   }
+
+  /** Returns the parts of the range that hold keys of database 0, in ascending order. */
+  spansIn(range: KeyRange): KeySpan[] {
+    return this.#spans
+      .filter(({ gte }) => !isReserved(gte))
+      .map((span) => ({ ...intersection(span, range), bucket: span.bucket }))
+      .filter(hasKeys)
+  }
+
+  /** Returns the multi-master buckets to which keys of the range belong, sorted by prefix. */
+  multiMasterIn(range: KeyRange): MultiMasterBucket[] {
+    const found = new Set(this.spansIn(range).map(({ bucket }) => bucket))
+    return this.multiMaster.filter((bucket) => found.has(bucket))
+  }
+
+  /** Whether some keys of database 0 in the range are strong. */
+  hasStrongKeysIn(range: KeyRange): boolean {
+    return this.spansIn(range).some(({ bucket }) => !isMultiMaster(bucket))
+  }
+}
+
+function spansOf(buckets: readonly KeyBucket[]): KeySpan[] {
+  const bounds = [rangeUnder(new Uint8Array()), ...buckets.map(({ bytes }) => rangeUnder(bytes)), ...reservedRanges]
+    .flatMap(({ gte, lt }) => (lt === undefined ? [gte] : [gte, lt]))
+    .sort(compareBytes)
+    .filter((bound, i, all) => i === 0 || compareBytes(all[i - 1]!, bound) !== 0)
+  // Of the prefixes that a key has, the longest sorts last.
+  const bucketOf = (key: Uint8Array) => buckets.findLast(({ bytes }) => comparePrefix(key, 0, key.length, bytes) === 0)
+  return bounds.map((gte, i) => ({ gte, lt: bounds[i + 1], bucket: isReserved(gte) ? undefined : bucketOf(gte) }))
 }
 
 /**
@@ -70,13 +120,14 @@ export function comparePrefix(key: Uint8Array, start: number, end: number, prefi
   return 0
 }
 
-/** Whether a key can have both prefixes. */
-export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
+export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string =>
+  prefix === '' ? 'default bucket' : `bucket ${JSON.stringify(prefix)}`
 
-export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string => `bucket ${JSON.stringify(prefix)}`
+/** Ends the errors of requests that need a strong bucket. */
+export const strongBucketAdvice = 'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong"'
 
 export const needsStrongMessage = (what: string, bucket: KeyBucket): string =>
-  `${what} needs a strong bucket, and the key is in the multi-master ${bucketLabel(bucket)}`
+  `${what} needs a strong bucket, and the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`
 
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)

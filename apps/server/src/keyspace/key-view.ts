@@ -164,12 +164,14 @@ class KeyView implements PartitionStore {
   }
 
   /**
-   * Returns the default TTL of the key's bucket in milliseconds, or 0 for none. Throws if the bucket is multi-master.
+   * Returns the default TTL of the key's bucket in milliseconds, or 0 for none. Throws if the bucket is multi-master,
+   * or is being created or deleted.
    */
   #checkBucket(source: Uint8Array, start: number, end: number): number {
     const bucket = this.buckets?.of(source, start, end)
-    if (bucket?.replication !== undefined) throw bucketChangingError(bucket)
-    return bucket?.ttlMs ?? 0
+    if (bucket === undefined) return 0
+    if (bucket.replication !== undefined || bucket.state !== 'active') throw bucketChangingError(bucket)
+    return bucket.ttlMs
   }
 
   #recordAccess(kind: KeyAccess['kind'], source: Uint8Array, start: number, end: number, expiresAt = 0): void {

@@ -1,5 +1,6 @@
 import { hiddenKeys, isReservedKey } from '@caskade/cluster'
 import {
+  compareBytes,
   databaseKeys,
   databaseOfKey,
   databasePrefixes,
@@ -64,6 +65,18 @@ export interface KeyRange {
   readonly gte: Uint8Array
   readonly lt: Uint8Array | undefined
 }
+
+export const rangeUnder = (prefix: Uint8Array): KeyRange => ({ gte: prefix, lt: prefixSuccessor(prefix) })
+
+export const isInRange = (key: Uint8Array, { gte, lt }: KeyRange): boolean =>
+  compareBytes(key, gte) >= 0 && (lt === undefined || compareBytes(key, lt) < 0)
+
+export const hasKeys = (range: KeyRange): boolean => isInRange(range.gte, range)
+
+export const intersection = (a: KeyRange, b: KeyRange): KeyRange => ({
+  gte: compareBytes(a.gte, b.gte) > 0 ? a.gte : b.gte,
+  lt: a.lt === undefined || (b.lt !== undefined && compareBytes(b.lt, a.lt) < 0) ? b.lt : a.lt,
+})
 
 /** The key ranges that make up database 0. */
 export const visibleRanges: readonly KeyRange[] = [

@@ -342,7 +342,7 @@ export class MultiMasterRoute {
     const name = job.action.name === 'count' ? 'count' : 'clear'
     let total = 0
     for (const bucket of this.#partitions.listing.bucketsIn(keys)) {
-      const ranges = [rangeInBucket(keys, bucket.bytes)!]
+      const ranges = [rangeInBucket(keys, bucket.bytes)]
       total += await this.#jobs.total(name, { ...job, ...controls, bucket, ranges }, onProgress)
     }
     return total

@@ -10,7 +10,8 @@ import {
   type StoreIndexes,
 } from '@caskade/engine'
 import { buildProblem } from '@caskade/engine/internal'
-import { bucketLabel, prefixesOverlap } from '../keyspace/bucket-table.js'
+import { bucketChangingError, bucketLabel, isMultiMaster, strongBucketAdvice } from '../keyspace/bucket-table.js'
+import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
@@ -42,14 +43,15 @@ export class NodeIndexes implements StoreIndexes {
   }
 
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
-    const bucket = this.#partitions?.buckets?.multiMaster.find(({ prefix }) =>
-      prefixesOverlap(prefix, definition.prefix ?? ''),
-    )
-    if (bucket !== undefined)
-      throw new RequestError(
-        'CASKADE_WRONG_BUCKET_KIND',
-        `an index needs strong buckets, and its prefix has keys of the multi-master ${bucketLabel(bucket)}`,
-      )
+    for (const { bucket } of this.#partitions?.buckets?.spansIn(rangeUnder(Buffer.from(definition.prefix ?? ''))) ??
+      []) {
+      if (bucket !== undefined && bucket.state !== 'active') throw bucketChangingError(bucket)
+      if (isMultiMaster(bucket))
+        throw new RequestError(
+          'CASKADE_WRONG_BUCKET_KIND',
+          `an index needs strong buckets, and its prefix has keys of the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`,
+        )
+    }
     return this.#indexes.create(name, definition).catch(asRequestError)
   }
 

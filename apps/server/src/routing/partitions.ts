@@ -128,7 +128,7 @@ export class Partitions {
    * more.
    */
   readonly departure = new EventEmitter<{ soon: []; removed: [] }>()
-  /** The buckets of the current topology, or `undefined` if all keys are in the default bucket. */
+  /** The buckets of the current topology, or `undefined` if there are none, so that all keys are strong. */
   buckets: BucketTable | undefined
   readonly multiMaster: MultiMaster = new MultiMaster(this)
   readonly conditionalWrites: ConditionalWrites = new ConditionalWrites(this)
@@ -470,10 +470,7 @@ export class Partitions {
    */
   async page(range: ListedRange): Promise<EntryPage> {
     if (range.partitions?.size === 0) return { entries: [], last: undefined }
-    const strong = () => this.#strongPage(range)
-    return this.buckets === undefined || range.database
-      ? strong()
-      : this.listing.page({ ...fullRange, ...range }, strong)
+    return this.listing.page({ ...fullRange, ...range }, (after) => this.#strongPage({ ...range, after }))
   }
 
   async #strongPage(range: ListedRange): Promise<EntryPage> {

@@ -351,7 +351,7 @@ export class Router {
 
   /** Counts the selected keys in all buckets. */
   async count(keys: CountedKeys, watcher: RangeWatcher = {}): Promise<number> {
-    const count = await this.route.count(keys, watcher)
+    const count = this.partitions?.listing.hasStrongKeys(keys) === false ? 0 : await this.route.count(keys, watcher)
     return this.partitions?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
   }
 
@@ -361,7 +361,8 @@ export class Router {
     const deletion = withoutValue('delete', Buffer.from(prefix))
     if (buckets.length === 0) checkStrong(deletion, quorum)
     for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
-    if (this.multiMasterOf(prefix) === undefined) await this.route.deleteKeys({ database: 0, prefix }, watcher)
+    const keys = { database: 0, prefix }
+    if (this.partitions?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
     this.garbage.wake()
     await this.multiMaster?.clear({ prefix }, quorum, watcher)
   }

@@ -10,20 +10,14 @@ import {
   encodeStoredVersionsRequest,
 } from '../keyspace/forwarded-command-format.js'
 import { loadKeys } from '../keyspace/key-loading.js'
-import { type KeyList, keyName } from '../keyspace/keys.js'
+import { type KeyList, keyName, rangeUnder } from '../keyspace/keys.js'
 import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { throwPartialClear } from './partition-error.js'
 import { type LeaderResponse, type ListedRange, type Partitions, responseTo, transactionKeysMax } from './partitions.js'
 import { relayedBytesMax } from './published-message-format.js'
-import {
-  type CountedKeys,
-  type KeySelection,
-  type RangeWatcher,
-  rangeUnder,
-  selectedRanges,
-} from './ranges/key-selection.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './ranges/key-selection.js'
 import { LeasedWork } from './ranges/leased-work.js'
 import type { RangeJobs } from './ranges/range-jobs.js'
 import { OperationsRequest, type Request, severalPartitions } from './request.js'

@@ -1,3 +1,4 @@
+import { changesStore } from '@caskade/cluster/internal'
 import type { Partitions } from './partitions.js'
 
 /* Tells client tracking where the writes to a key can be observed. */
@@ -14,5 +15,10 @@ export function writeSiteOf(partitions: Partitions | undefined, key: string): Wr
 }
 
 /** Returns a text that changes whenever keys get another kind of site, or none. */
-export const writeLayoutOf = (partitions: Partitions | undefined): string =>
-  JSON.stringify([partitions?.isClustered, partitions?.buckets?.multiMaster.map(({ prefix }) => prefix) ?? []])
+export function writeLayoutOf(partitions: Partitions | undefined): string {
+  const buckets = partitions?.buckets?.all ?? []
+  const prefixes = buckets
+    .filter((each) => changesStore(buckets, each))
+    .map(({ prefix, multiMaster }) => [prefix, multiMaster])
+  return JSON.stringify([partitions?.isClustered, prefixes])
+}

@@ -1,20 +1,17 @@
+import { gates, protocolOf } from '../port/protocol.js'
 import type { BucketPrefix, Topology } from '../port/topology.js'
 import { type BucketOptions, checkOptions, createBucket } from './bucket-changes.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 
 /**
- * Creates, changes or deletes a bucket, which consists of all keys that begin with `prefix`. See
- * docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ * Creates, changes or deletes a bucket. If its keys would change their store, it first enters the state `creating` or
+ * `deleting`. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export type PrefixStep = { readonly prefix: string } & (
-  | /** Creates a bucket. Without `options`, it is strongly consistent rather than multi-master, and is active immediately. */
+  | /** Creates a bucket. Without `options`, it is strong. */
   { readonly step: 'create'; readonly ttlMs: number; readonly options: BucketOptions | undefined }
   | { readonly step: 'expire'; readonly ttlMs: number }
-  /**
-   * Deletes a bucket. A strongly consistent bucket is removed immediately, whereas a multi-master bucket first enters
-   * the state `deleting`.
-   */
   | { readonly step: 'delete' }
   /**
    * Finishes the bucket creation or deletion that began in epoch `since`, unless it has already finished. The bucket
@@ -38,22 +35,52 @@ export function applyPrefixStep(topology: Topology, change: PrefixStep): Topolog
   if (found === undefined)
     throw new ChangeRefusal('CASKADE_NO_SUCH_BUCKET', `there is no bucket ${JSON.stringify(change.prefix)}`)
   if (change.step === 'expire') return replaced({ ...found, ttlMs: change.ttlMs })
-  if (found.multiMaster === '') return replaced()
-  return found.state === 'active' ? replaced({ ...found, state: 'deleting', since: topology.epoch + 1 }) : topology
+  if (found.state !== 'active') return topology
+  refuseBesideChange(prefixes, found.prefix)
+  if (!changesStore(prefixes, found)) return replaced()
+  return replaced({ ...found, state: 'deleting', since: topology.epoch + 1 })
 }
+
+/** Whether a key can have both prefixes. */
+export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
+
+/** Returns the bucket that has the keys of `prefix` unless that is a bucket itself: the next shorter one. */
+export function parentOf<Each extends BucketPrefix>(buckets: readonly Each[], prefix: string): Each | undefined {
+  const outer = buckets.filter((each) => each.prefix !== prefix && prefix.startsWith(each.prefix))
+  return outer.sort((a, b) => a.prefix.length - b.prefix.length).at(-1)
+}
+
+/** Whether the bucket keeps its keys in another store than its parent. All strong buckets share one store. */
+export const changesStore = (
+  buckets: readonly BucketPrefix[],
+  { prefix, multiMaster }: Pick<BucketPrefix, 'prefix' | 'multiMaster'>,
+): boolean => multiMaster !== (parentOf(buckets, prefix)?.multiMaster ?? '')
+
+/** An unfinished creation or deletion searches for certain keys in a certain store, so neither may change meanwhile. */
+function refuseBesideChange(prefixes: readonly BucketPrefix[], prefix: string): void {
+  const other = prefixes.find((each) => each.state !== 'active' && prefixesOverlap(each.prefix, prefix))
+  if (other !== undefined)
+    throw new ChangeRefusal(
+      'CASKADE_MOVE_CONFLICT',
+      `the bucket ${JSON.stringify(other.prefix)} is being created or deleted: try again`,
+    )
+}
+
+/** Whether a new bucket with this prefix needs the gate `nestedBuckets`. */
+export const wouldNest = (prefixes: readonly BucketPrefix[], prefix: string): boolean =>
+  prefix === '' || prefixes.some((each) => each.prefix !== prefix && prefixesOverlap(each.prefix, prefix))
 
 function create(topology: Topology, prefix: string, ttlMs: number, options: BucketOptions | undefined): Topology {
   const { prefixes = [] } = topology
-  const other = prefixes.find((each) => each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix))
-  if (other !== undefined)
-    throw new ChangeRefusal(
-      'CASKADE_BUCKET_EXISTS',
-      `there is a bucket ${JSON.stringify(other.prefix)} already, and a key can be in only one: choose another prefix`,
-    )
+  if (prefixes.some((each) => each.prefix === prefix))
+    throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `there is a bucket ${JSON.stringify(prefix)} already`)
+  if (wouldNest(prefixes, prefix) && protocolOf(topology) < gates.nestedBuckets.protocol)
+    throw new ChangeRefusal('CASKADE_UPGRADE_NEEDED', 'nested buckets need all nodes to be upgraded')
+  refuseBesideChange(prefixes, prefix)
   if (prefixes.length >= topologyLimits.prefixes)
     throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster has at most ${topologyLimits.prefixes} buckets`)
   const [next, multiMaster] = options === undefined ? [topology, ''] : emptyBucket(topology, options)
-  const state = options === undefined ? 'active' : 'creating'
+  const state = changesStore(prefixes, { prefix, multiMaster }) ? 'creating' : 'active'
   return { ...next, prefixes: [...prefixes, { prefix, multiMaster, ttlMs, state, since: topology.epoch + 1 }] }
 }
 

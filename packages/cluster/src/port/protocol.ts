@@ -192,6 +192,9 @@ export const gates = {
     protocol: 10,
     text: 'Conditions, and commands such as INCR and SET NX, work in multi-master buckets.',
   },
+  /** The longest prefix decides a key's bucket, a prefix may be empty, and a strong bucket may be inactive. */
+  nestedBuckets: { protocol: 10, text: 'Bucket prefixes may nest, and the default bucket can be multi-master.' },
+  smallQuorums: { protocol: 10, text: 'A multi-master bucket may have quorums with R + W <= N.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

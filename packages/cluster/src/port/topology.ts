@@ -224,7 +224,10 @@ export interface Bucket {
   readonly resolution: Resolution
 }
 
-/** A bucket as clients see it: all keys that begin with `prefix`. Keys outside all prefixes are strong. */
+/**
+ * A bucket as clients see it: the keys for which `prefix` is the longest matching one. The empty prefix is that of the
+ * default bucket. Keys outside all prefixes are strong.
+ */
 export interface BucketPrefix {
   readonly prefix: string
   /** Name of the multi-master `Bucket` that stores the keys. Empty if the keys are in the strong partitions. */

@@ -64,9 +64,12 @@ export class MultiMasterRequests {
     this.#wake()
   }
 
-  /** Whether a write to the bucket may still be acknowledged. */
-  isWriting(bucket: string): boolean {
-    const writes = ({ request }: PendingRequest) => request.bucket === bucket && request.type !== 'get'
+  /** Whether a write to one of the bucket's keys with this prefix may still be acknowledged. */
+  isWriting(bucket: string, prefix: Buffer): boolean {
+    const writes = ({ request }: PendingRequest) =>
+      request.bucket === bucket &&
+      (request.type === 'put' || request.type === 'delete') &&
+      prefix.equals(request.key.subarray(0, prefix.length))
     for (let pending = this.#first; pending !== undefined; pending = pending.next) if (writes(pending)) return true
     return [...this.#running.values()].some(writes)
   }

@@ -1,43 +1,44 @@
-import { type PrefixStep, type TopologyChange, WriteCursor } from '@caskade/cluster'
-import { type Cancel, firstIn, inTurns, lazyImport } from '@caskade/engine/internal'
-import {
-  bucketChangingError,
-  bucketLabel,
-  isMultiMaster,
-  type KeyBucket,
-  type MultiMasterBucket,
-  prefixesOverlap,
-} from '../../keyspace/bucket-table.js'
+import type { PrefixStep, TopologyChange } from '@caskade/cluster'
+import { gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
+import { type Cancel, lazyImport } from '@caskade/engine/internal'
+import { bucketChangingError, bucketLabel, isMultiMaster, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
+import { requireGate } from '../protocol-gate.js'
 import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './bucket-settings.js'
+import { StoreChange } from './store-change.js'
 
 const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
 /**
  * Asks whether a node has applied the topology of `epoch` or a later one. With `bucket`, the topology must also be
- * durable on that node, and no write to that bucket may be in flight there.
+ * durable on that node, and no write to that bucket's keys with `prefix` may be in flight there.
  */
 interface AdoptionRequest {
   readonly about: 'bucket-known'
   readonly epoch: number
   readonly bucket?: string
+  readonly prefix?: string
+}
+
+/** Asks whether a node is completing the creation or deletion that began in epoch `since`. */
+interface FinishingRequest {
+  readonly about: 'bucket-finishing'
+  readonly since: number
 }
 
 const retryMs = 20
-/**
- * Time after which any node resumes an unfinished bucket change, because the node that began the change may have died.
- */
+/** Time after which any node resumes an unfinished bucket change, unless another node is working on it. */
 const abandonedMs = 2000
 
 /**
  * Creates, alters and deletes buckets by changing the topology. `Partitions` owns it, and bucket administration
  * requests and restores call it.
  *
- * Strong and multi-master records live in different stores, so a prefix may change its kind only while it has no keys.
- * A change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
+ * Each multi-master bucket has a store of its own, so a prefix may enter or leave one only while it has no keys. Such
+ * a change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
  * back. Any node can finish an abandoned change. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export class BucketChanges {
@@ -58,11 +59,12 @@ export class BucketChanges {
   constructor(partitions: Partitions) {
     this.#partitions = partitions
     partitions.requestHandlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
+    partitions.requestHandlers.set('bucket-finishing', ({ since }: FinishingRequest) => this.#finishing.has(since))
   }
 
   /** Creates the bucket, or alters it if it exists. */
   async put(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
-    const current = await this.#finishPendingChange(prefix)
+    const current = await this.#finishChangesAround(prefix)
     if (current !== undefined) await this.#alter(current, settings)
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {
@@ -78,11 +80,11 @@ export class BucketChanges {
   }
 
   async delete(prefix: string): Promise<void> {
-    const bucket = await this.#finishPendingChange(prefix)
+    const bucket = await this.#finishChangesAround(prefix)
     if (bucket === undefined) throw noSuchBucket(prefix)
     // Check that the bucket is empty before starting the deletion, which makes all requests to the bucket fail. The
     // usual mistake, deleting a non-empty bucket, then disturbs no client.
-    if (isMultiMaster(bucket)) await this.#refuseMultiMasterKeys(bucket, true)
+    await this.#storeChange(bucket, 'deleting').check(true)
     await this.#step({ step: 'delete', prefix })
     if ((await this.#finishPendingChange(prefix)) !== undefined) throw bucketChangingError(bucket)
     await this.#awaitPropagation()
@@ -92,13 +94,19 @@ export class BucketChanges {
   onTopology(): void {
     // `node` is still unset for the first topology, which is loaded from disk while the node opens.
     this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
-    const pending = this.#partitions.buckets?.multiMaster.filter(({ state }) => state !== 'active') ?? []
+    const pending = this.#partitions.buckets?.all.filter(({ state }) => state !== 'active') ?? []
     if (pending.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
-      await Promise.allSettled(pending.map(({ prefix }) => this.#finishPendingChange(prefix)))
+      await Promise.allSettled(pending.map((bucket) => this.#resume(bucket)))
       this.#cancelTimer = undefined
       this.onTopology()
     })
+  }
+
+  /** Searching a large bucket takes minutes, and would take longer if every node did it. */
+  async #resume({ prefix, since }: KeyBucket): Promise<void> {
+    const request: FinishingRequest = { about: 'bucket-finishing', since }
+    if (!(await this.#partitions.callOthers<boolean>(request)).includes(true)) await this.#finishPendingChange(prefix)
   }
 
   close(): void {
@@ -112,10 +120,11 @@ export class BucketChanges {
 
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
     const options = replicationOf(settings, this.#partitions.node.settings.replicas)
-    if (options !== undefined) {
-      this.#refuseIndexed(prefix)
-      await this.#refuseStrongKeys(prefix)
-    }
+    if (this.#partitions.isClustered && wouldNest(this.#partitions.buckets?.all ?? [], prefix))
+      requireGate(this.#partitions, gates.nestedBuckets, 'nested buckets and the default bucket')
+    await new StoreChange(this.#partitions, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(
+      true,
+    )
     const { aloneReason } = this.#partitions.node
     if (aloneReason !== undefined)
       throw new RequestError('CASKADE_BAD_REQUEST', `a bucket makes this node a cluster, and ${aloneReason}`)
@@ -124,14 +133,8 @@ export class BucketChanges {
     await this.#finishPendingChange(prefix)
   }
 
-  #refuseIndexed(prefix: string): void {
-    const { topology, records } = this.#partitions.node
-    const index = (topology ?? records).catalog?.value?.indexes?.find((each) => prefixesOverlap(each.prefix, prefix))
-    if (index === undefined) return
-    throw new RequestError(
-      'CASKADE_WRONG_BUCKET_KIND',
-      `the index ${index.name} is for keys of this prefix, and a multi-master bucket cannot have one: drop the index first`,
-    )
+  #storeChange(bucket: KeyBucket, state: 'creating' | 'deleting'): StoreChange {
+    return new StoreChange(this.#partitions, { prefix: bucket.prefix, state, isMultiMaster: isMultiMaster(bucket) })
   }
 
   async #alter(bucket: KeyBucket, requested: BucketSettings): Promise<void> {
@@ -158,13 +161,21 @@ export class BucketChanges {
     await this.#change(change)
   }
 
+  /** Like `#finishPendingChange`, but first finishes those of enclosing and nested buckets, which block this one. */
+  async #finishChangesAround(prefix: string): Promise<KeyBucket | undefined> {
+    for (const other of this.#partitions.buckets?.all ?? [])
+      if (other.prefix !== prefix && prefixesOverlap(other.prefix, prefix))
+        await this.#finishPendingChange(other.prefix).catch(() => {})
+    return this.#finishPendingChange(prefix)
+  }
+
   /**
    * Finishes any pending creation or deletion of the bucket, then returns the bucket if it exists. Throws the reason if
    * the change was rolled back.
    */
   async #finishPendingChange(prefix: string): Promise<KeyBucket | undefined> {
     const bucket = this.#bucketWithPrefix(prefix)
-    if (!isMultiMaster(bucket) || bucket.state === 'active') return bucket
+    if (bucket === undefined || bucket.state === 'active') return bucket
     const { since } = bucket
     const finishing = this.#finishing.get(since) ?? this.#finish(bucket).finally(() => this.#finishing.delete(since))
     this.#finishing.set(since, finishing)
@@ -172,12 +183,13 @@ export class BucketChanges {
     return this.#bucketWithPrefix(prefix)
   }
 
-  async #finish(bucket: MultiMasterBucket): Promise<void> {
+  async #finish(bucket: KeyBucket): Promise<void> {
     const { prefix, since } = bucket
     const isNew = bucket.state === 'creating'
+    const change = this.#storeChange(bucket, isNew ? 'creating' : 'deleting')
     try {
-      if (isNew) await this.fenceLeaders(since).then(() => this.#refuseStrongKeys(prefix))
-      else await this.#fenceMembers(bucket).then(() => this.#refuseMultiMasterKeys(bucket, false))
+      await (change.source === undefined ? this.fenceLeaders(since) : this.#fenceMembers(bucket, change.source))
+      await change.check(false)
     } catch (error) {
       await this.#step({ step: 'end', prefix, since, stays: !isNew })
       await this.#awaitPropagation()
@@ -207,13 +219,13 @@ export class BucketChanges {
   }
 
   /**
-   * Waits until all members have adopted the topology that marks the bucket as being deleted. After that, no member
-   * acknowledges a write to the bucket.
+   * Waits until all members have adopted the topology that marks the bucket as being created or deleted. After that, no
+   * member acknowledges a write of its keys to `source`.
    */
-  #fenceMembers({ since: epoch, multiMaster: bucket }: MultiMasterBucket): Promise<void> {
+  #fenceMembers({ since: epoch, prefix }: KeyBucket, { multiMaster: bucket }: KeyBucket): Promise<void> {
     return this.#waitUntil('not all nodes answer', async () => {
       const others = this.#partitions.node.strong?.others
-      return others !== undefined && this.#haveAllAdopted(others, { about: 'bucket-known', epoch, bucket })
+      return others !== undefined && this.#haveAllAdopted(others, { about: 'bucket-known', epoch, bucket, prefix })
     })
   }
 
@@ -231,56 +243,15 @@ export class BucketChanges {
     return this.#hasAdopted(request) && responses.every((response) => response === true)
   }
 
-  #hasAdopted({ epoch, bucket }: AdoptionRequest): boolean {
+  #hasAdopted({ epoch, bucket, prefix = '' }: AdoptionRequest): boolean {
     const { node } = this.#partitions
     if ((node.topology?.epoch ?? 0) < epoch) return false
-    // When a bucket is being deleted, confirm only once the topology that forbids writes to it is durable on this node.
+    // Confirm a fence only once the topology that forbids the writes is durable on this node.
     // Otherwise a restart could bring back the earlier topology, which allows those writes.
     return (
-      bucket === undefined || (!node.requests.isWriting(bucket) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
+      bucket === undefined ||
+      (!node.requests.isWriting(bucket, Buffer.from(prefix)) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
     )
-  }
-
-  async #refuseStrongKeys(name: string): Promise<void> {
-    const partitions = this.#partitions
-    const range = { prefix: Buffer.from(name), limit: 1, keysOnly: true }
-    const refuse = (key: Uint8Array) =>
-      notEmpty(
-        key,
-        'a new multi-master bucket would hide it: choose another prefix, or export and delete such keys first',
-      )
-    if (!partitions.isClustered) {
-      const found = await inTurns(partitions.runtime, firstIn(partitions.node.records, range))
-      if (found !== undefined) throw refuse(found.key)
-      return
-    }
-    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-      const page = await partitions.list({ ...range, after })
-      const cursor = new WriteCursor().begin(page.records)
-      if (cursor.next()) throw refuse(page.records.subarray(cursor.keyStart, cursor.keyEnd))
-      after = page.last
-    }
-  }
-
-  /**
-   * Throws if any node has a value in the bucket. With `repairs`, each key is first read from all replicas, which
-   * repairs replicas that missed its deletion.
-   */
-  async #refuseMultiMasterKeys(bucket: MultiMasterBucket, repairs: boolean): Promise<void> {
-    const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
-    const unreachable = node.strong?.others.find((other) => !livingOthers.includes(other))
-    if (unreachable !== undefined)
-      throw new RequestError(
-        'CASKADE_UNAVAILABLE',
-        `node ${unreachable} is away, and may have keys of the ${bucketLabel(bucket)}: start it or remove it first`,
-      )
-    let keys: Uint8Array[] = []
-    do {
-      keys = await bucketKeys.next(bucket, bucket.bytes, keys.at(-1), 100, bucket.replication.n)
-      for (const key of keys)
-        if (!repairs || (await multiMaster.read(bucket, key, { level: 'all' })).status === 'ok')
-          throw notEmpty(key, 'it would be lost with its bucket: delete the keys first')
-    } while (keys.length > 0)
   }
 
   #step(step: PrefixStep): Promise<void> {
@@ -292,10 +263,7 @@ export class BucketChanges {
     const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
       return this.#waitUntil('the topology has not arrived', () => node.topology!.epoch >= result.epoch)
-    throw new RequestError(
-      result.code === 'CASKADE_TOO_MANY' ? 'CASKADE_BAD_REQUEST' : (result.code as RequestErrorCode),
-      result.message,
-    )
+    throw new RequestError(requestErrorCodes[result.code] ?? (result.code as RequestErrorCode), result.message)
   }
 
   async #waitUntil(problem: string, predicate: () => boolean | Promise<boolean>): Promise<void> {
@@ -306,14 +274,14 @@ export class BucketChanges {
   }
 }
 
+/** The codes of refused topology changes that clients know under another name. */
+const requestErrorCodes: Partial<Record<string, RequestErrorCode>> = {
+  CASKADE_TOO_MANY: 'CASKADE_BAD_REQUEST',
+  CASKADE_MOVE_CONFLICT: 'CASKADE_UNAVAILABLE',
+}
+
 const ttlMsOf = ({ ttlSeconds = 0 }: BucketSettings) =>
   ttlSeconds === 0 ? 0 : Math.max(1, Math.round(ttlSeconds * 1000))
 
 export const noSuchBucket = (prefix: string): RequestError =>
   new RequestError('CASKADE_NO_SUCH_BUCKET', `there is no ${bucketLabel({ prefix })}`)
-
-const notEmpty = (key: Uint8Array, consequence: string) =>
-  new RequestError(
-    'CASKADE_BUCKET_NOT_EMPTY',
-    `there is a key ${JSON.stringify(Buffer.from(key.subarray(0, 300)).toString())}, and ${consequence}`,
-  )

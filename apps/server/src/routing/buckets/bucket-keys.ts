@@ -1,4 +1,5 @@
-import { BucketRecords, clientKeyOf, type KeyPage, storedKey } from '@caskade/cluster'
+import { BucketRecords, clientKeyOf, type KeyPage, protocolOf, storedKey } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -16,6 +17,8 @@ interface BucketKeysRequest extends DeferrableRequest {
   readonly prefix: string
   readonly after: string | undefined
   readonly limit: number
+  /** Restricts the page to one partition. Since protocol 10. */
+  readonly partition?: number | undefined
 }
 interface BucketKeysResponse {
   readonly keys: string[]
@@ -23,6 +26,7 @@ interface BucketKeysResponse {
 }
 
 const pageKeysMax = 1000
+const searchKeysMax = 100
 const retryMs = 20
 const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
 const keyOf = (text: string) => Buffer.from(text, 'base64')
@@ -32,8 +36,7 @@ export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
 
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
- * `BucketChanges` uses it to prove that a bucket is empty before deleting it. Before cluster protocol 9, clients' key
- * scans use it too.
+ * `StoreChange` uses it to prove that no key has a prefix. Before cluster protocol 9, clients' key scans use it too.
  */
 export class BucketKeys {
   readonly #partitions: Partitions
@@ -43,25 +46,59 @@ export class BucketKeys {
     partitions.requestHandlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
-  /**
-   * Returns the next keys that have a value on any node, or an empty array at the end. At least `r` replicas of each
-   * partition must respond.
-   */
+  /** Returns the next keys that have a value on any node of a read quorum, or an empty array at the end. */
   async next(
     bucket: MultiMasterBucket,
     prefix: Uint8Array,
     after: Uint8Array | undefined,
     limit: number,
-    r = bucket.replication.r,
   ): Promise<Uint8Array[]> {
     for (let from = after && storedKey(bucket.replication.number, after); ; ) {
       const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
-      const { keys, last } = await this.#requestFromAll(bucket, range, r)
+      const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.r)
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
       // Yield to the event loop. If no peer had to be queried, nothing else in this loop lets other clients be served.
       await this.#partitions.runtime.sleep(0)
     }
+  }
+
+  /**
+   * Returns a key with the prefix that has a value on any node and that `accepts` confirms. All replicas must respond.
+   * Keys are in hash order, so this scans the whole bucket: as many partitions at a time as there are nodes.
+   */
+  async find(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    accepts: (key: Uint8Array) => Promise<boolean>,
+  ): Promise<Uint8Array | undefined> {
+    const { node, runtime, count, livingOthers } = this.#partitions
+    let found: Uint8Array | undefined
+    let hasFailed = false
+    /** Searches up to `pagesMax` pages, and returns whether that has ended the search. */
+    const search = async (partition?: number, pagesMax = Number.POSITIVE_INFINITY): Promise<boolean> => {
+      let after: string | undefined
+      for (let pages = 0; pages < pagesMax; pages++) {
+        const range = { prefix: textOf(prefix), after, limit: searchKeysMax, partition }
+        const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.n)
+        for (const key of keys.map(clientKeyOf)) if (found === undefined && (await accepts(key))) found = key
+        if (found !== undefined || hasFailed || last === undefined) return true
+        after = textOf(last)
+        await runtime.nextTurn()
+      }
+      return false
+    }
+    const isDivisible = protocolOf(node.topology!) >= gates.nestedBuckets.protocol
+    if (await search(undefined, isDivisible ? 1 : undefined)) return found
+    let next = 0
+    const searchPartitions = async (): Promise<void> => {
+      while (next < count && found === undefined && !hasFailed) await search(next++)
+    }
+    await Promise.all(Array.from({ length: livingOthers.length + 1 }, searchPartitions)).catch((error) => {
+      hasFailed = true
+      throw error
+    })
+    return found
   }
 
   localRecords({ replication }: MultiMasterBucket): BucketRecords {
@@ -92,7 +129,8 @@ export class BucketKeys {
       const local = retryUntilSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
       const responses = await Promise.all([...remote, local])
       const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
-      const isEnough = node.topology!.claim.every((_, partition) => {
+      const scanned = range.partition === undefined ? [...Array(partitions.count).keys()] : [range.partition]
+      const isEnough = scanned.every((partition) => {
         const readers = records.readers(partition)
         return readers.filter((each) => responders.includes(each)).length >= Math.min(r, readers.length)
       })
@@ -101,8 +139,15 @@ export class BucketKeys {
     throw tooFewReplicas(bucket)
   }
 
-  #handleRequest({ epoch, prefix, after, limit, canWait }: BucketKeysRequest): BucketKeysResponse | null | undefined {
-    const bucket = this.#partitions.buckets?.multiMasterOf(keyOf(prefix))
+  #handleRequest({
+    epoch,
+    prefix,
+    after,
+    limit,
+    partition,
+    canWait,
+  }: BucketKeysRequest): BucketKeysResponse | null | undefined {
+    const bucket = this.#partitions.buckets?.stored.multiMasterOf(keyOf(prefix))
     if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
     if (this.#partitions.node.repairState?.isRefetching) return undefined
     try {
@@ -113,6 +158,7 @@ export class BucketKeys {
         from,
         limit,
         this.#partitions.node.records.clock.now(),
+        partition,
       )
       return { keys: keys.map(textOf), last: last && textOf(last) }
     } catch (error) {

@@ -1,8 +1,9 @@
 import type { PageRange } from '@caskade/cluster'
-import { bucketLabel, comparePrefix, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { compareBytes } from '@caskade/engine'
+import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
-import { type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
+import { boundsOf, type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
 import { type BucketEntry, entryOf } from './multi-master.js'
 
 export interface EntryPage {
@@ -11,12 +12,14 @@ export interface EntryPage {
   readonly last: Uint8Array | undefined
 }
 
+type StrongLister = (after: Uint8Array) => Promise<EntryPage>
+
 const noBytes = new Uint8Array()
-const orderOf = (key: Uint8Array, prefix: Uint8Array) => comparePrefix(key, 0, key.length, prefix)
+const noEntries: EntryPage = { entries: [], last: undefined }
 
 /**
  * Merges strong and multi-master buckets into one paginated scan, for `Partitions.page`. A multi-master bucket appears
- * at its prefix's position in key order, but its own keys are in hash order.
+ * at its prefix's position in key order, and so before the buckets nested in it. Its own keys are in hash order.
  */
 export class BucketListing {
   readonly #partitions: Partitions
@@ -25,34 +28,48 @@ export class BucketListing {
     this.#partitions = partitions
   }
 
-  /** Returns the multi-master buckets that overlap the range. */
-  bucketsIn(range: KeySelection): MultiMasterBucket[] {
-    const all = this.#partitions.buckets?.multiMaster ?? []
-    return all.filter(({ bytes, state }) => state !== 'creating' && rangeInBucket(range, bytes) !== undefined)
+  /** Returns the multi-master buckets that store some of the selected keys. */
+  bucketsIn(keys: KeySelection): MultiMasterBucket[] {
+    return keys.database ? [] : (this.#partitions.buckets?.stored.multiMasterIn(boundsOf(keys)) ?? [])
   }
 
-  /** Returns the next page across all buckets. `listStrong` fetches the next page of the strong buckets. */
-  async page(range: PageRange, listStrong: () => Promise<EntryPage>): Promise<EntryPage> {
-    let strong: EntryPage | undefined
-    for (const bucket of this.bucketsIn(range)) {
-      const { bytes } = bucket
-      if (range.reverse)
-        throw new RequestError(
-          'CASKADE_WRONG_BUCKET_KIND',
-          `the keys of the multi-master ${bucketLabel(bucket)} have no order, so they cannot be listed in reverse`,
-        )
-      const order = orderOf(range.after, bytes)
-      if (order > 0) continue
-      if (order < 0) {
-        strong ??= await listStrong()
-        if (strong.last !== undefined && orderOf(strong.last, bytes) < 0) break
-        const before = strong.entries.filter(({ key }) => orderOf(key, bytes) < 0)
-        if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
-      }
-      const page = await this.#pageOf(bucket, range, order === 0 ? range.after : undefined)
+  /** Whether the strong partitions store some of the selected keys. */
+  hasStrongKeys(keys: KeySelection): boolean {
+    return keys.database !== 0 || this.#partitions.buckets?.stored.hasStrongKeysIn(boundsOf(keys)) !== false
+  }
+
+  /** Returns the next page across all buckets. `listStrong` fetches the strong keys after a given one. */
+  async page(range: PageRange & KeySelection, listStrong: StrongLister): Promise<EntryPage> {
+    const buckets = this.bucketsIn(range)
+    if (buckets.length === 0) return listStrong(range.after)
+    if (range.reverse)
+      throw new RequestError(
+        'CASKADE_WRONG_BUCKET_KIND',
+        `the keys of the multi-master ${bucketLabel(buckets[0]!)} have no order, so they cannot be listed in reverse`,
+      )
+    const table = this.#partitions.buckets!.stored
+    const hasStrongKeys = this.hasStrongKeys(range)
+    const current = table.multiMasterOf(range.after)
+    if (current !== undefined && buckets.includes(current)) {
+      const page = await this.#pageOf(current, range, range.after.length === 0 ? undefined : range.after)
       if (page.last !== undefined) return page
     }
-    return strong ?? listStrong()
+    for (let after: Uint8Array = current?.bytes ?? range.after; ; ) {
+      const { entries, last } = hasStrongKeys ? await listStrong(after) : noEntries
+      for (const bucket of buckets) {
+        if (compareBytes(bucket.bytes, after) <= 0) continue
+        if (last !== undefined && compareBytes(bucket.bytes, last) > 0) break
+        const before = entries.filter(({ key }) => compareBytes(key, bucket.bytes) < 0)
+        if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
+        const page = await this.#pageOf(bucket, range, undefined)
+        if (page.last !== undefined) return page
+      }
+      // A strong page may end at a deleted key that now belongs to a multi-master bucket. As a cursor, that key would
+      // lead back into the bucket.
+      if (last === undefined || table.multiMasterOf(last) === undefined) return { entries, last }
+      if (entries.length > 0) return { entries, last: entries.at(-1)!.key }
+      after = last
+    }
   }
 
   /**
@@ -64,7 +81,7 @@ export class BucketListing {
     const { found, last } = await this.#partitions.bucketPages.next(bucket, {
       // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
       // keys even if none matches. The caller filters the result.
-      ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes)!,
+      ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes),
       partitions: [...(range.partitions ?? Array(this.#partitions.count).keys())].sort((a, b) => a - b),
       after,
       limit,

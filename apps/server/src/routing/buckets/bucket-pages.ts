@@ -11,6 +11,7 @@ import type {
 } from '@caskade/cluster/internal'
 import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { isInRange } from '../../keyspace/keys.js'
 import { type DeferrableRequest, retryUntilSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
 import { tooFewReplicas } from './bucket-keys.js'
@@ -99,9 +100,11 @@ export class BucketPages {
    */
   async read(
     bucket: MultiMasterBucket,
-    { keys, last }: ScannedPage,
+    { keys: scanned, last }: ScannedPage,
     { limit, bytesMax, detail, read }: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read'>,
   ): Promise<BucketPage & { readonly bytes: number }> {
+    // A write with an unknown outcome may have left a record under a key that now belongs to a nested bucket.
+    const keys = scanned.filter(({ key }) => this.#partitions.buckets?.stored.of(key)?.prefix === bucket.prefix)
     const differing = keys.filter(({ differs }) => differs)
     const found: ListedKey[] = []
     let results: KeyResult[] = []
@@ -130,7 +133,7 @@ export class BucketPages {
     const isPrefix = lt !== undefined && end !== undefined && compareBytes(lt, end) === 0
     const listed = await this.#partitions.bucketKeys.next(bucket, isPrefix ? gte : bucket.bytes, after, limit)
     const keys = listed
-      .filter((key) => compareBytes(key, gte) >= 0 && (lt === undefined || compareBytes(key, lt) < 0))
+      .filter((key) => isInRange(key, range))
       .filter((key) => partitions.has(this.#partitions.of(key, 0, key.length)))
       .map((key) => ({ key, differs: true }))
     return this.read(bucket, { keys, last: listed.at(-1) }, range)

@@ -30,10 +30,10 @@ const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', mes
 
 const prefixBytesMax = 255
 
-/** Validates a bucket prefix, and returns it as a string. */
+/** Validates a bucket prefix, and returns it as a string. The empty prefix is that of the default bucket. */
 export function checkPrefix(bytes: Buffer): string {
-  if (bytes.length > 0 && bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
-  throw refusal(`the prefix of a bucket is text of 1 to ${prefixBytesMax} bytes that does not begin with a zero byte`)
+  if (bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
+  throw refusal(`the prefix of a bucket is text of up to ${prefixBytesMax} bytes that does not begin with a zero byte`)
 }
 
 /**

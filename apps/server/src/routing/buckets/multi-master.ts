@@ -1,7 +1,12 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
 import type { ConditionalMint, RestoredRecord } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
-import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import {
+  bucketChangingError,
+  bucketLabel,
+  type KeyBucket,
+  type MultiMasterBucket,
+} from '../../keyspace/bucket-table.js'
 import type { RecordOperation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
@@ -73,7 +78,7 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!this.#admits(bucket, done)) return
+    if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
     const { requests, records } = this.#partitions.node
     const { level, r, context: sessionContext, isForUpdate } = options
     const id = requests.nextId()
@@ -90,7 +95,7 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!this.#admits(bucket, done)) return
+    if (!admits(this.#partitions.buckets?.of(key), bucket, done)) return
     const { node } = this.#partitions
     const { requests, records } = node
     const name = bucket.multiMaster
@@ -134,19 +139,18 @@ export class MultiMaster {
   read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<SuccessResult> {
     return asPromise((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
   }
+}
 
-  /**
-   * Whether the bucket is still active, since the caller may have looked it up in an earlier topology. If not, `done`
-   * gets an error.
-   */
-  #admits(bucket: MultiMasterBucket, done: ResultCallback): boolean {
-    const current = this.#partitions.buckets?.of(bucket.bytes)
-    if (current?.state === 'active' && current.since === bucket.since) return true
-    queueMicrotask(() =>
-      done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message: bucketChangingError(bucket).message }),
-    )
-    return false
-  }
+/**
+ * Whether `bucket`, which the caller may have looked up in an earlier topology, is still the key's `current` one and is
+ * active. If not, `done` gets an error.
+ */
+function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done: ResultCallback): boolean {
+  const isSame = current?.multiMaster === bucket.multiMaster && current.since === bucket.since
+  if (isSame && current.state === 'active') return true
+  const { message } = bucketChangingError(current === undefined || current.state === 'active' ? bucket : current)
+  queueMicrotask(() => done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message }))
+  return false
 }
 
 function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {

@@ -1,6 +1,6 @@
-import { compareBytes, databaseKeys, databasePrefixes, prefixSuccessor } from '@caskade/engine'
+import { databaseKeys, databasePrefixes } from '@caskade/engine'
 import { keysExcludedFrom } from '@caskade/engine/internal'
-import type { KeyRange } from '../../keyspace/keys.js'
+import { hasKeys, intersection, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 
 /** Selects the keys to count or to delete in bulk. The prefix and bounds include any database prefix. */
@@ -33,38 +33,29 @@ export interface RangeWatcher {
 
 const noKey = new Uint8Array()
 
-export const rangeUnder = (prefix: Uint8Array): KeyRange => ({ gte: prefix, lt: prefixSuccessor(prefix) })
-
 /**
  * Returns the selected keys as ascending key ranges. The ranges exclude other databases and internal records: the
  * B-tree pages of collections, index entries and the change history.
  */
-export function selectedRanges({ database, prefix = noKey, gte = noKey, lt }: KeySelection): KeyRange[] {
+export function selectedRanges(keys: KeySelection): KeyRange[] {
+  const { database } = keys
   const gap = database === 0 ? databaseKeys : keysExcludedFrom('listed')
   const around = [
     { gte: noKey, lt: gap.gte },
     { gte: gap.lt, lt: undefined },
   ]
   return (database ? [rangeUnder(databasePrefixes[database]!)] : around)
-    .map((range) => [range, rangeUnder(prefix), { gte, lt }].reduce(intersection))
+    .map((range) => intersection(range, boundsOf(keys)))
     .filter(hasKeys)
 }
 
-/** Returns the part of the selection that lies under the prefix `bucket`, or `undefined` if they do not overlap. */
-export function rangeInBucket(
-  { database, prefix = noKey, gte = noKey, lt }: KeySelection,
-  bucket: Uint8Array,
-): KeyRange | undefined {
-  const range = [rangeUnder(bucket), rangeUnder(prefix), { gte, lt }].reduce(intersection)
-  return database || !hasKeys(range) ? undefined : range
-}
+/** Returns the range between the selection's bounds and under its prefix, regardless of databases. */
+export const boundsOf = ({ prefix = noKey, gte = noKey, lt }: KeySelection): KeyRange =>
+  intersection(rangeUnder(prefix), { gte, lt })
 
-const hasKeys = ({ gte, lt }: KeyRange): boolean => lt === undefined || compareBytes(gte, lt) < 0
-
-const intersection = (a: KeyRange, b: KeyRange): KeyRange => ({
-  gte: compareBytes(a.gte, b.gte) > 0 ? a.gte : b.gte,
-  lt: a.lt === undefined || (b.lt !== undefined && compareBytes(b.lt, a.lt) < 0) ? b.lt : a.lt,
-})
+/** Returns the part of the selection that lies under the prefix `bucket`. */
+export const rangeInBucket = (keys: KeySelection, bucket: Uint8Array): KeyRange =>
+  intersection(boundsOf(keys), rangeUnder(bucket))
 
 /** Reports `count` more processed keys to the watcher. Throws if the watcher has cancelled the work. */
 export function reportTo({ isWanted, onProgress }: RangeWatcher, count: number): void {

@@ -49,8 +49,8 @@ export class BucketRecords {
     return resultOfRead({ key: stored, bucket: this.#bucket }, record, new Map(), wallMs)
   }
 
-  /** Returns the next page of keys after `after` that have this prefix and a local value. */
-  page(prefix: Uint8Array, after: Uint8Array | undefined, limit: number, wallMs: number): KeyPage {
+  /** Returns the next page of keys after `after` that have this prefix and a local value, in all partitions or `only` one. */
+  page(prefix: Uint8Array, after: Uint8Array | undefined, limit: number, wallMs: number, only?: number): KeyPage {
     const keys: Uint8Array[] = []
     let scanned = 0
     let scannedBytes = 0
@@ -67,8 +67,8 @@ export class BucketRecords {
       return keys.length < limit && keyBytes < pageBytesMax && ++scanned < scannedMax && scannedBytes < scannedBytesMax
     }
     const skips = newSkipBudget()
-    const first = after === undefined ? 0 : this.#partitionOf(after)
-    for (let partition = first; partition < this.#partitions; partition++) {
+    const first = only ?? (after === undefined ? 0 : this.#partitionOf(after))
+    for (let partition = first; partition <= (only ?? this.#partitions - 1); partition++) {
       const last = this.#store.visit(
         partition,
         partition === first ? after : undefined,

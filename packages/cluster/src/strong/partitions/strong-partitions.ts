@@ -298,7 +298,11 @@ export class StrongPartitions implements ColdReceiver {
     this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
     const buckets = Buffer.from(
       JSON.stringify(
-        (topology.prefixes ?? []).map(({ prefix, multiMaster, ttlMs }) => [prefix, multiMaster || 0, ttlMs || 0]),
+        (topology.prefixes ?? []).map(({ prefix, multiMaster, state, ttlMs }) => [
+          prefix,
+          multiMaster || (state === 'active' ? 0 : state),
+          ttlMs || 0,
+        ]),
       ),
     )
     this.#node.view.bucketsChecksum = this.#transactions.steps.bucketsChecksum = markedHash(buckets, 0, buckets.length)

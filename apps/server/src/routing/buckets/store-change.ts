@@ -1,0 +1,117 @@
+import { WriteCursor } from '@caskade/cluster'
+import { parentOf } from '@caskade/cluster/internal'
+import { firstIn, inTurns } from '@caskade/engine/internal'
+import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { Partitions } from '../partitions.js'
+
+/** A bucket that is about to be created or deleted. */
+export interface BucketIntent {
+  readonly prefix: string
+  readonly state: 'creating' | 'deleting'
+  readonly isMultiMaster: boolean
+}
+
+/**
+ * What creating or deleting a bucket means for its keys, which pass between the bucket and its parent. Unless both are
+ * strong, they have different stores, and an existing key would become invisible. `BucketChanges` uses this class to
+ * refuse such a change.
+ */
+export class StoreChange {
+  /** The bucket that stores the keys before the change, or `undefined` if the strong partitions do. */
+  readonly source: MultiMasterBucket | undefined
+  readonly #partitions: Partitions
+  readonly #intent: BucketIntent
+  readonly #prefix: Buffer
+  readonly #endsMultiMaster: boolean
+  /** The keys with the prefix, except those of nested buckets. */
+  readonly #ranges: readonly KeyRange[]
+
+  constructor(partitions: Partitions, intent: BucketIntent) {
+    const { prefix, state } = intent
+    const table = partitions.buckets ?? new BucketTable({ buckets: [] })
+    const parent = parentOf(table.all, prefix)
+    const source = state === 'creating' ? parent : table.named(prefix)
+    this.source = isMultiMaster(source) ? source : undefined
+    this.#partitions = partitions
+    this.#intent = intent
+    this.#prefix = Buffer.from(prefix)
+    this.#endsMultiMaster = state === 'creating' ? intent.isMultiMaster : isMultiMaster(parent)
+    this.#ranges = table
+      .spansIn(rangeUnder(this.#prefix))
+      .filter(({ bucket }) => (bucket?.prefix.length ?? 0) <= prefix.length)
+  }
+
+  /**
+   * Throws if the change would hide a key, or make the keys of an index multi-master. With `repairs`, a multi-master
+   * key is first read from all replicas, which repairs those that missed its deletion.
+   */
+  async check(repairs: boolean): Promise<void> {
+    const { source } = this
+    if (source === undefined && !this.#endsMultiMaster) return
+    if (this.#endsMultiMaster) this.#refuseIndexed()
+    const key = await (source === undefined ? this.#findStrongKey() : this.#findMultiMasterKey(source, repairs))
+    if (key !== undefined) throw this.#notEmpty(key)
+  }
+
+  #refuseIndexed(): void {
+    const { topology, records } = this.#partitions.node
+    const index = (topology ?? records).catalog?.value?.indexes?.find(({ prefix }) =>
+      this.#ranges.some((range) => hasKeys(intersection(range, rangeUnder(Buffer.from(prefix))))),
+    )
+    if (index === undefined) return
+    throw new RequestError(
+      'CASKADE_WRONG_BUCKET_KIND',
+      `the index ${index.name} is for keys of this prefix, and a multi-master bucket cannot have one: drop the index first`,
+    )
+  }
+
+  async #findStrongKey(): Promise<Uint8Array | undefined> {
+    const partitions = this.#partitions
+    for (const { gte, lt } of this.#ranges) {
+      const range = { prefix: this.#prefix, gte, lt, limit: 1, keysOnly: true }
+      if (!partitions.isClustered) {
+        const found = await inTurns(partitions.runtime, firstIn(partitions.node.records, range))
+        if (found !== undefined) return found.key
+        continue
+      }
+      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+        const page = await partitions.list({ ...range, after })
+        const cursor = new WriteCursor().begin(page.records)
+        if (cursor.next()) return page.records.subarray(cursor.keyStart, cursor.keyEnd)
+        after = page.last
+      }
+    }
+    return undefined
+  }
+
+  #findMultiMasterKey(source: MultiMasterBucket, repairs: boolean): Promise<Uint8Array | undefined> {
+    const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
+    const unreachable = node.strong?.others.find((other) => !livingOthers.includes(other))
+    if (unreachable !== undefined)
+      throw new RequestError(
+        'CASKADE_UNAVAILABLE',
+        `node ${unreachable} is away, and may have keys of the ${bucketLabel(source)}: start it or remove it first`,
+      )
+    return bucketKeys.find(
+      source,
+      this.#prefix,
+      async (key) =>
+        this.#ranges.some((range) => isInRange(key, range)) &&
+        (!repairs || (await multiMaster.read(source, key, { level: 'all' })).status === 'ok'),
+    )
+  }
+
+  #notEmpty(key: Uint8Array): RequestError {
+    const { prefix, state } = this.#intent
+    const name = JSON.stringify(Buffer.from(key.subarray(0, 300)).toString())
+    const flag = prefix === '' ? '' : ` --prefix ${/^[\w:./][\w:./-]*$/.test(prefix) ? prefix : 'PREFIX'}`
+    const deletion = prefix === '' ? 'FLUSHDB' : `"caskade del${flag}"`
+    return new RequestError(
+      'CASKADE_BUCKET_NOT_EMPTY',
+      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, save them ` +
+        `with "caskade export${flag} FILE", delete them with ${deletion}, repeat this request, and run "caskade import FILE"`,
+    )
+  }
+}
