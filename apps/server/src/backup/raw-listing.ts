@@ -144,7 +144,9 @@ export async function siblingsPage(partitions: Partitions, after: Uint8Array, li
 
 export function bucketSettingsOf({ partitions }: Router): Omit<BucketResponse, 'state'>[] {
   const buckets = partitions?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []
-  return buckets.map(describeBucket).map(({ state: _, inForce: _inForce, before: _before, ...settings }) => settings)
+  return buckets
+    .map(describeBucket)
+    .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)
 }
 
 async function strongPage({ partitions }: Router, range: ListedRange): Promise<EntryPage> {

@@ -50,6 +50,10 @@ describe('taking back a change of a bucket', () => {
     [10, '332', '331 332', '332'],
     [10, '322', '533 331', '554>331 32<322'],
     [10, '542', '322 533 322', '544>322 32<542'],
+    [10, '311', '322', '322>322 31<311'],
+    [10, '311', '533 311', '311'],
+    [10, '322', '311', '322>311 32<322'],
+    [10, '511', '311', '533>311 31<511'],
     [9, '322', '533', '544>533 32'],
     [9, '322', '533 322', '544>322 32'],
     [9, '322', '313 322', '322'],
@@ -86,6 +90,14 @@ describe('taking back a change of a bucket', () => {
     expect(checked).toBe(35 ** 3)
   })
 
+  test('quorums that do not overlap need protocol 10', () => {
+    const options = { ...quorums('311'), resolution: { rule: 'lww' } } as const
+    for (const change of [alter('311'), { type: 'createBucket', name: 'c', options } as const])
+      expect(changeTopology(five({ protocol: 9, buckets: [bucket('322')] }), change, hexId(1))).toMatchObject({
+        code: 'CASKADE_UPGRADE_NEEDED',
+      })
+  })
+
   test('moves to other replicas go on, and so do all moves while another bucket changes', () => {
     const buckets = [bucket('322'), bucket('111', { name: 'c', number: 2 })]
     const topology = sketch({ buckets, rows: ['1:123', '1:123'], target: ['123', '124'] })
@@ -109,7 +121,7 @@ describe('taking back a change of a bucket', () => {
 })
 
 describe('the replication factor and the buckets', () => {
-  const three = (...buckets: Bucket[]): Topology => sketch({ buckets })
+  const three = (...buckets: Bucket[]): Topology => sketch({ buckets, protocol: 10 })
   test.each([
     ['322', '533'],
     ['111', '533'],
@@ -118,6 +130,8 @@ describe('the replication factor and the buckets', () => {
     ['331', '551'],
     ['323', '533'],
     ['212', '515'],
+    ['311', '511'],
+    ['312', '512'],
   ])('raising the buckets to 5 replicas turns %s into %s', (before, expected) => {
     expect(after(three(bucket(before)), factor(5, true)).buckets[0]!.change).toMatchObject(quorums(expected))
   })

@@ -1,7 +1,7 @@
 import { sameMembers } from '../port/identity.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
-import type { Bucket, Quorums, Topology } from '../port/topology.js'
+import { areSmall, type Bucket, type Quorums, type Topology } from '../port/topology.js'
 import { bucketsInUse, quorumsOf, sameQuorums } from './bucket-replicas.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -103,12 +103,13 @@ export function raiseBuckets(topology: Topology): Topology {
 
 /**
  * Returns the bucket's settings for a higher `n`. Majorities stay majorities. Another quorum keeps its size, but if the
- * two would not overlap, the larger one grows: r=1 w=3 becomes r=1 w=5.
+ * two would not overlap, the larger one grows: r=1 w=3 becomes r=1 w=5. Quorums that did not overlap stay as they are.
  */
 function raisedQuorums(bucket: Bucket, n: number): Quorums {
   const origin = originOf(bucket)
   if (origin?.n === n) return origin
   const before = bucket.change ?? bucket
+  if (areSmall(before)) return { ...quorumsOf(before), n }
   const majorityOf = (count: number): number => (count >> 1) + 1
   const scaled = (quorum: number): number => (quorum === majorityOf(before.n) ? majorityOf(n) : quorum)
   const [r, w] = [scaled(before.r), scaled(before.w)]
@@ -157,12 +158,18 @@ const markReplicasChanged = (topology: Topology): Topology => ({
   changedAt: topology.claim.map(() => topology.epoch + 1),
 })
 
-export function checkOptions({ settings }: Topology, { n, r, w, resolution }: BucketOptions): void {
+export function checkOptions(topology: Topology, { n, r, w, resolution }: BucketOptions): void {
+  const { settings } = topology
   const areIntegers = [n, r, w].every((each) => Number.isInteger(each) && each >= 1)
-  if (!areIntegers || n > settings.replicas || r > n || w > n || r + w <= n)
+  if (!areIntegers || n > settings.replicas || r > n || w > n)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `n=${n} r=${r} w=${w}: n must be from 1 to ${settings.replicas}, r and w from 1 to n, and r + w more than n`,
+      `n=${n} r=${r} w=${w}: n must be from 1 to ${settings.replicas}, and r and w from 1 to n`,
+    )
+  if (areSmall({ n, r, w }) && protocolOf(topology) < gates.smallQuorums.protocol)
+    throw new ChangeRefusal(
+      'CASKADE_UPGRADE_NEEDED',
+      `n=${n} r=${r} w=${w}: r + w must be more than n until all nodes are upgraded`,
     )
   if (resolution.rule === 'lww') return
   if (!(Number.isInteger(resolution.siblingsMax) && resolution.siblingsMax >= 1 && resolution.siblingsMax <= 255))

@@ -188,7 +188,7 @@ describe('buckets', () => {
 
   test('an impossible quorum is refused', () => {
     for (const [n, r, w] of [
-      [3, 1, 2],
+      [3, 0, 3],
       [4, 3, 3],
       [3, 4, 1],
       [0, 1, 1],

@@ -213,7 +213,7 @@ export interface Bucket {
    * which stays in the topology.
    */
   readonly n: number
-  /** Read quorum (`r`) and write quorum (`w`) at the level `quorum`, with r + w > n. */
+  /** Read quorum (`r`) and write quorum (`w`) at the level `quorum`. See also `areSmall`. */
   readonly r: number
   readonly w: number
   /**
@@ -241,6 +241,9 @@ export interface BucketPrefix {
 }
 
 export type Quorums = Pick<Bucket, 'n' | 'r' | 'w'>
+
+/** Whether the quorums need not overlap, so that a read may miss an acknowledged write. */
+export const areSmall = ({ n, r, w }: Quorums): boolean => r + w <= n
 
 /** The settings that a bucket gets once all moves have finished. */
 export interface BucketChange extends Quorums {

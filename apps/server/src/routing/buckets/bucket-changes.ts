@@ -1,5 +1,5 @@
-import type { PrefixStep, TopologyChange } from '@caskade/cluster'
-import { gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
+import type { BucketOptions, PrefixStep, TopologyChange } from '@caskade/cluster'
+import { areSmall, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
 import { type Cancel, lazyImport } from '@caskade/engine/internal'
 import { bucketChangingError, bucketLabel, isMultiMaster, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
@@ -119,7 +119,7 @@ export class BucketChanges {
   }
 
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
-    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
+    const options = this.#replicationOf(settings)
     if (this.#partitions.isClustered && wouldNest(this.#partitions.buckets?.all ?? [], prefix))
       requireGate(this.#partitions, gates.nestedBuckets, 'nested buckets and the default bucket')
     await new StoreChange(this.#partitions, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(
@@ -133,13 +133,20 @@ export class BucketChanges {
     await this.#finishPendingChange(prefix)
   }
 
+  #replicationOf(settings: BucketSettings): BucketOptions | undefined {
+    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
+    if (options !== undefined && areSmall(options) && this.#partitions.isClustered)
+      requireGate(this.#partitions, gates.smallQuorums, 'buckets whose r + w is not more than n')
+    return options
+  }
+
   #storeChange(bucket: KeyBucket, state: 'creating' | 'deleting'): StoreChange {
     return new StoreChange(this.#partitions, { prefix: bucket.prefix, state, isMultiMaster: isMultiMaster(bucket) })
   }
 
   async #alter(bucket: KeyBucket, requested: BucketSettings): Promise<void> {
     const settings = changedSettings(bucket, requested)
-    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
+    const options = this.#replicationOf(settings)
     const current = bucket.replication?.change ?? bucket.replication
     // During a change, even the values that were asked for last may be those that take it back.
     const isRequested = (name: 'n' | 'r' | 'w') =>

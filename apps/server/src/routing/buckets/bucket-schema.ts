@@ -7,7 +7,11 @@ const count = (description: string, maximum: number) =>
 const Kind = Type.Union([Type.Literal('strong'), Type.Literal('multi-master')])
 export const replicationMembers = {
   n: count('Owners of each key. Default: as many as a partition has, 3.', 15),
-  r: count('Owners that answer a quorum read. Default: a majority, or more if w needs it. r + w is more than n.', 15),
+  r: count(
+    'Owners that answer a quorum read. Default: a majority, or more if w needs it. If a request names both r and w, ' +
+      'r + w may be n or less, and reads may then miss acknowledged writes.',
+    15,
+  ),
   w: count('Owners that acknowledge a quorum write. Default: a majority, or more if r needs it.', 15),
   rule: Type.Optional(
     Type.Union([Type.Literal('lww'), Type.Literal('siblings')], {
@@ -51,6 +55,9 @@ export const BucketResponse = Type.Object({
     Type.Object(Quorums.properties, {
       description: 'While it is changing: the n, r and w that take the change back at once.',
     }),
+  ),
+  warning: Type.Optional(
+    Type.String({ description: 'If r + w is n or less: the guarantees that the bucket gives up.' }),
   ),
 })
 export type BucketResponse = Static<typeof BucketResponse>

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { BucketOptions } from '@caskade/cluster'
-import { originOf } from '@caskade/cluster/internal'
+import { areSmall, majority, originOf } from '@caskade/cluster/internal'
 import { bucketLabel, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type BucketResponse, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'
@@ -23,8 +23,14 @@ export function describeBucket({ prefix, state, ttlMs, replication }: KeyBucket)
     ...expiry,
     ...(replication.change && { inForce: { n: replication.n, r: replication.r, w: replication.w } }),
     ...(before && { before }),
+    ...(areSmall({ n, r, w }) && { warning: smallQuorumsWarning(n, r, w) }),
   }
 }
+
+const smallQuorumsWarning = (n: number, r: number, w: number): string =>
+  `With n=${n} r=${r} w=${w}, r + w is not more than n: reads may miss acknowledged writes, and return old or deleted values.` +
+  (w === 1 ? ' With w=1, an acknowledged write may be lost with one disk.' : '') +
+  ' Conditional writes still need a majority.'
 
 const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
 
@@ -42,30 +48,44 @@ export function checkPrefix(bytes: Buffer): string {
  *
  * With a new `n`, an omitted quorum that was a majority is left out, so that it gets its default for that `n`. If `n` is
  * the one from before an unfinished change, omitted quorums return to their earlier values instead.
+ *
+ * Quorums that overlap stop doing so only if the request names both. Those that do not overlap keep their sizes.
  */
 export function changedSettings(bucket: KeyBucket, requested: BucketSettings): BucketSettings {
-  const current = describeBucket(bucket)
+  const { state: _state, inForce: _inForce, warning: _warning, before, ...current } = describeBucket(bucket)
   for (const name of ['kind', 'rule', 'siblingsMax'] as const)
     if (current[name] !== undefined && (requested[name] ?? current[name]) !== current[name])
       throw new RequestError(
         'CASKADE_BUCKET_EXISTS',
         `the ${bucketLabel(bucket)} has the ${name} ${current[name]}, which cannot change: delete the bucket first`,
       )
-  const { n, r, w, inForce: _, before, ...others } = current
-  if (n === undefined || (requested.n ?? n) === n) return { ...current, ...requested }
-  if (before?.n === requested.n && requested.r === undefined && requested.w === undefined)
-    return { ...others, ...requested, ...before }
-  const majority = (n >> 1) + 1
-  return { ...others, ...(r !== majority && { r }), ...(w !== majority && { w }), ...requested }
+  const { n, r, w, ...others } = current
+  if (n === undefined || r === undefined || w === undefined) return { ...current, ...requested }
+  const { n: newN = n } = requested
+  const namedCount = Number(requested.r !== undefined) + Number(requested.w !== undefined)
+  if (newN !== n && before?.n === newN && namedCount === 0) return { ...others, ...requested, ...before }
+  if (areSmall({ n, r, w })) return { ...others, ...limitedTo(newN, r, w), ...requested }
+  const isKept = (quorum: number): boolean => newN === n || quorum !== majority(n)
+  const settings = { ...others, n, ...(isKept(r) && { r }), ...(isKept(w) && { w }), ...requested }
+  const { r: newR = newN, w: newW = newN } = settings
+  if (namedCount < 2 && areSmall({ n: newN, r: newR, w: newW }))
+    throw refusal(
+      `n=${newN} r=${newR} w=${newW}: with r + w not more than n, reads may miss acknowledged writes: ` +
+        'raise r or w, or name both to accept that',
+    )
+  return settings
 }
+
+const limitedTo = (n: number, r: number, w: number): BucketSettings => ({ n, r: Math.min(r, n), w: Math.min(w, n) })
 
 /**
  * Adapts a restored bucket's settings to this cluster. An `n` above the replication factor is lowered to that factor,
- * and `r` and `w` revert to majorities.
+ * and `r` and `w` revert to majorities, unless they did not overlap.
  */
 export function restorableSettings(settings: BucketSettings, replicas: number): BucketSettings {
-  const { n = replicas, r: _r, w: _w, ...rest } = settings
-  return n > replicas ? { ...rest, n: replicas } : settings
+  const { n = replicas, r = n, w = n, ...rest } = settings
+  if (n <= replicas) return settings
+  return { ...rest, ...(areSmall({ n, r, w }) ? limitedTo(replicas, r, w) : { n: replicas }) }
 }
 
 /**
@@ -84,9 +104,9 @@ export function replicationOf(settings: BucketSettings, replicas: number): Bucke
     )
   }
   if (rule === 'lww' && siblingsMax !== undefined) throw refusal('siblingsMax is only for the rule siblings')
-  const quorumFor = (other = n) => Math.max((n >> 1) + 1, n + 1 - other)
+  const quorumFor = (other = n) => Math.max(majority(n), n + 1 - other)
   const { r = quorumFor(settings.w), w = quorumFor(settings.r) } = settings
-  if (n > replicas || r > n || w > n || r + w <= n)
-    throw refusal(`n=${n} r=${r} w=${w}: n is at most ${replicas}, r and w at most n, and r + w more than n`)
+  if (n > replicas || r > n || w > n)
+    throw refusal(`n=${n} r=${r} w=${w}: n is at most ${replicas}, and r and w at most n`)
   return { n, r, w, resolution: rule === 'lww' ? { rule } : { rule, siblingsMax: siblingsMax ?? siblingsDefault } }
 }

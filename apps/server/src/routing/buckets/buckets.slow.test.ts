@@ -50,7 +50,7 @@ describe('over HTTP', () => {
     ['x:', { kind: undefined }, 'needs a kind'],
     ['x:', { kind: 'strong', n: 2 }, 'n is only for multi-master buckets'],
     ['x:', { n: 4 }, 'n is at most 3'],
-    ['x:', { r: 1, w: 1 }, 'r + w more than n'],
+    ['x:', { r: 4, w: 1 }, 'r and w at most n'],
     ['x:', { rule: 'first' }, 'must be lww or siblings'],
     ['x:', { ttl: 1 }, 'may only have'],
     ['', {}, '1 to 255 bytes'],
