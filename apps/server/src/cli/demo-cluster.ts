@@ -18,6 +18,8 @@ export interface DemoOptions {
   nodes: number
   /** The replication factor. */
   replicas: number
+  /** The value of `--default-bucket`. */
+  defaultBucket?: string
   /**
    * Preferred ports of the first node. Later nodes use the following ports, and a port in use is replaced by a free
    * one.
@@ -69,6 +71,7 @@ export class DemoCluster {
 
   #add(number: number, ports: DemoPorts): void {
     const [first] = this.nodes
+    const { replicas, defaultBucket = 'strong' } = this.#options
     const settings: ChildSettings = {
       'data-dir': join(this.#directory, String(number)),
       'resp-port': ports.resp,
@@ -77,7 +80,9 @@ export class DemoCluster {
       machine: `demo-${number}`,
       'log-level': 'error',
       'memory-limit-bytes': Math.max(2 ** 20, Math.floor(memoryLimitBytes() / this.#options.nodes)),
-      ...(first === undefined ? { replicas: this.#options.replicas } : { join: `127.0.0.1:${first.ports.peer}` }),
+      ...(first === undefined
+        ? { replicas, 'default-bucket': defaultBucket }
+        : { join: `127.0.0.1:${first.ports.peer}` }),
     }
     const start = () =>
       new ChildNode(settings, (nodeNumber) => this.nodes.find((each) => each.number === nodeNumber)?.child.kill())

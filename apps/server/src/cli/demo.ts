@@ -20,6 +20,7 @@ export const demo: Command = async ({ config, out }) => {
   const cluster = await DemoCluster.start({
     nodes,
     replicas,
+    defaultBucket: config.optionalText('default-bucket') ?? 'strong',
     ports: { resp: config.number('resp-port'), http: config.number('http-port'), peer: config.number('peer-port') },
     restartMs,
     print: (line) => out.write(`${line}\n`),

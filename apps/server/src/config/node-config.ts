@@ -379,6 +379,13 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   replicas?: number | undefined
   /**
+   * The default bucket of a new cluster that this node bootstraps. `'multi-master'` needs `peerPort` and the LSM store,
+   * and turns a standalone node, which must have no keys, into a cluster of one. An existing cluster keeps its buckets,
+   * and the node logs a warning if this option is set and differs.
+   * @default 'strong'
+   */
+  defaultBucket?: 'strong' | 'multi-master' | undefined
+  /**
    * Whether to reject peers that support only version 5 of the cluster protocol. Such nodes assume 1,024 partitions, so
    * set this option if `partitions` has another value.
    * @default false
@@ -405,6 +412,8 @@ const text = (name: string) => settingNamed.get(name)?.default as string
  * that embed a node.
  */
 export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
+  if (![undefined, 'strong', 'multi-master'].includes(given.defaultBucket))
+    throw new ConfigError(`defaultBucket is "strong" or "multi-master", not ${JSON.stringify(given.defaultBucket)}`)
   const memory = given.memoryLimitBytes ?? memoryLimitBytes()
   const memtableBytes = sizeForMemory(number('memtable-bytes'), memory)
   return {
@@ -525,6 +534,7 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     logFile: config.optionalText('log-file'),
     ...partitionsFrom(config),
     replicas: config.optionalNumber('replicas'),
+    defaultBucket: config.optionalText('default-bucket') as NodeConfig['defaultBucket'],
   })
 }
 

@@ -343,6 +343,13 @@ export const settings = [
     commands: ['server', 'demo', 'size'],
   },
   {
+    name: 'default-bucket',
+    type: { oneOf: ['strong', 'multi-master'] },
+    unset: 'strong',
+    help: 'replication mode of a new cluster, for all keys without another bucket; "caskade bucket put --default" changes it later',
+    commands: ['server', 'demo'],
+  },
+  {
     name: 'machine',
     type: 'text',
     unset: 'the host name',

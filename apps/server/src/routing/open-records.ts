@@ -84,6 +84,11 @@ export async function openRecords(
     throw new ConfigError('a node of a cluster needs its keys in order: use --store lsm')
   if (config.join.length > 0 && config.peerPort === undefined)
     throw new ConfigError('join needs the option peerPort, on which other nodes reach this one')
+  const needsCluster = config.defaultBucket === 'multi-master'
+  if (needsCluster && config.store === 'bitcask')
+    throw new ConfigError('--default-bucket multi-master makes this node a cluster, which needs --store lsm')
+  if (needsCluster && config.peerPort === undefined)
+    throw new ConfigError('a multi-master defaultBucket makes this node a cluster, which needs the option peerPort')
   if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
@@ -102,7 +107,7 @@ export async function openRecords(
   } catch (error) {
     // A `RangeError` means that the data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
-    if (hasOthers || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+    if (hasOthers || needsCluster || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     log.warn({ event: 'peer-port-taken', port: config.peerPort }, 'other nodes cannot join this one')
     const opened = await openStandalone()
     return ownsPeerPort(config) ? withPeerPortWatch(opened, config, deps, log) : opened
@@ -248,6 +253,7 @@ async function openPartitions(
     join: config.join.map((text) => peerAddress(text, 'join')),
     partitions: config.partitions,
     replicas: config.replicas,
+    defaultBucket: config.defaultBucket,
     needsHighestProtocol: config.needsHighestProtocol,
     host: config.machine,
     zone: config.zone,
@@ -276,7 +282,10 @@ async function openPartitions(
           log[level]({ component: 'bucket-store', event: name, ...details })
       },
       adopted(topology) {
-        if (!hasTopology) warnOfIgnoredReplicas(config, topology, log)
+        if (!hasTopology) {
+          warnOfIgnoredReplicas(config, topology, log)
+          warnOfIgnoredDefaultBucket(config, topology, log)
+        }
         hasTopology = true
         partitions.adopt(topology)
         // `partitions.node` is still unset for the first topology, which arrives while the node opens.
@@ -300,6 +309,15 @@ function warnOfIgnoredReplicas(
   log.warn(
     { event: 'replicas-ignored', given, replicas },
     `--replicas ${given} is ignored: the cluster has the replication factor ${replicas}, which only "caskade replicas" changes`,
+  )
+}
+
+function warnOfIgnoredDefaultBucket({ defaultBucket: given }: NodeConfig, { prefixes }: Topology, log: Logger): void {
+  const kind = prefixes?.find(({ prefix }) => prefix === '')?.multiMaster ? 'multi-master' : 'strong'
+  if (given === undefined || given === kind) return
+  log.warn(
+    { event: 'default-bucket-ignored', given, kind },
+    `--default-bucket ${given} is ignored: the cluster's default bucket is ${kind}, which only "caskade bucket" changes`,
   )
 }
 

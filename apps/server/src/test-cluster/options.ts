@@ -16,6 +16,7 @@ const reservedSettings = [
   'join',
   'partitions',
   'replicas',
+  'defaultBucket',
   'testCluster',
 ] as const satisfies (keyof NodeConfig)[]
 
@@ -43,6 +44,11 @@ export interface TestClusterOptions {
    */
   replicas?: number
   /**
+   * How the keys without another bucket are replicated, as set by `--default-bucket`.
+   * @default 'strong'
+   */
+  defaultBucket?: 'strong' | 'multi-master'
+  /**
    * Options for the nodes, such as `password` or `requestTimeoutMs`, or a function that returns them for each node
    * number, starting at 1. The defaults are those of `startNode`, except that `drainMs` is 500 and each node has its
    * own `machine` name.
@@ -57,16 +63,20 @@ const nodesMax = 32
 export function resolveOptions(options: TestClusterOptions) {
   if (typeof options !== 'object' || options === null)
     throw new TypeError(`the options of createTestCluster are an object such as { nodes: 3 }, not ${options}`)
-  const { nodes = 1, partitions = 16, replicas, config = {}, ...others } = options
+  const { nodes = 1, partitions = 16, replicas, defaultBucket, config = {}, ...others } = options
   const [other] = Object.keys(others)
   if (other !== undefined)
-    throw new TypeError(`createTestCluster has no option "${other}"; it has nodes, partitions, replicas and config`)
+    throw new TypeError(
+      `createTestCluster has no option "${other}"; it has nodes, partitions, replicas, defaultBucket and config`,
+    )
   if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
     throw new RangeError(`nodes is a whole number from 1 to ${nodesMax}, not ${nodes}`)
   if (!Number.isInteger(partitions) || partitions < 1 || slotCount % partitions !== 0)
     throw new RangeError(`partitions is a power of two from 1 to ${slotCount}, not ${partitions}`)
   const refusal = replicas === undefined ? undefined : replicationFactorRefusal(replicas)
   if (refusal !== undefined) throw new RangeError(refusal)
+  if (![undefined, 'strong', 'multi-master'].includes(defaultBucket))
+    throw new RangeError(`defaultBucket is "strong" or "multi-master", not ${JSON.stringify(defaultBucket)}`)
   const configOf = (node: number): TestNodeConfig => {
     const nodeConfig = typeof config === 'function' ? config(node) : config
     const reserved = reservedSettings.find((name) => name in nodeConfig)
@@ -75,5 +85,5 @@ export function resolveOptions(options: TestClusterOptions) {
       throw new RangeError('several nodes need the store lsm, not bitcask')
     return nodeConfig
   }
-  return { nodes, partitions, replicas, configOf }
+  return { nodes, partitions, replicas, defaultBucket, configOf }
 }

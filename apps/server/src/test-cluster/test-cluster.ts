@@ -23,7 +23,8 @@ const lastYear = new Date(wallMsOf(versionMax)).getUTCFullYear() - 1
  *
  * The nodes share the test's event loop and need real timers, so avoid blocking calls and fake timers.
  * @throws `TypeError` if an option is unknown, or `config` sets an option that the cluster controls, such as a port.
- * @throws `RangeError` if `nodes`, `partitions` or `replicas` is invalid, or several nodes would use the Bitcask store.
+ * @throws `RangeError` if `nodes`, `partitions`, `replicas` or `defaultBucket` is invalid, or several nodes would use the
+ * Bitcask store.
  * @throws `ConfigError`, or another error of `startNode`, if a node cannot start with the given `config`.
  * @example
  * ```ts
@@ -64,12 +65,14 @@ export class TestCluster implements AsyncDisposable {
 
   /** Starts a test cluster. Use `createTestCluster`, which calls this method. */
   static async start(options: TestClusterOptions): Promise<TestCluster> {
-    const { nodes, partitions, replicas, configOf } = resolveOptions(options)
+    const { nodes, partitions, replicas, defaultBucket, configOf } = resolveOptions(options)
     const cluster = new TestCluster(partitions, configOf)
     try {
       // A single node starts standalone, like a server that no other node has joined yet.
       const isFounder = nodes > 1
-      const runners = Array.from({ length: nodes }, () => cluster.#newNode({ replicas, testCluster: { isFounder } }))
+      const runners = Array.from({ length: nodes }, () =>
+        cluster.#newNode({ replicas, defaultBucket, testCluster: { isFounder } }),
+      )
       await Promise.all(runners.map((node) => node.start()))
       const founders = isFounder ? runners.map(({ server }) => server.partitions!.node.founder) : []
       if (isFounder) await foundTogether(founders, partitions)

@@ -1,4 +1,5 @@
 import type { Catalog } from '@caskade/engine'
+import { majority } from '../multi-master/replication/quorum.js'
 import { claimPartitions } from '../placement/claim-policy.js'
 import { firstPlacement } from '../placement/copyset-policy.js'
 import type { NodeId } from '../port/identity.js'
@@ -17,6 +18,9 @@ export interface NewNode {
   readonly address: string
 }
 
+/** How a new cluster replicates the keys of its default bucket. */
+export type DefaultBucketKind = 'strong' | 'multi-master'
+
 export interface NewCluster {
   /**
    * The cluster's initial members. They get the member numbers 1, 2, …, and all get the same fixed data directory id
@@ -26,6 +30,8 @@ export interface NewCluster {
   readonly partitions: number
   readonly buckets?: readonly Bucket[]
   readonly settings?: Settings
+  /** A multi-master default bucket has the rule `lww`, majority quorums, and the replication factor as its N. */
+  readonly defaultBucket?: DefaultBucketKind | undefined
   /** Whether the cluster also has strongly consistent partitions, each with a leader. */
   readonly strong?: boolean
   /** Name of the etcd that stores the topology (see `Topology.etcd`). */
@@ -42,12 +48,25 @@ export interface NewCluster {
 /** The data directory id (`Member.life`) of all members that bootstrap a cluster. */
 export const firstLife = '0'.repeat(16)
 
+function withDefaultBucket(
+  buckets: readonly Bucket[],
+  { replicas: n }: Settings,
+): Pick<Topology, 'buckets' | 'prefixes'> {
+  // Like all buckets of prefixes, it is named after the epoch of its creation.
+  const [name, number] = ['1', Math.max(0, ...buckets.map((each) => each.number)) + 1]
+  return {
+    buckets: [...buckets, { name, number, n, r: majority(n), w: majority(n), resolution: { rule: 'lww' } }],
+    prefixes: [{ prefix: '', multiMaster: name, ttlMs: 0, state: 'active', since: 1 }],
+  }
+}
+
 /** Creates the topology of epoch 1. The result is deterministic, so each founding node can compute it independently. */
 export function createTopology({
   nodes,
   partitions,
   buckets = [],
   settings = defaultSettings,
+  defaultBucket,
   strong = false,
   etcd,
   protocol = highestProtocol,
@@ -85,6 +104,7 @@ export function createTopology({
     changedAt: new Array<number>(partitions).fill(1),
     rows: strong ? initialConfigs(claim, placement?.circle) : [],
     buckets,
+    ...(defaultBucket === 'multi-master' && withDefaultBucket(buckets, settings)),
     settings,
     ...(catalog && { catalog: { revision: 1, value: catalog } }),
     voters,

@@ -28,6 +28,8 @@ export interface FoundingSettings {
   readonly etcd?: string | undefined
   /** The replication factor. Absent if it is the default, because older releases compare these settings as JSON. */
   readonly replicas?: number | undefined
+  /** Absent if the default bucket is strong, for the same reason. */
+  readonly defaultBucket?: 'multi-master' | undefined
 }
 
 /** A cluster bootstrap plan: everything from which the first topology is derived. */

@@ -196,7 +196,7 @@ function stepForFounding(
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
-      `it waits for the same --join, --etcd, --partitions, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
+      `it waits for the same --join, --etcd, --partitions, --default-bucket, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
     )
   const infos = [...new Map(newNodes.map(({ id, nodeInfo }) => [id, nodeInfo])).values()]
   const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))

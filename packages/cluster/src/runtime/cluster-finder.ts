@@ -1,4 +1,4 @@
-import type { NewNode } from '../coordination/create-topology.js'
+import type { DefaultBucketKind, NewNode } from '../coordination/create-topology.js'
 import { type FoundingPlan, type MemberNodeInfo, membershipInfoOf, type NodeInfo } from '../node/node-info.js'
 import type { StartStep } from '../node/start-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
@@ -14,6 +14,7 @@ export interface ClusterFinderOptions extends StrangerWatchOptions {
   readonly join: readonly Address[]
   readonly partitions: number
   readonly replicas?: number | undefined
+  readonly defaultBucket?: DefaultBucketKind | undefined
   readonly signal?: AbortSignal | undefined
   readonly sink: StrangerWatchOptions['sink'] & { waits?(reason: string): void }
 }
@@ -117,7 +118,8 @@ export class ClusterFinder {
     const { join, partitions, sink, signal = new AbortController().signal } = this.#options
     const names = [...new Set(join.map((address) => addressText(address).toLowerCase()))].sort()
     const replicas = this.#options.replicas === defaultSettings.replicas ? undefined : this.#options.replicas
-    const terms = { join: names, partitions, protocol: highestProtocol, etcd, replicas }
+    const defaultBucket = this.#options.defaultBucket === 'strong' ? undefined : this.#options.defaultBucket
+    const terms = { join: names, partitions, protocol: highestProtocol, etcd, replicas, defaultBucket }
     this.#bootstrap = new ClusterBootstrap({
       transport: this.#node.transport(),
       join,

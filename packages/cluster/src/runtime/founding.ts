@@ -1,5 +1,10 @@
 import { randomBytes } from 'node:crypto'
-import { createTopology, type NewCluster, type NewNode } from '../coordination/create-topology.js'
+import {
+  createTopology,
+  type DefaultBucketKind,
+  type NewCluster,
+  type NewNode,
+} from '../coordination/create-topology.js'
 import type { FoundingPlan } from '../node/node-info.js'
 import { type ClientAddresses, firstSettings, type Topology } from '../port/topology.js'
 
@@ -15,6 +20,7 @@ export interface Founder {
    * @default 3
    */
   readonly replicas?: number | undefined
+  readonly defaultBucket?: DefaultBucketKind | undefined
   begin(clusterId: string, topology: Topology): Promise<void>
 }
 
@@ -22,16 +28,18 @@ export interface Founder {
  * Bootstraps a cluster from nodes in this process, numbering the members in the given order. All get the same first
  * topology, so no node joins and no partition moves.
  *
- * @throws RangeError if the nodes differ in their etcd or replication factor.
+ * @throws RangeError if the nodes differ in their etcd, replication factor or default bucket.
  */
 export async function foundTogether(founders: readonly Founder[], partitions: number): Promise<void> {
-  const { etcd } = founders[0]!
+  const { etcd, defaultBucket = 'strong' } = founders[0]!
   if (founders.some((each) => each.etcd !== etcd))
     throw new RangeError('all nodes of a cluster use the same etcd, or none')
   const settings = firstSettings(founders[0]!.replicas)
   if (founders.some((each) => firstSettings(each.replicas).replicas !== settings.replicas))
     throw new RangeError('all nodes that found a cluster need the same replication factor')
-  const first = firstTopology({ nodes: founders.map(({ self }) => self), partitions, etcd, settings })
+  if (founders.some((each) => (each.defaultBucket ?? 'strong') !== defaultBucket))
+    throw new RangeError('all nodes that found a cluster need the same default bucket')
+  const first = firstTopology({ nodes: founders.map(({ self }) => self), partitions, etcd, settings, defaultBucket })
   const members = founders.map(({ clientAddresses }, i) => ({
     ...first.members[i]!,
     ...(clientAddresses && { clientAddresses }),
@@ -44,8 +52,16 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
  * Derives a new cluster's first topology from its bootstrap plan. All bootstrapping nodes have the same plan, and so
  * get the same topology.
  */
-export function foundedTopology({ founders, terms: { partitions, etcd, protocol, replicas } }: FoundingPlan): Topology {
-  return firstTopology({ nodes: founders, partitions, etcd, protocol, settings: firstSettings(replicas) })
+export function foundedTopology({ founders, terms }: FoundingPlan): Topology {
+  const { partitions, etcd, protocol, replicas, defaultBucket } = terms
+  return firstTopology({
+    nodes: founders,
+    partitions,
+    etcd,
+    protocol,
+    settings: firstSettings(replicas),
+    defaultBucket,
+  })
 }
 
 function firstTopology(cluster: NewCluster): Topology {

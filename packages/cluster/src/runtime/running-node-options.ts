@@ -120,6 +120,13 @@ export interface RunningNodeOptions {
    */
   readonly replicas?: number | undefined
   /**
+   * The default bucket of a cluster that this node bootstraps. An existing cluster keeps its buckets. With
+   * `'multi-master'`, a node that would be standalone becomes a cluster of one before `open` resolves.
+   *
+   * @default 'strong'
+   */
+  readonly defaultBucket?: 'strong' | 'multi-master' | undefined
+  /**
    * Whether to reject nodes that support only protocol 5. Such nodes assume 1,024 partitions, so set this option if
    * `partitions` has another value.
    *

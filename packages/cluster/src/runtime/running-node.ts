@@ -3,7 +3,16 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { keyBytesMax, type Store } from '@caskade/engine'
-import { envOf, type InvariantError, lazyImport, onBrokenInvariant, realRuntime, until } from '@caskade/engine/internal'
+import {
+  envOf,
+  firstIn,
+  type InvariantError,
+  inTurns,
+  lazyImport,
+  onBrokenInvariant,
+  realRuntime,
+  until,
+} from '@caskade/engine/internal'
 import type { NewNode } from '../coordination/create-topology.js'
 import { ClusterClock, canBeOutvoted } from '../health/cluster-clock.js'
 import { type FutureTimes, futureTimes } from '../health/future-times.js'
@@ -38,6 +47,7 @@ import { ClusterHistory } from './cluster-history.js'
 import { checkState, DamagedStateError, knownAddresses, setMemberAside } from './damaged-state.js'
 import { diskUseOf } from './disk-use.js'
 import type { KeyListener, RecordListener } from './engine-strong-store.js'
+import { hiddenKeys } from './engine-strong-store.js'
 import type { EtcdClient } from './etcd/etcd-client.js'
 import { openEtcd } from './etcd/open-etcd.js'
 import { FormatGate } from './format-gate.js'
@@ -146,6 +156,7 @@ export class RunningNode extends NodeRequests {
    * @throws RangeError if `replicas` is not 1, 3 or 5, if `partitions` or `etcd` do not match the cluster, or if a new
    * node cannot reach its etcd.
    * @throws RangeError if the node cannot join, for example because it already has records or users.
+   * @throws RangeError if `defaultBucket` cannot take effect, for example because a standalone node has keys.
    * @throws RangeError if the cluster has removed or given up this node, or another process is running as this node.
    * @throws Error with the code `CASKADE_CORRUPTION` if the node's own state is corrupt, and the node knows no other
    * member or has no `recordsDirectory`.
@@ -383,7 +394,31 @@ export class RunningNode extends NodeRequests {
     } else {
       this.#transport.clusterId = randomId()
       await this.#stores.openStandalone()
-      this.#isStandalone = true
+      if (this.#options.defaultBucket === 'multi-master') await this.#foundMultiMaster()
+      else this.#isStandalone = true
+    }
+  }
+
+  /** Founds a cluster of one, because a standalone node has no buckets. No node can join before the checks pass. */
+  async #foundMultiMaster(): Promise<void> {
+    const { records } = this
+    const catalog = records.catalog?.value
+    const refusal = (reason: string) => new RangeError(`--default-bucket multi-master ${reason}`)
+    const afterHiddenKeys = hiddenKeys.map((byte, i) => (i === hiddenKeys.length - 1 ? byte + 1 : byte))
+    let isUsed = (catalog?.indexes?.length ?? 0) > 0
+    for (const range of [{ lt: hiddenKeys }, { gte: afterHiddenKeys }])
+      isUsed ||= (await inTurns(this.runtime, firstIn(records, range))) !== undefined
+    if (isUsed)
+      throw refusal(
+        'is for a new cluster, and this data directory has keys or indexes. Start without it, or with an empty data ' +
+          'directory, into which "caskade export" and "caskade import" can move the keys',
+      )
+    const aloneReason = this.#options.staysAlone?.(catalog)
+    if (aloneReason !== undefined) throw refusal(`makes this node a cluster, and ${aloneReason}`)
+    await this.#beginJournals()
+    while (this.strong === undefined) {
+      this.#options.signal?.throwIfAborted()
+      await this.runtime.sleep(pollMs)
     }
   }
 
@@ -452,6 +487,7 @@ export class RunningNode extends NodeRequests {
       clientAddresses: this.#clientAddresses,
       etcd: this.#etcd?.name,
       replicas: this.#options.replicas,
+      defaultBucket: this.#options.defaultBucket,
       begin: (clusterId, topology) => {
         this.#transport.clusterId = clusterId
         return this.#startMember(topology)
@@ -522,7 +558,7 @@ export class RunningNode extends NodeRequests {
     const { CoordinatedNode, defaultCoordinatedNodeConfig } = await loadCoordinatedNode()
     const { createTopology } = await loadCreateTopology()
     if (this.#stores.state === undefined) await this.#openState()
-    const { partitions, isDurable, run, tell, sink } = this.#options
+    const { partitions, defaultBucket, isDurable, run, tell, sink } = this.#options
     const { passBytesPerSecond = defaultStrongConfig.passBytesPerSecond, moveLatencyMs } = this.#options
     const pace = { passBytesPerSecond, moveLatencyMs, isPassUnlimited: this.#options.passBytesPerSecond === undefined }
     const transport = this.#transport
@@ -532,8 +568,8 @@ export class RunningNode extends NodeRequests {
     // protocol version that the joining node supports.
     const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
     // The new cluster needs a minimum protocol version if the store already uses certain features (collections, change
-    // history, eviction), or if the replication factor is not the default. A joining node that does not support that
-    // version is rejected.
+    // history, eviction), or if the replication factor or the default bucket is not the default. A joining node that
+    // does not support that version is rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
     const isPlain = catalog === undefined && store.records.isFormatRaised !== true
@@ -546,6 +582,7 @@ export class RunningNode extends NodeRequests {
       needed,
       catalog?.eviction ? gates.eviction.protocol : 0,
       settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
+      defaultBucket === 'multi-master' ? gates.nestedBuckets.protocol : 0,
       Math.min(highestProtocol, ...peerProtocols),
     )
     const history = new ClusterHistory(this, store, envOf(store.records).tasks, ({ message: reason }) =>
@@ -580,6 +617,7 @@ export class RunningNode extends NodeRequests {
             nodes: [labels],
             partitions,
             settings,
+            defaultBucket,
             strong: true,
             etcd: this.#etcd?.name,
             protocol,
@@ -739,7 +777,12 @@ export class RunningNode extends NodeRequests {
     checkSpace?: (bytes: number) => void,
   ): Promise<void> {
     const { clusterId, seeds, nodeInfo } = await findSeed(this.#transport, this.#id, members, this.#options.partitions)
-    if (!this.#isStandalone) throw new RangeError('this node is in a cluster already')
+    if (!this.#isStandalone)
+      throw new RangeError(
+        this.#options.defaultBucket === 'multi-master' && this.topology?.members.length === 1
+          ? 'this node is in a cluster already, which --default-bucket has founded: start it with an empty data directory and without that flag'
+          : 'this node is in a cluster already',
+      )
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)
     if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsersMessage)
     const replacesDead = nodeInfo.members.some(({ number, isDead }) => number === replaces && isDead)
