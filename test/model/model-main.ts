@@ -7,6 +7,7 @@ import { biteHistory, type HistoryFinding, searchHistories } from './history/sea
 import { historyRules } from './history/world.js'
 import { type Finding, randomHistories } from './random-histories.js'
 import { type Rule, rules } from './rules.js'
+import { growingSchemes, hashScheme, searchVersions } from './versions.js'
 
 const usage = `npm run -s model -- [options]
 
@@ -18,6 +19,8 @@ Prints one JSON object per line. If it finds a violation, the exit code is 1.
   --all-states    goes through all states of some small settings
   --history       the model of the history (docs/engine/history.md) instead; not with --all-states
   --conditions    the model of conditional writes in multi-master buckets instead; not with --all-states
+  --versions      prints a violation for each way to make the versions of multi-master keys grow; the exit code is 1
+                  if one has none
   --bite          leaves out one rule at a time; the exit code is 1 if that leads to no violation
   --without RULE  leaves out this rule, and prints a history with a violation; --bite lists the names
 `
@@ -40,6 +43,7 @@ function readOptions() {
         bite: flag,
         history: flag,
         conditions: flag,
+        versions: flag,
         help: flag,
       },
     }).values
@@ -77,6 +81,14 @@ if ([options.history, options.conditions, options['all-states']].filter(Boolean)
   refuse('Use only one of --history, --conditions and --all-states')
 
 if (options.help) process.stdout.write(usage)
+else if (options.versions)
+  for (const scheme of [hashScheme, ...growingSchemes]) {
+    const found = searchVersions(scheme)
+    console.log(
+      JSON.stringify({ scheme: scheme.name, broken: found?.broken ?? null, history: found?.history.join(', ') }),
+    )
+    if (found === undefined) process.exitCode = 1
+  }
 else if (options.bite)
   for (const [name, rule] of Object.entries(model.rules)) {
     const violation = model.bite(name)?.violation ?? null

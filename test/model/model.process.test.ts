@@ -8,6 +8,7 @@ import { biteConditions, searchConditions } from './conditions/search.js'
 import { type ConditionRule, conditionRules } from './conditions/world.js'
 import { randomHistories } from './random-histories.js'
 import { type Rule, rules } from './rules.js'
+import { growingSchemes, hashScheme, searchVersions } from './versions.js'
 
 test('random histories have no violation', () => {
   expect(randomHistories(1, rounds(3000, 500))).toBeUndefined()
@@ -31,6 +32,15 @@ test('random histories of conditional writes have no violation', () => {
 
 test.each(Object.keys(conditionRules) as ConditionRule[])('conditional writes need the rule %s', (rule) => {
   expect(biteConditions(rule)).toBeDefined()
+})
+
+test('hashes identify the values of a multi-master key, but do not grow', () => {
+  expect(searchVersions(hashScheme)?.broken).toBe('grows')
+  expect(searchVersions(hashScheme, 'grows')).toBeUndefined()
+})
+
+test.each(growingSchemes)('versions that consist of a $name grow, but repeat or overflow', (scheme) => {
+  expect(searchVersions(scheme)?.broken).toBe(scheme.tagBits < 15 ? 'identifies the value' : 'fits into 53 bits')
 })
 
 test('the command tells its result by its exit code, and prints the history of a violation', () => {
