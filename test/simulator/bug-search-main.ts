@@ -2,11 +2,12 @@
 import { caskadeCluster } from './caskade-cluster.js'
 import { plans as collectionPlans } from './collection-plans.js'
 import { conditionPlan } from './condition-plans.js'
+import { nestingPlan } from './nesting-plans.js'
 import { simulationRun } from './simulation-run.js'
 
 /** Any change of the nodes may change which seeds find a bug. */
 const seedsMax = 30
-const plans = { ...collectionPlans, conditionPlan }
+const plans = { ...collectionPlans, conditionPlan, nestingPlan }
 
 const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
 for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {

@@ -94,6 +94,8 @@ export interface Plan {
   /** Absent: the cluster has none. */
   readonly strong: StrongPlan | undefined
   readonly conditions?: ConditionsPlan
+  /** With `conditions`: nested buckets are created and deleted under load. */
+  readonly hasNesting?: boolean
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number

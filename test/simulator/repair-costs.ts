@@ -9,8 +9,13 @@ const hotRecords = 500
  * Without faults and without anything to collect, scans read each copy once for its hash tree. Beyond that they read
  * only the leaves of writes that are under way during a comparison, for which as much again is allowed.
  */
-export function recordsScanned({ faults, operations }: Plan, { nodes }: World): string[] {
-  if (faults.length > 0 || operations.some(({ kind, expiresInMs }) => kind === 'delete' || expiresInMs > 0)) return []
+export function recordsScanned({ faults, operations, hasNesting }: Plan, { nodes }: World): string[] {
+  if (
+    faults.length > 0 ||
+    hasNesting ||
+    operations.some(({ kind, expiresInMs }) => kind === 'delete' || expiresInMs > 0)
+  )
+    return []
   const scanned = nodes.reduce((sum, { disk }) => sum + (disk instanceof ModelDisk ? disk.store.scanned : 0), 0)
   const puts = operations.filter(({ kind }) => kind === 'put')
   const copies = new Map(puts.map(({ bucket, keys }) => [`${bucket.name}/${keys[0]}`, bucket.n]))

@@ -10,6 +10,7 @@ import { faultKinds } from './faults/all-faults.js'
 import { grayPlan } from './gray-plans.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
+import { nestingPlan } from './nesting-plans.js'
 import type { Plan } from './plan.js'
 import { changesQuorums, quorumPlan } from './quorum-plans.js'
 import { withRecopy } from './recopy-plans.js'
@@ -21,6 +22,8 @@ import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 import { statusPlan, withZones } from './zone-plans.js'
 
+const ownPlans = { conditions: conditionPlan, nesting: nestingPlan }
+
 /** The options of a run besides its seed. They are plain data, because they are passed to worker threads. */
 export interface SeedRunOptions {
   /** Undefined: see `drawNodes`. */
@@ -30,8 +33,8 @@ export interface SeedRunOptions {
   readonly faults: readonly string[] | undefined
   /** The kind of disk that the nodes use. */
   readonly fidelity: Fidelity
-  /** Every seed gets a plan of conditional writes, which chooses its own nodes and faults. */
-  readonly hasConditions?: boolean
+  /** Every seed gets a plan of this kind, which chooses its own nodes and faults. */
+  readonly ownPlan?: keyof typeof ownPlans | undefined
 }
 
 /**
@@ -69,7 +72,7 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, options: SeedRunOptions): Plan {
   const { nodes, faults, fidelity, cluster } = options
-  if (options.hasConditions) return conditionPlan(seed)
+  if (options.ownPlan !== undefined) return ownPlans[options.ownPlan](seed)
   const isFree = nodes === undefined && faults === undefined && fidelity === 'model'
   if (isFree && isGray(seed)) return grayPlan(seed)
   if (isFree && checksStatus(seed)) return statusPlan(seed)

@@ -17,7 +17,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --seed S         one seed
   --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
                    (gray), zones (zones), a check of status (status) or changes of quorums and lost machines (quorums), or only
-                   those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead
+                   those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead,
+                   and "nesting" one in which nested buckets are also created and deleted
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -77,9 +78,10 @@ for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no 
 const { fidelity, only } = values
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
-const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity, hasConditions: only === 'conditions' }
-if (options.hasConditions && (nodes !== undefined || faults !== undefined || fidelity !== 'model'))
-  fail('--only conditions chooses its own nodes, faults and fidelity')
+const ownPlan = only === 'conditions' || only === 'nesting' ? only : undefined
+const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity, ownPlan }
+if (ownPlan !== undefined && (nodes !== undefined || faults !== undefined || fidelity !== 'model'))
+  fail(`--only ${only} chooses its own nodes, faults and fidelity`)
 const hasStrong = (seed: number) => planOf(seed, options).strong !== undefined
 const kinds = new Map<string, (seed: number) => boolean>([
   ['strong', hasStrong],
@@ -89,6 +91,7 @@ const kinds = new Map<string, (seed: number) => boolean>([
   ['status', checksStatus],
   ['quorums', changesQuorums],
   ['conditions', () => true],
+  ['nesting', () => true],
   ['multi-master', (seed) => !hasStrong(seed)],
 ])
 const isWanted = only === undefined ? () => true : kinds.get(only)

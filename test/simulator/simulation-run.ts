@@ -13,6 +13,7 @@ import { HistoryLoad } from './history-load.js'
 import { IndexLoad } from './index-load.js'
 import { ListingLoad } from './listing-load.js'
 import { Nemesis } from './nemesis.js'
+import { NestingLoad } from './nesting-load.js'
 import { OperationLog } from './operation-log.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { randomStream } from './random-stream.js'
@@ -87,6 +88,7 @@ class SimulationRun {
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
   #conditions: ConditionLoad | undefined
+  #nesting: NestingLoad | undefined
   /** The first violation of each broken rule. */
   readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -166,6 +168,7 @@ class SimulationRun {
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
     this.#conditions = plan.conditions && new ConditionLoad(world, plan)
+    this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
     const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined
     const strong = hasStrongLoad ? new StrongLoad(world, partitions) : undefined
     this.#strong = strong
@@ -192,6 +195,7 @@ class SimulationRun {
     this.#indexes?.stop()
     this.#collections?.stop()
     this.#conditions?.stop()
+    this.#nesting?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + (plan.recoveryMs ?? recoveryMs))
@@ -210,6 +214,7 @@ class SimulationRun {
     if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
     if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
+    if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     const probes = await this.#phase('probe')
     await this.#changeOnceMore()
     // A read repairs the differences that it finds. Two reads of every key repair all differences.
@@ -393,6 +398,7 @@ class SimulationRun {
         ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
+        ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),
         ...prefixed('event', world.events),

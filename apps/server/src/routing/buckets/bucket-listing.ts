@@ -78,20 +78,26 @@ export class BucketListing {
    */
   async #pageOf(bucket: MultiMasterBucket, range: PageRange, after: Uint8Array | undefined): Promise<EntryPage> {
     const { limit, bytesMax, keysOnly } = range
-    const { found, last } = await this.#partitions.bucketPages.next(bucket, {
+    const scanned = {
       // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
       // keys even if none matches. The caller filters the result.
       ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes),
       partitions: [...(range.partitions ?? Array(this.#partitions.count).keys())].sort((a, b) => a - b),
-      after,
       limit,
       bytesMax,
       detail: keysOnly ? 'metadata' : 'values',
-    })
-    const entries = found.map(({ key, result }) => {
-      const entry = entryOf(key, result!)!
-      return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
-    })
-    return { entries, last: last ?? entries.at(-1)?.key }
+    } as const
+    for (let from = after; ; ) {
+      const { found, last } = await this.#partitions.bucketPages.next(bucket, { ...scanned, after: from })
+      const entries = found.map(({ key, result }) => {
+        const entry = entryOf(key, result!)!
+        return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
+      })
+      // The scan may end at the tombstone of a key that now belongs to a nested bucket, which is no cursor of this one.
+      if (last !== undefined && this.#partitions.buckets?.stored.of(last)?.prefix === bucket.prefix)
+        return { entries, last }
+      if (last === undefined || entries.length > 0) return { entries, last: entries.at(-1)?.key }
+      from = last
+    }
   }
 }

@@ -44,11 +44,14 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   checkDatabase(database)
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
-  const ranges = options.reverse ? rangesOf(args).reverse() : rangesOf(args)
+  const parts = rangesOf(args)
+  const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
+  // The keys of a multi-master bucket have no order, and those of the default bucket lie in all parts.
+  const isUnordered = bounds !== undefined && (node.partitions?.listing.bucketsIn(bounds).length ?? 0) > 0
+  const ranges: KeyRange[] = isUnordered ? [bounds] : options.reverse ? parts.reverse() : parts
   const after = args.view(3)
-  // Find the range in which the scan resumes, without requiring `after` to lie inside it. In a multi-master bucket, the
-  // previous page may have ended at any key of the bucket, even one outside the requested range.
-  const first = after.length === 0 ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
+  const first =
+    after.length === 0 || isUnordered ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
   if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
   const entries: Entry[] = []
   let last: Uint8Array | undefined

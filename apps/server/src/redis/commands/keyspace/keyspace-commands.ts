@@ -270,13 +270,18 @@ function* randomkey({ node, database }: KeylessContext): Steps<Reply> {
 }
 
 /**
- * Runs RANDOMKEY in a cluster. This node may hold only some partitions, so it picks a random local key, and then
- * chooses among the keys that follow it cluster-wide.
+ * Runs RANDOMKEY in a cluster. This node may hold only some partitions, so it picks a random local key or a random
+ * position in a multi-master bucket's hash order, and then chooses among the keys that follow it cluster-wide.
  */
 async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
-  const { store, random, router } = node
+  const { store, random, router, partitions } = node
   const localKey = await inTurns(router.runtime, randomKey(store, database, random))
-  for (const start of localKey === undefined ? [new Uint8Array()] : [localKey, new Uint8Array()])
+  const starts: Uint8Array[] = partitions!.listing
+    .bucketsIn({ database })
+    .map(({ bytes }) => Buffer.concat([bytes, Buffer.from(random().toString(36).slice(2))]))
+  if (localKey !== undefined) starts.push(localKey)
+  const first = starts[Math.floor(random() * starts.length)]
+  for (const start of first === undefined ? [new Uint8Array()] : [first, new Uint8Array()])
     for (let after: Uint8Array | undefined = start; after !== undefined; ) {
       const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
