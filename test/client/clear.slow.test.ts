@@ -57,7 +57,7 @@ describe.each([9, 8, 7])('with the range jobs of protocol %i', (protocol) => {
   test('HTTP counts and deletes a prefix', async () => {
     await prepare()
     expect(await clearByHttp('prefix=a:&dryRun=true')).toEqual({ status: 200, deleted: 121, isDone: true })
-    for (const query of ['', 'prefix=', 'prefix=a:1&w=1', 'prefix=a:&dryrun=true'])
+    for (const query of ['', 'prefix=', 'prefix=a:1&w=3', 'prefix=a:&dryrun=true'])
       expect((await clearByHttp(query)).status, query).toBe(400)
     expect(await clearByHttp('prefix=a:multi:1&w=3')).toMatchObject({ deleted: 11, isDone: true })
     expect(await clearByHttp('prefix=a:')).toMatchObject({ deleted: 110, isDone: true })

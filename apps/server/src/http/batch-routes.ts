@@ -29,7 +29,7 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       {
         schema: {
           summary: 'Read many records',
-          description: `Up to ${batchKeysMax} keys, and ${responseBytesMax} bytes of values. In a cluster, up to ${transactionKeysMax} keys are read in a transaction, unless atomic is false.`,
+          description: `Up to ${batchKeysMax} keys, and ${responseBytesMax} bytes of values. In a cluster, up to ${transactionKeysMax} keys are read in a transaction, unless atomic is false. The method BATCH_GET is an alias, but POST passes all proxies.`,
           headers: SessionHeader,
           querystring: BatchReadQuery,
           body: { content: { 'application/json': { schema: BatchBody } } },

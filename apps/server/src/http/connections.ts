@@ -180,6 +180,11 @@ function failure(code: string | undefined): [status: number, body: string] {
         `request line and headers have at most ${headerBytesMax} bytes: a longer key goes into the body ` +
           'of POST /api/v1/kv/batch or batch/write',
       )
+    case 'HPE_INVALID_METHOD':
+      return errorOf(
+        'CASKADE_BAD_REQUEST',
+        'this is not a well-formed HTTP/1.1 request with a known method. Instead of BATCH_GET, send POST /api/v1/kv/batch',
+      )
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return errorOf('CASKADE_TIMEOUT', 'the request took too long to arrive')
     default:

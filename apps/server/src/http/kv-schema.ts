@@ -270,7 +270,12 @@ const consistency = Type.Optional(
   ),
 )
 const replicaCount = Type.Optional(
-  Type.Integer({ minimum: 1, description: 'In a multi-master bucket: so many owners must answer.' }),
+  Type.Integer({
+    minimum: 1,
+    description:
+      'So many replicas must answer. A strong key accepts an r up to its number of replicas, and is then read ' +
+      'linearizably. It accepts a w up to a majority of them.',
+  }),
 )
 export const ReadQuery = Type.Object({ consistency, r: replicaCount }, { additionalProperties: false })
 export const BatchReadQuery = Type.Object(

@@ -40,6 +40,7 @@ import { responseBytesMax, responseTooLarge } from './response-limits.js'
 import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
 import { StandaloneRoute } from './standalone-route.js'
+import { checkStrongQuorum } from './strong-quorum.js'
 import { StrongRoute } from './strong-route.js'
 import { Traffic } from './traffic.js'
 
@@ -260,10 +261,20 @@ export class Router {
     requester: Requester,
     isAtomic: boolean,
   ) {
-    if (r !== undefined) throw needsMultiMaster('r')
-    const found = await this.route.read(keys, strongConsistencyByLevel[consistency], requester, isAtomic)
+    if (r !== undefined) for (const key of keys) checkStrongQuorum(this.partitions, 'r', r, key)
+    // Only a linearizable read is sure to see all that `r` replicas have.
+    const level = r === undefined ? strongConsistencyByLevel[consistency] : 'strong'
+    const found = await this.route.read(keys, level, requester, isAtomic)
     if (found.length !== keys.length) throw responseTooLarge()
     return found
+  }
+
+  /** Rejects the options that a write to a strong bucket cannot honour. Without `key`, it may reach all partitions. */
+  #checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum, key: Uint8Array | undefined): void {
+    if (w !== undefined) checkStrongQuorum(this.partitions, 'w', w, key)
+    else if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')
+    if (context !== undefined) throw needsMultiMaster('a context')
+    if (siblings !== undefined) throw needsMultiMaster('a record with siblings')
   }
 
   /** Applies one put or deletion. */
@@ -273,7 +284,7 @@ export class Router {
     this.#admit(request, requester)
     const bucket = this.multiMasterOf(operation.key)
     if (bucket !== undefined) return this.multiMaster!.writeOne(bucket, operation, quorum, requester)
-    checkStrong(operation, quorum)
+    this.#checkStrong(operation, quorum, operation.key)
     const { failed, version = 0 } = await this.route.run(request, requester)
     for (const { version: found } of failed) checkConditions(operation.conditions, found)
     return { version }
@@ -292,7 +303,7 @@ export class Router {
     if (operations.length === 0) return { failed: [], version: 0, records: [] }
     const request = new OperationsRequest(operations, true, token)
     this.#admit(request, requester)
-    for (const operation of operations) checkStrong(operation, quorum)
+    for (const operation of operations) this.#checkStrong(operation, quorum, operation.key)
     return throwIfConditionFailed(operations, await this.route.run(request, requester))
   }
 
@@ -314,7 +325,7 @@ export class Router {
       const { key } = operation
       const bucket = this.multiMasterOf(key)
       if (bucket === undefined) {
-        checkStrong(operation, quorum)
+        this.#checkStrong(operation, quorum, key)
         strong.push(index)
         continue
       }
@@ -359,7 +370,7 @@ export class Router {
   async deletePrefix(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
     const buckets = this.partitions?.listing.bucketsIn({ prefix }) ?? []
     const deletion = withoutValue('delete', Buffer.from(prefix))
-    if (buckets.length === 0) checkStrong(deletion, quorum)
+    if (buckets.length === 0) this.#checkStrong(deletion, quorum, undefined)
     for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
     const keys = { database: 0, prefix }
     if (this.partitions?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
@@ -383,14 +394,6 @@ export class Router {
 
 const needsMultiMaster = (what: string) =>
   new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, and the key is in a strong one`)
-
-/** Rejects multi-master options on a write to a strong bucket, where the write quorum is always a majority. */
-function checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum): void {
-  if (w !== undefined) throw needsMultiMaster('w')
-  if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')
-  if (context !== undefined) throw needsMultiMaster('a context')
-  if (siblings !== undefined) throw needsMultiMaster('a record with siblings')
-}
 
 function throwIfConditionFailed(operations: readonly Operation[], done: OperationsResult): OperationsResult {
   const { failed } = done

@@ -8,7 +8,8 @@ import type { Reservation } from '../byte-budget.js'
 import type { DirectCall, DirectRoute } from '../direct-route.js'
 import { closeLingering } from '../lingering-close.js'
 import { countedResponseBytesMin } from '../response-rules.js'
-import type { ParsedRequest } from './llhttp.js'
+import { isBatchGet, paddedPost } from './batch-get.js'
+import type { ParsedRequest, Unparsed } from './llhttp.js'
 import { SocketBridge } from './socket-bridge.js'
 import type { SocketPath } from './socket-path.js'
 
@@ -130,7 +131,8 @@ export class SocketConnection {
    */
   #serve(length: number): void {
     const { parser, port } = this.#path
-    const request = parser.parse(length, this.#socket)
+    let request = parser.parse(length, this.#socket)
+    if (request === 'syntax' || request === 'fallback') request = this.#parseBatchGet(length) ?? request
     if (request === 'blank') {
       this.#takePending()
       this.#continue()
@@ -147,6 +149,16 @@ export class SocketConnection {
     else if (call === 'partial') this.#waitForRest(undefined)
     else if (typeof call === 'string') this.#delegate(call)
     else this.#waitForRest(call)
+  }
+
+  /** Parses a BATCH_GET request as a POST. Returns `undefined` for any other request. */
+  #parseBatchGet(length: number): ParsedRequest | Unparsed | undefined {
+    const { parser } = this.#path
+    const match = isBatchGet(parser.input, length)
+    if (match !== true) return match || undefined
+    parser.input.write(paddedPost)
+    this.#pending?.write(paddedPost)
+    return parser.parse(length, this.#socket)
   }
 
   #waitForRoutes(): void {
