@@ -23,7 +23,7 @@ export function KeyReplicas({
         </li>
         {bucket && (
           <li>
-            is in the {bucket.kind} <b>bucket {bucket.prefix}</b>
+            is in the {bucket.kind} <b>{bucket.prefix === '' ? 'default bucket' : `bucket ${bucket.prefix}`}</b>
           </li>
         )}
         {bucket?.kind !== 'multi-master' && (

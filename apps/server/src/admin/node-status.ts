@@ -2,6 +2,7 @@ import type { ClientAddresses } from '@caskade/cluster'
 import { inTurns, type TaskStatus } from '@caskade/engine/internal'
 import { estimatedKeys } from '../keyspace/database-sizes.js'
 import { residentMemoryBytes } from '../resident-memory.js'
+import { localBucketKeys } from '../routing/buckets/key-estimate.js'
 import type { Router } from '../routing/router.js'
 import { storeStats } from '../routing/store-stats.js'
 import { type TransitWarning, transitWarnings } from '../tls/transit-warnings.js'
@@ -33,6 +34,9 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
     residentMemoryBytes: residentMemoryBytes(),
     store: { ...storeStats(store, node.partitions), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
+    ...(node.partitions?.buckets?.multiMaster.length && {
+      bucketKeysEstimate: await inTurns(router.runtime, localBucketKeys(node.partitions)),
+    }),
     backup: backups.target.reported,
     history: router.history.stats(clusterClock.now()),
     eviction: router.eviction.stats,

@@ -1,24 +1,41 @@
 import { percentEncode } from '../keyspace/percent-bytes.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import type { Command, CommandContext } from './command-context.js'
-import { exitCode } from './exit-code.js'
+import { CliError, exitCode } from './exit-code.js'
+import { nodeAccess } from './node-address.js'
 import { type HttpRequest, NodeClient } from './node-client.js'
 import { Table } from './table.js'
 import { printable } from './terminal-text.js'
 
-const pathOf = ({ args }: CommandContext) => `/api/v1/buckets/${percentEncode(Buffer.from(args[0]!))}`
+const slowChangeMs = 10_000
+
+function pathOf({ args: [prefix], config }: CommandContext): string {
+  // Only the flag counts, so that a variable cannot make a command without a prefix change all keys.
+  const isDefault = config.resolved.get('default')?.source === 'flag' && config.boolean('default')
+  if (isDefault === (prefix !== undefined))
+    throw new CliError(exitCode.usage, 'give either a prefix, or --default for the default bucket')
+  return `/api/v1/buckets/${percentEncode(Buffer.from(prefix ?? ''))}`
+}
 
 async function requestAndPrint<Body>(
-  { config, out }: CommandContext,
+  { config, out, err }: CommandContext,
   request: HttpRequest,
   formatTable: (response: Body) => string,
 ) {
-  const client = await NodeClient.from(config)
+  // A change has no timeout, because the node may have to search a large multi-master bucket for the prefix.
+  const isChange = request.method !== undefined
+  const client = new NodeClient({
+    ...(await nodeAccess(config)),
+    timeoutMs: isChange ? 0 : config.number('timeout-ms'),
+  })
+  const note = 'Waiting for the node. Searching a large multi-master bucket for keys can take minutes.\n'
+  const timer = isChange ? setTimeout(() => err.write(note), slowChangeMs) : undefined
   try {
     const { body } = await client.ask(request)
     out.write(config.text('output') === 'table' ? formatTable(JSON.parse(body.toString())) : `${body}\n`)
     return exitCode.ok
   } finally {
+    clearTimeout(timer)
     client.close()
   }
 }
@@ -31,7 +48,7 @@ function bucketTable(buckets: readonly BucketResponse[]): string {
   const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
   const table = new Table(columns, Number.POSITIVE_INFINITY)
   const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, inForce }) => [
-    printable(prefix),
+    prefix === '' ? '(default)' : printable(prefix),
     state === 'active' ? kind : `${kind} (${state})`,
     countCell(n, inForce?.n),
     countCell(r, inForce?.r),
@@ -45,7 +62,10 @@ function bucketTable(buckets: readonly BucketResponse[]): string {
 
 export const list: Command = (context) =>
   requestAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
-    bucketTable([...buckets, { prefix: '(default)', kind: 'strong', state: 'active' }]),
+    bucketTable([
+      ...buckets.filter(({ prefix }) => prefix !== ''),
+      buckets.find(({ prefix }) => prefix === '') ?? { prefix: '', kind: 'strong', state: 'active' },
+    ]),
   )
 
 export const put: Command = (context) => {
@@ -60,8 +80,10 @@ export const put: Command = (context) => {
     ttlSeconds: config.optionalNumber('ttl-seconds'),
   })
   const headers = { 'content-type': 'application/json' }
-  return requestAndPrint(context, { method: 'PUT', path: pathOf(context), headers, body }, (bucket: BucketResponse) =>
-    bucketTable([bucket]),
+  return requestAndPrint(
+    context,
+    { method: 'PUT', path: pathOf(context), headers, body },
+    (bucket: BucketResponse) => bucketTable([bucket]) + (bucket.warning === undefined ? '' : `${bucket.warning}\n`),
   )
 }
 

@@ -85,14 +85,21 @@ const isRunning = (pid: number) => {
   }
 }
 
-test.each(['SIGINT', 'SIGKILL'] as const)('after %s the demo leaves no process and no file', async (signal) => {
+test.each([
+  ['SIGINT', 'strong'],
+  ['SIGKILL', 'multi-master'],
+] as const)('after %s the demo leaves no process and no file, with a %s default bucket', async (signal, kind) => {
   const directory = await temporaryDirectory()
   const ports = ['--resp-port', '0', '--http-port', '0', '--peer-port', '0']
-  const run = startCaskade(['demo', '--nodes', '2', ...ports], { env: { TMPDIR: directory } })
+  const run = startCaskade(['demo', '--nodes', '2', '--default-bucket', kind, ...ports], { env: { TMPDIR: directory } })
   let out = ''
   while (!out.includes('Ctrl-C')) out += (await once(run.child.stdout!, 'data'))[0]
   const pids = Array.from(out.matchAll(/^\d .* (\d+)$/gm), ([, pid]) => Number(pid))
   expect(pids.map(isRunning)).toEqual([true, true])
+  const { buckets } = (await (await fetch(`${/Open (\S+)/.exec(out)![1]}/api/v1/buckets`)).json()) as {
+    buckets: unknown[]
+  }
+  expect(buckets).toMatchObject(kind === 'strong' ? [] : [{ prefix: '', kind }])
   run.child.kill(signal)
   if (signal === 'SIGINT') expect((await run.ended).code).toBe(0)
   else while (pids.some(isRunning)) await sleep(20)

@@ -210,19 +210,20 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   },
   {
     name: 'bucket put',
-    arguments: [['<prefix>', 'the key prefix of the bucket']],
+    arguments: [['[prefix]', 'the key prefix of the bucket, unless --default is given']],
     help: 'Create a bucket, or change its settings',
     examples: [
       'caskade bucket put cart: --kind multi-master --rule siblings',
       'caskade bucket put session: --kind strong --ttl-seconds 3600',
+      'caskade bucket put --default --kind multi-master',
     ],
     load: async () => (await import('./bucket-commands.js')).put,
   },
   {
     name: 'bucket del',
-    arguments: [['<prefix>', 'the key prefix of the bucket']],
-    help: 'Delete a bucket; a multi-master one must be empty',
-    examples: ['caskade bucket del session:'],
+    arguments: [['[prefix]', 'the key prefix of the bucket, unless --default is given']],
+    help: 'Delete a bucket, unless that would hide a key',
+    examples: ['caskade bucket del session:', 'caskade bucket del --default'],
     load: async () => (await import('./bucket-commands.js')).del,
   },
   {

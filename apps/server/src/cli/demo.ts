@@ -15,17 +15,18 @@ export const demo: Command = async ({ config, out }) => {
   })
   const nodes = requestedNodeCount(config) ?? 3
   const replicas = replicationFactorOf(config.optionalNumber('replicas'))
+  const defaultBucket = config.optionalText('default-bucket') ?? 'strong'
   out.write(`Starting ${nodes} ${nodes === 1 ? 'node' : 'nodes'} on this machine.\n`)
   if (process.env.CASKADE_PASSWORD) out.write('The demo ignores CASKADE_PASSWORD: its nodes have no password.\n')
   const cluster = await DemoCluster.start({
     nodes,
     replicas,
-    defaultBucket: config.optionalText('default-bucket') ?? 'strong',
+    defaultBucket,
     ports: { resp: config.number('resp-port'), http: config.number('http-port'), peer: config.number('peer-port') },
     restartMs,
     print: (line) => out.write(`${line}\n`),
   })
-  const shown = show(cluster, out)
+  const shown = show(cluster, defaultBucket, out)
   await stopped
   await cluster.stop()
   await shown
@@ -33,13 +34,19 @@ export const demo: Command = async ({ config, out }) => {
   return exitCode.ok
 }
 
-async function show(cluster: DemoCluster, out: Output): Promise<void> {
+async function show(cluster: DemoCluster, defaultBucket: string, out: Output): Promise<void> {
   await cluster.untilJoined()
   if (cluster.isStopping) return
   const { nodes } = cluster
   const [first, last] = [nodes[0]!, nodes.at(-1)!]
   const command = commandAt(fileURLToPath(import.meta.url))
   const url = first.ports.http === 7380 ? '' : ` --url http://127.0.0.1:${first.ports.http}`
+  const multiMasterHint = [
+    'All keys are multi-master. Hashes, lists, transactions and scripts need a strong bucket:',
+    '',
+    `  ${command} bucket put jobs: --kind strong${url}`,
+    '',
+  ]
   const lines = [
     '',
     childrenTable(nodes.map(({ child }) => child)),
@@ -52,6 +59,7 @@ async function show(cluster: DemoCluster, out: Output): Promise<void> {
     `  ${command} explain greeting${url}`,
     `  ${command} status --watch${url}`,
     '',
+    ...(defaultBucket === 'strong' ? [] : multiMasterHint),
     'Ctrl-C ends the nodes and removes their data.',
     '',
   ]

@@ -32,6 +32,8 @@ interface Status {
   eviction?: EvictionStats
   tasks?: TaskReport[]
   clockMs: number
+  /** The node's keys of multi-master buckets. Absent if the cluster has no such bucket. */
+  bucketKeysEstimate?: number
   store: {
     sequence: number
     writes?: number
@@ -86,7 +88,10 @@ function nodeText(node: Status): string {
     ...(node.tls === undefined ? [] : [['TLS', tlsText(node.tls)]]),
     ['data', node.directory],
     ['durability', node.durability],
-    ['keys', `about ${countText(node.store.keysEstimate)}`],
+    [
+      'keys',
+      `about ${countText(node.store.keysEstimate)}${node.bucketKeysEstimate === undefined ? '' : ` strong and ${countText(node.bucketKeysEstimate)} multi-master`}`,
+    ],
     ['writes', countText(node.store.writes ?? node.store.sequence)],
     ['disk', bytesText(node.store.diskBytes)],
     ...(warmupBytesLeft === 0 ? [] : [['warm-up', `${bytesText(warmupBytesLeft)} left to load`]]),

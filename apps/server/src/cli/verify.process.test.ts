@@ -25,6 +25,17 @@ test('verify checks both kinds of bucket, runs the --chaos command, and leaves o
   expect(await run('bucket', 'list')).toMatchObject({ code: 0, out: expect.not.stringContaining('caskade-verify') })
 })
 
+test.for([1, 3])('verify passes on %i nodes that are multi-master as a whole, and leaves nothing', async (nodes) => {
+  const config = { requestTimeoutMs: 30_000 }
+  await using other = await createTestCluster({ nodes, partitions: 4, defaultBucket: 'multi-master', config })
+  const runThere = (...args: string[]) => caskade([...args, '--url', other.url])
+  await runThere('put', 'mine', 'stays')
+  const { code, out, err } = await runThere('verify', '--seconds', '1', '--request-timeout-ms', '30000')
+  expect(code, out + err).toBe(0)
+  expect((await runThere('scan', '--keys-only', '-o', 'ndjson')).out).toBe('{"key": "mine"}\n')
+  expect((await runThere('bucket', 'list')).out).not.toContain('caskade-verify')
+})
+
 test.for([1, 5])('with the replication factor %i, the multi-master buckets have that N', async (replicas) => {
   await using other = await createTestCluster({
     nodes: Math.max(3, replicas),

@@ -9,7 +9,7 @@ import type { Command, CommandContext } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { responseTimeoutMs, succeedsWithin } from './verify/load.js'
 import { outcomeOf, verdictText } from './verify/verdict-text.js'
-import { Verification } from './verify/verification.js'
+import { Verification, verificationPrefix } from './verify/verification.js'
 import { WatchedCluster } from './verify/watched-cluster.js'
 
 const pollMs = 1000
@@ -24,7 +24,15 @@ export const verify: Command = async (context) => {
   const cluster = await WatchedCluster.from(config)
   if (!cluster.isHealthy) await untilHealthy(cluster, context)
   await checkReachable(cluster)
-  const verification = new Verification(cluster, { seed: randomInt(2 ** 32) })
+  const seed = randomInt(2 ** 32)
+  const prefix = verificationPrefix(seed)
+  // The clients start at once, and their keys must be strong and must not expire.
+  const isNested = await cluster.hasBucketAround(prefix)
+  if (isNested) {
+    err.write(`Creating the strong bucket ${prefix}, which can take minutes inside a large multi-master one.\n`)
+    await cluster.changeBucket('PUT', prefix, { kind: 'strong' })
+  }
+  const verification = new Verification(cluster, { seed })
   const interrupt = new AbortController()
   const onInterrupt = () => interrupt.abort()
   process.once('SIGINT', onInterrupt)
@@ -46,8 +54,14 @@ export const verify: Command = async (context) => {
     return outcome === 'passed' ? exitCode.ok : exitCode.failed
   } finally {
     process.off('SIGINT', onInterrupt)
-    if (!(await verification.deleteAll().finally(() => verification.close())))
-      err.write(`Some keys or buckets that begin with ${verification.prefix} could not be deleted.\n`)
+    const deleteOuterBucket = () =>
+      cluster.changeBucket('DELETE', prefix).then(
+        () => true,
+        () => false,
+      )
+    const isDeleted = await verification.deleteAll().finally(() => verification.close())
+    if (!isDeleted || (isNested && !(await succeedsWithin(recoveryTimeoutMs, deleteOuterBucket, pollMs))))
+      err.write(`Some keys or buckets that begin with ${prefix} could not be deleted.\n`)
   }
 }
 

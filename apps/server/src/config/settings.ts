@@ -793,6 +793,13 @@ export const settings = [
     commands: ['get', 'put', 'del'],
   },
   {
+    name: 'default',
+    type: 'boolean',
+    default: false,
+    help: 'the default bucket, which has the empty prefix and all keys without another bucket',
+    commands: ['bucket put', 'bucket del'],
+  },
+  {
     name: 'kind',
     type: { oneOf: ['strong', 'multi-master'] },
     help: 'replication mode of the bucket: a leader orders writes, or any replica accepts them',

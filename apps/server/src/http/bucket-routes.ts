@@ -12,9 +12,18 @@ import { NoQuery, responseSchemas } from './kv-schema.js'
 
 const path = '/api/v1/buckets/:prefix'
 const itemSchema = {
-  params: Type.Object({ prefix: Type.String({ description: 'What the keys begin with, percent-encoded.' }) }),
+  params: Type.Object({
+    prefix: Type.String({
+      description:
+        'What the keys begin with, percent-encoded. Empty for the default bucket, whose path is /api/v1/buckets/.',
+    }),
+  }),
   querystring: NoQuery,
 }
+
+const hiddenKeysRule =
+  'Unless both the bucket and the enclosing one are strong, it can be created or deleted only while it has no keys. ' +
+  'Searching a multi-master bucket for them needs all nodes, and can take minutes.'
 
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
@@ -36,7 +45,8 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       {
         schema: {
           summary: 'List the buckets',
-          description: 'All other keys are in the default bucket, which is strong.',
+          description:
+            'Prefixes may nest, and the longest one decides the bucket of a key. The empty prefix is the default bucket. If it is not listed, all other keys are strong.',
           querystring: NoQuery,
           response: responseSchemas(Type.Object({ buckets: Type.Array(BucketResponse) }), []),
         },
@@ -51,6 +61,7 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
         schema: {
           ...itemSchema,
           summary: 'The settings of a bucket',
+          description: 'The default bucket gets 404 too until it is created. Keys without a bucket are strong.',
           response: responseSchemas(BucketResponse, [400, 404]),
         },
       },
@@ -69,14 +80,16 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
           ...itemSchema,
           summary: 'Create a bucket, or change its settings',
           description:
-            'A new bucket needs "kind", and a multi-master one a prefix without keys. Later, n, r, w and ttlSeconds can ' +
-            'change; what the body does not name stays. Strong buckets have only ttlSeconds.',
+            'A new bucket needs "kind". Later, n, r, w and ttlSeconds can change; what the body does not name stays. ' +
+            `Strong buckets have only ttlSeconds. ${hiddenKeysRule}`,
           body: jsonBody(BucketSettings),
           response: responseSchemas(BucketResponse, [400, 409, 415, 503]),
         },
       },
       async (request, reply) => {
         const settings = readJsonBody(request, BucketSettings)
+        // The search for keys may outlast the connection's idle timeout.
+        request.socket.setTimeout(0)
         const bucket = await changes().put(prefixOf(request.params.prefix), settings)
         return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
       },
@@ -88,11 +101,12 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
         schema: {
           ...itemSchema,
           summary: 'Delete a bucket',
-          description: 'The keys of a strong bucket stay. A multi-master bucket must be empty, and all nodes alive.',
+          description: `The keys pass to the enclosing bucket. ${hiddenKeysRule}`,
           response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 503]),
         },
       },
       async (request, reply) => {
+        request.socket.setTimeout(0)
         await changes().delete(prefixOf(request.params.prefix))
         return reply.type(jsonType).send('{"success":true}')
       },

@@ -34,5 +34,12 @@ export async function openApi(
   // The plugin marks every request body as required, but the body of a DELETE is optional.
   for (const path of Object.values(document.paths as Record<string, { delete?: { requestBody?: object } }>))
     if (path.delete?.requestBody !== undefined) Object.assign(path.delete.requestBody, { required: false })
+  // A path parameter of OpenAPI cannot be empty, so the default bucket gets a path of its own.
+  const paths = document.paths as Record<string, Record<string, { summary: string; parameters?: unknown }>>
+  const bucket = Object.entries(paths['/api/v1/buckets/{prefix}'] ?? {}).map(([method, { parameters: _, ...rest }]) => [
+    method,
+    { ...rest, summary: rest.summary.replace('a bucket', 'the default bucket') },
+  ])
+  if (bucket.length > 0) paths['/api/v1/buckets/'] = Object.fromEntries(bucket)
   return JSON.stringify(document)
 }

@@ -13,8 +13,10 @@ const shape = (route: string) => route.replace(/:\w+|\{\w+\}/g, '*')
 
 test('every documented route has its right in the table', async () => {
   const { paths } = (await clientOf((await standaloneNode()).node).ask('GET', '/openapi.json')).body
+  // The default bucket has a path of its own in the document, but is served by the route of all buckets.
+  const withPrefix = (path: string) => path.replace(/buckets\/$/, 'buckets/{prefix}')
   const routes = Object.entries(paths as Record<string, object>).flatMap(([path, methods]) =>
-    Object.keys(methods).map((method) => shape(`${method.toUpperCase()} ${path}`)),
+    Object.keys(methods).map((method) => shape(`${method.toUpperCase()} ${withPrefix(path)}`)),
   )
   expect(routes).toContain('PUT /api/v1/users/*')
   expect(Object.keys(routePermissions).map(shape)).toEqual(expect.arrayContaining(routes))

@@ -7,7 +7,7 @@ import {
   type WriteOptions,
 } from '@caskade/engine'
 import { type Batches, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
-import { type BucketTable, bucketChangingError } from './bucket-table.js'
+import { type BucketTable, bucketChangingError, type MultiMasterBucket } from './bucket-table.js'
 import { keyName, storedKey } from './keys.js'
 
 export interface KeyAccess {
@@ -188,6 +188,10 @@ class KeyView implements PartitionStore {
     }
   }
 }
+
+/** Returns the multi-master bucket of a key in the store's database, if it has one. */
+export const multiMasterBucketOf = (store: CommandStore, key: Uint8Array): MultiMasterBucket | undefined =>
+  store instanceof KeyView && store.database === 0 ? store.buckets?.stored.multiMasterOf(key) : undefined
 
 /** Returns the store underneath a `KeyView` wrapper, or `store` itself if it is not wrapped. */
 export const baseStoreOf = (store: CommandStore): CommandStore => (store instanceof KeyView ? store.store : store)

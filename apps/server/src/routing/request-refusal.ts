@@ -25,14 +25,21 @@ export function refusalOf(request: Request, buckets: BucketTable | undefined): R
 
 const isEmpty = (keys: KeyList, index: number): boolean => keys.keyStart(index) === keys.keyEnd(index)
 
-export const bucketAt = (buckets: BucketTable, keys: KeyList, index: number): MultiMasterBucket | undefined =>
-  isEmpty(keys, index)
+/** Whether a request uses a key in database 0. MOVE uses its key in two databases, and COPY one key in each. */
+function isInFirstDatabase({ database, targetDatabase, keyCount }: Request, index: number): boolean {
+  if (targetDatabase === undefined || index < keyCount - 1) return !database
+  return targetDatabase === 0 || (keyCount === 1 && !database)
+}
+
+/** Returns the multi-master bucket of a request's key, if it has one. Only Redis database 0 has buckets. */
+export const bucketAt = (buckets: BucketTable, request: Request, index: number): MultiMasterBucket | undefined =>
+  isEmpty(request, index) || !isInFirstDatabase(request, index)
     ? undefined
-    : buckets.multiMasterOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
+    : buckets.multiMasterOf(request.keyBytes(index), request.keyStart(index), request.keyEnd(index))
 
 /**
  * Returns an error message if the request has keys in a multi-master bucket but is not supported there, otherwise
- * `undefined`. Only Redis database 0 has buckets.
+ * `undefined`.
  */
 function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
   if (request.database && request.targetDatabase !== 0) return undefined

@@ -238,6 +238,11 @@ export class RunningNode extends NodeRequests {
     return this.#stores.state
   }
 
+  /** Estimated number of records in `replicaStore`, including tombstones, hints and the node's own state. */
+  get replicaRecordsEstimate(): number {
+    return (this.#stores.state && this.#stores.stateStore)?.stats().keysEstimate ?? 0
+  }
+
   get #openStores(): Store[] {
     const { records, state, stateStore } = this.#stores
     // After a failed start of a cluster, `stateStore` is closed and `state` is unset.

@@ -48,6 +48,8 @@ export interface Verdict {
   readonly longestWithoutWrite: { readonly medianMs: number; readonly maxMs: number; readonly partition: number }
 }
 
+export const verificationPrefix = (seed: number): string => `caskade-verify:${seed.toString(36)}:`
+
 const paceMs = 250
 const passMs = 1000
 const deletesPerPipeline = 500
@@ -76,7 +78,7 @@ export class Verification {
   #stopped: Promise<unknown> | undefined
 
   constructor(target: Target, { seed, speed = 1 }: VerificationOptions) {
-    this.prefix = `caskade-verify:${seed.toString(36)}:`
+    this.prefix = verificationPrefix(seed)
     const prefix = `${this.prefix}strong/`
     const context = { target, prefix, random: new Random(seed), pace: new Pace(paceMs / speed), late: [] }
     this.context = context

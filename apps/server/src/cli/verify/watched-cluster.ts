@@ -69,6 +69,21 @@ export class WatchedCluster implements Target {
     return (await this.#get<ClusterReport>(this.#access.url, '/api/v1/cluster')).copiesWanted
   }
 
+  /** Whether the keys with this prefix belong to a bucket, such as the default one. */
+  async hasBucketAround(prefix: string): Promise<boolean> {
+    const { buckets } = await this.#get<{ buckets: { prefix: string }[] }>(this.#access.url, '/api/v1/buckets')
+    return buckets.some((bucket) => prefix.startsWith(bucket.prefix))
+  }
+
+  /** Creates or deletes a bucket. There is no timeout, because the node may have to search the enclosing bucket. */
+  async changeBucket(method: 'PUT' | 'DELETE', prefix: string, settings: object = {}): Promise<void> {
+    const client = new NodeClient({ ...this.#access, timeoutMs: 0 })
+    const path = `/api/v1/buckets/${encodeURIComponent(prefix)}`
+    const headers = { 'content-type': 'application/json' }
+    const accept = method === 'DELETE' ? [404] : []
+    await client.ask({ method, path, headers, body: JSON.stringify(settings), accept }).finally(() => client.close())
+  }
+
   async pidOf(node: TargetNode): Promise<number> {
     return (await this.#get<{ pid: number }>(this.#urlOf(node), '/api/v1/status')).pid
   }

@@ -3,6 +3,7 @@ import { getHeapStatistics } from 'node:v8'
 import { evicts, type Steps, withWorkBudget } from '@caskade/engine/internal'
 import { type DatabaseSize, databaseSizes, mayHaveDatabases, withExpiries } from '../../../keyspace/database-sizes.js'
 import { residentMemoryBytes } from '../../../resident-memory.js'
+import { clusterBucketKeys } from '../../../routing/buckets/key-estimate.js'
 import { storeStats } from '../../../routing/store-stats.js'
 import { redisVersion } from '../../redis-version.js'
 import type { RespNode, Session } from '../../sessions/session.js'
@@ -168,7 +169,8 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     const fraction = router.route.localFraction
     const fields: Fields = {}
     for (const [database, size] of sizes.entries())
-      if (size.keys >= 1 && fraction > 0) fields[`db${database}`] = keyspaceLine(size, fraction, clock())
+      if (fraction > 0 && (size.keys >= 1 || Math.round(size.keys / fraction) >= 1))
+        fields[`db${database}`] = keyspaceLine(size, fraction, clock())
     return fields
   },
   caskade: (node) => ({ ...node.info() }),
@@ -205,7 +207,10 @@ function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly Databa
   // Only database 0 has keys, so reset the counter to 0, which lets later INFO calls skip the other databases. Do not
   // reset it if it has changed meanwhile, which means that a client has used another database.
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
-  return yield* withExpiries(node.store, sizes)
+  const [first, ...others] = yield* withExpiries(node.store, sizes)
+  // Clients send a plain INFO whenever they connect, so it leaves out the multi-master buckets, which need a scan.
+  const bucketKeys = isNamed ? yield* clusterBucketKeys(node.router.partitions) : 0
+  return [{ ...first, keys: (first?.keys ?? 0) + bucketKeys * node.router.route.localFraction }, ...others]
 }
 
 /** Builds the reply to INFO. `requested` holds case-insensitive section names, or is empty for the default sections. */
