@@ -203,12 +203,18 @@ export class ConditionLoad {
 
   #putPlain(key: Key, quorum: Quorum): Promise<Result> {
     const saw = key.kind === 'seeded' ? [] : undefined
-    return this.#write(key, quorum, { writes: this.#newValue(), saw, isPlain: true }, [], 0)
+    // Conditional writes see only what a majority has, unless the bucket's quorums overlap.
+    const { n, r, w } = key.bucket
+    const wider = r + w <= n && { w: (n >> 1) + 1 }
+    return this.#write(key, { ...quorum, ...wider }, { writes: this.#newValue(), saw, isPlain: true }, [], 0)
   }
 
   #read(key: Key, quorum: Quorum): Promise<Result> {
     return this.#request(key, { isPlain: true }, async (_, router) => {
-      const entry = await router.read(Buffer.from(key.key), quorum, requester)
+      // If the quorums do not overlap, it takes a majority to see the conditional writes.
+      const { n, r, w } = key.bucket
+      const wider = r + w <= n && quorum.consistency === undefined && { r: (n >> 1) + 1 }
+      const entry = await router.read(Buffer.from(key.key), { ...quorum, ...wider }, requester)
       const saw = (entry?.siblings ?? (entry ? [entry] : [])).map(({ value }) => Buffer.from(value).toString())
       if (saw.length > 1) this.counts.siblings++
       const counts = saw.map((value) => (key.kind === 'INCR' ? Number(value) : value.length))

@@ -21,6 +21,7 @@ interface RunningListing extends Pick<Listing, 'id' | 'bucket' | 'beganAtMs'> {
   readonly options: Pick<QuorumScanRange, 'limit' | 'bytesMax' | 'queriesAll'>
   after: Uint8Array | undefined
   failures: number
+  hadAllReplicas: boolean
 }
 
 /**
@@ -58,7 +59,7 @@ export class ListingLoad {
         queriesAll: random.chance(0.2),
       }
       const listing = { id: this.#log.nextId(), bucket: random.pick(this.#buckets), beganAtMs: this.#world.nowMs }
-      this.#nextPage({ ...listing, entries: [], options, after: undefined, failures: 0 })
+      this.#nextPage({ ...listing, entries: [], options, after: undefined, failures: 0, hadAllReplicas: true })
     })
   }
 
@@ -81,9 +82,16 @@ export class ListingLoad {
     }
     const host = { wallMs: () => node.wallMs, hasFailed: () => false }
     this.#runRounds(node, process, process.node!.scans.page(host, range), (page) => {
+      listing.hadAllReplicas &&= this.#hasAllReplicas(node)
       if (page === undefined) this.#onFailed(listing)
       else this.#readPage(node, listing, page)
     })
+  }
+
+  #hasAllReplicas({ process }: SimulatedNode): boolean {
+    return (
+      process?.node?.dead.length === 0 && !process.overview?.members.some(({ deadForMs }) => deadForMs !== undefined)
+    )
   }
 
   #onFailed(listing: RunningListing): void {
@@ -146,11 +154,12 @@ export class ListingLoad {
       const { key, differs, r, result } = keys[results.length]!
       const onResult = (read: Result | undefined) => {
         if (read === undefined || read.status === 'error' || read.status === 'many') return void this.#onFailed(listing)
+        listing.hadAllReplicas &&= this.#hasAllReplicas(node)
         results.push(read)
         next()
       }
       if (!differs) return void onResult(result)
-      const get = { type: 'get', bucket: listing.bucket.name, key, ...(r && { r }) } as const
+      const get = { type: 'get', bucket: listing.bucket.name, key, ...(r && { r }), widensTo: 'reachable' } as const
       const deadlineMs = node.monotonicMs(timeoutMs)
       if (!node.request((id) => ({ ...get, id, deadlineMs }), onResult)) this.#onFailed(listing)
     }
@@ -159,7 +168,7 @@ export class ListingLoad {
   }
 
   #addPage(listing: RunningListing, { keys, last }: ScannedPage, results: readonly KeyResult[]): void {
-    const { id, bucket, beganAtMs, entries } = listing
+    const { id, bucket, beganAtMs, entries, hadAllReplicas } = listing
     for (const [i, result] of results.entries()) {
       if (result.status !== 'ok') continue
       const values = [...new Set(result.values.flatMap(({ value }) => decodeValue(bucket.rule, value)))]
@@ -168,7 +177,7 @@ export class ListingLoad {
     }
     listing.after = last
     if (last !== undefined) return void this.#world.after(0, () => this.#nextPage(listing))
-    this.listings.push({ id, bucket, beganAtMs, endedAtMs: this.#world.nowMs, entries })
+    this.listings.push({ id, bucket, beganAtMs, endedAtMs: this.#world.nowMs, entries, hadAllReplicas })
     this.#beginLater()
   }
 }

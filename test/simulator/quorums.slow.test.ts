@@ -1,7 +1,15 @@
-import { CoordinatedNode, quorumBugs, withZoneBug } from '@caskade/cluster/testing'
+import {
+  CoordinatedNode,
+  eventualBugs,
+  quorumBugs,
+  smallQuorumBugs,
+  withMultiMasterBug,
+  withZoneBug,
+} from '@caskade/cluster/testing'
 import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { caskadeCluster, clusterOf } from './caskade-cluster.js'
+import { eventualPlan } from './eventual-plans.js'
 import type { Plan } from './plan.js'
 import { quorumPlan } from './quorum-plans.js'
 import { outageAt } from './recopy-plans.js'
@@ -64,4 +72,37 @@ test('a change that is taken back while a node is dead lets no quorum read lack 
 test.for(Object.entries(quorumBugs))('the simulator finds that %s', async ([_, bug]) => {
   const { violations } = await runWith((await withZoneBug(bug)).CoordinatedNode)
   expect(violations.map(({ checker }) => checker)).toContain('stale-reads')
+})
+
+/** Frames are lost while clients write with r = w = 1, without hints or repair. Then the quorums become majorities. */
+function smallQuorumsPlan(): Plan {
+  const plan = stalledChangePlan()
+  const bucket = { name: 'lww', rule: 'lww', n: 3, r: 1, w: 1 } as const
+  const [put] = plan.operations
+  const operations = Array.from({ length: 120 }, (_, number) => ({
+    ...put!,
+    ...{ number, kind: number < 40 ? ('put' as const) : ('get' as const), coordinator: number % 3 },
+    ...{ keys: [`key${number % 40}`], thinkMs: number === 40 ? 7000 : 15 },
+  }))
+  const faults = [
+    { kind: 'partition-full', atMs: 550, durationMs: 700, details: { side: [1] } },
+    { kind: 'quorums-changed', atMs: 5000, durationMs: 1, details: { chosen: 0, n: 3, w: 0, takesBack: false } },
+  ]
+  return { ...plan, nodes: 3, buckets: [bucket], operations, faults, healAtMs: 11_000 }
+}
+
+test.for([
+  ['a change from small quorums', smallQuorumsPlan(), smallQuorumBugs.change],
+  [
+    'listings with small quorums',
+    { ...smallQuorumsPlan(), seed: 1, healAtMs: 4000, hasListings: true },
+    smallQuorumBugs.listing,
+  ],
+  ['eventual writes', eventualPlan(1309), eventualBugs],
+] as const)('a plan of %s has no violation, but finds each of its bugs', async ([_, plan, bugs]) => {
+  expect((await simulationRun(plan, { cluster: caskadeCluster })).violations).toEqual([])
+  for (const [name, bug] of Object.entries(bugs)) {
+    const { CoordinatedNode: Node } = await withMultiMasterBug(bug)
+    expect((await simulationRun(plan, { cluster: () => clusterOf(Node, plan) })).violations, name).not.toEqual([])
+  }
 })

@@ -6,6 +6,7 @@ import { hasCollections, withCollections } from './collection-plans.js'
 import { conditionPlan } from './condition-plans.js'
 import { withLogDamage } from './damage-plans.js'
 import { engineDisk } from './engine-disk.js'
+import { checksEventualWrites, eventualPlan } from './eventual-plans.js'
 import { faultKinds } from './faults/all-faults.js'
 import { grayPlan } from './gray-plans.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
@@ -18,6 +19,7 @@ import { oldCopyPlan, withOldCopy, withWrongClocks } from './rollback-plans.js'
 import { withShapes } from './shape-policy.js'
 import { type RunResult, simulationRun } from './simulation-run.js'
 import { bucketMechanismsPlan, strongMechanismsPlan, withSituations } from './situation-plans.js'
+import { hasSmallQuorums, withSmallQuorums } from './small-quorum-policy.js'
 import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 import { statusPlan, withZones } from './zone-plans.js'
@@ -72,16 +74,20 @@ export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(make
 
 export function planOf(seed: number, options: SeedRunOptions): Plan {
   const { nodes, faults, fidelity, cluster } = options
+  const withQuorums = (plan: Plan): Plan =>
+    cluster === 'caskade' && hasSmallQuorums(seed) ? withSmallQuorums(plan) : plan
+  if (options.ownPlan === 'conditions') return withQuorums(ownPlans.conditions(seed))
   if (options.ownPlan !== undefined) return ownPlans[options.ownPlan](seed)
   const isFree = nodes === undefined && faults === undefined && fidelity === 'model'
   if (isFree && isGray(seed)) return grayPlan(seed)
   if (isFree && checksStatus(seed)) return statusPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 5) return bucketMechanismsPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 6) return strongMechanismsPlan(seed)
-  if (isFree && cluster === 'caskade' && changesQuorums(seed)) return quorumPlan(seed)
+  if (isFree && cluster === 'caskade' && changesQuorums(seed)) return withQuorums(quorumPlan(seed))
+  if (isFree && cluster === 'caskade' && checksEventualWrites(seed)) return eventualPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 17) return oldCopyPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
-  const plan = { ...swarmPlan(seed, options), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
+  const plan = { ...withQuorums(swarmPlan(seed, options)), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
   return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan
 }
 

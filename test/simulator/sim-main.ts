@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { checksEventualWrites } from './eventual-plans.js'
 import { faultKinds } from './faults/all-faults.js'
 import { shrinkPlan } from './plan-shrink.js'
 import { changesQuorums } from './quorum-plans.js'
@@ -16,7 +17,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
   --seeds A..B     seeds to run, default 1..100
   --seed S         one seed
   --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
-                   (gray), zones (zones), a check of status (status) or changes of quorums and lost machines (quorums), or only
+                   (gray), zones (zones), a check of status (status), changes of quorums and lost machines (quorums),
+                   quorums that do not overlap (small) or a check of eventual writes (eventual), or only
                    those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead,
                    and "nesting" one in which nested buckets are also created and deleted
   --trace          with --seed: every frame, fault and event, in order
@@ -90,6 +92,8 @@ const kinds = new Map<string, (seed: number) => boolean>([
   ['zones', (seed) => planOf(seed, options).locations !== undefined],
   ['status', checksStatus],
   ['quorums', changesQuorums],
+  ['small', (seed) => planOf(seed, options).features.includes('small quorums')],
+  ['eventual', checksEventualWrites],
   ['conditions', () => true],
   ['nesting', () => true],
   ['multi-master', (seed) => !hasStrong(seed)],

@@ -8,6 +8,7 @@ import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
 import { ConditionLoad } from './condition-load.js'
+import { hadResponsiveQuorum } from './eventual-plans.js'
 import { diskLost } from './faults/disk.js'
 import { HistoryLoad } from './history-load.js'
 import { IndexLoad } from './index-load.js'
@@ -20,6 +21,7 @@ import { randomStream } from './random-stream.js'
 import { recordsScanned } from './repair-costs.js'
 import { failoverTime, messagesPerOperation, recordBytes } from './request-costs.js'
 import type { Situation } from './situations.js'
+import { hadSmallQuorums } from './small-quorum-policy.js'
 import { StrongLoad } from './strong-load.js'
 import { Trace } from './trace.js'
 import { TransactionLoad } from './transaction-load.js'
@@ -359,10 +361,15 @@ class SimulationRun {
     const world = this.#world
     const isExcused = ({ bucket, key, beganAtMs }: Operation) =>
       beganAtMs < (world.excusedUntilMs.get(`${bucket.name}/${partitionOf(key)}`) ?? 0)
+    const checked = (each: Operation): Operation => {
+      if (isExcused(each)) return { ...each, w: 0, strict: false }
+      if (each.level === 'eventual' && hadResponsiveQuorum(this.#plan, each)) return { ...each, w: each.bucket.w }
+      return each.kind === 'get' && hadSmallQuorums(world, each) ? { ...each, strict: false } : each
+    }
     return {
-      operations: this.#log.operations.map((each) => (isExcused(each) ? { ...each, w: 0, strict: false } : each)),
+      operations: this.#log.operations.map(checked),
       ...after,
-      listings: this.#listings?.listings ?? [],
+      listings: this.#listings?.listings.filter((each) => each.hadAllReplicas || !hadSmallQuorums(world, each)) ?? [],
       topologies: world.topologies,
       changes: world.changes,
       finalTopologies: world.finalTopologies(),

@@ -78,6 +78,8 @@ export class World {
   readonly strongLog = new StrongLog()
   /** By BUCKET/PARTITION: `give-up` says that writes may be lost there, if they began before this time. */
   readonly excusedUntilMs = new Map<string, number>()
+  /** The topologies that were the newest at some time, each with the time at which it became so. */
+  readonly newestTopologies: { readonly atMs: number; readonly topology: Topology }[] = []
   readonly situations: Situations = new Situations(this)
   /** Called with each frame that is sent. */
   onFrame: ((frame: Uint8Array) => void) | undefined
@@ -259,6 +261,7 @@ export class World {
       adopted: (node, topology) => {
         if (topology.epoch > (this.topology?.epoch ?? 0)) {
           this.topology = topology
+          this.newestTopologies.push({ atMs: this.#nowMs, topology })
           this.reached({ type: 'new-epoch' })
         }
         if (this.trace.isLogged) this.trace.log(this.#nowMs, `node ${node.index} adopts epoch ${topology.epoch}`)

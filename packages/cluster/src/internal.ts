@@ -3,6 +3,7 @@
 import { gates } from './port/protocol.js'
 
 export { originOf } from './coordination/bucket-changes.js'
+export { bucketNames } from './coordination/bucket-replicas.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
@@ -16,7 +17,13 @@ export type {
 } from './multi-master/listing/quorum-scan.js'
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
 export { decodeContext } from './multi-master/record/context-format.js'
-export { majority, responsesNeeded } from './multi-master/replication/quorum.js'
+export {
+  conditionalQuorum,
+  majority,
+  mayMissWrites,
+  overlappingQuorum,
+  responsesNeeded,
+} from './multi-master/replication/quorum.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { type DiskSpace, spaceNeededFor } from './placement/space-policy.js'
 export { takeoverFactor } from './placement/takeover.js'

@@ -6,6 +6,7 @@ import { randomStream } from '../random-stream.js'
 import type { SimulatedNode } from '../simulated-node.js'
 import type { World } from '../world.js'
 import { probeWrites } from '../write-probe.js'
+import { eventualWritesChecked } from './eventual-writes.js'
 
 /* An operator's commands about replicas and quorums, with the server's checks. Only `quorum-plans.ts` draws them. */
 
@@ -58,7 +59,13 @@ function command(world: World, view: View, change: TopologyChange, made = (): vo
 }
 
 /** Changes n, r and w of a bucket. If `takesBack` is set, the end of the fault asks for the earlier values again. */
-export const quorumsChanged = defineFault<{ chosen: number; n: number; w: number; takesBack: boolean }>({
+export const quorumsChanged = defineFault<{
+  chosen: number
+  n: number
+  w: number
+  takesBack: boolean
+  isSmall?: boolean
+}>({
   name: 'quorums-changed',
   durationMaxMs: 9000,
   draw: (random) => ({
@@ -75,7 +82,11 @@ export const quorumsChanged = defineFault<{ chosen: number; n: number; w: number
     const { name, ...before } = buckets[index]!
     const n = Math.min(drawn.n, settings.replicas)
     const w = drawn.w % 2 === 0 ? (n >> 1) + 1 : 1 + ((drawn.w >> 1) % n)
-    const isAccepted = command(world, view, { type: 'alterBucket', name, options: { n, w, r: n - w + 1 } })
+    const isAccepted = command(world, view, {
+      type: 'alterBucket',
+      name,
+      options: { n, w, r: drawn.isSmall ? 1 : n - w + 1 },
+    })
     return () => {
       const later = newestView(world)
       if (!isAccepted || !takesBack || later === undefined) return
@@ -223,4 +234,4 @@ export const statusChecked = defineFault<{ node: number }>({
   },
 })
 
-export const quorumFaults = [quorumsChanged, factorChanged, machinesLost, statusChecked]
+export const quorumFaults = [quorumsChanged, factorChanged, machinesLost, statusChecked, eventualWritesChecked]

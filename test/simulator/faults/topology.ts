@@ -160,7 +160,14 @@ export const replicas = defineFault<{ replicas: number; id: string; through: num
 })
 
 /** Gives a bucket any valid n, r and w. Only for plans of `withAlteredBuckets`. */
-export const bucketAltered = defineFault<{ chosen: number; n: number; w: number; id: string; through: number }>({
+export const bucketAltered = defineFault<{
+  chosen: number
+  n: number
+  w: number
+  id: string
+  through: number
+  isSmall?: boolean
+}>({
   name: 'bucket-altered',
   durationMaxMs: 1,
   draw: (random, { nodes }) => ({
@@ -176,7 +183,12 @@ export const bucketAltered = defineFault<{ chosen: number; n: number; w: number;
     if (bucket === undefined) return () => {}
     const n = Math.min(drawn.n, settings!.replicas)
     const w = 1 + (drawn.w % n)
-    change(world, { type: 'alterBucket', name: bucket.name, options: { n, w, r: n - w + 1 } }, id, through)
+    change(
+      world,
+      { type: 'alterBucket', name: bucket.name, options: { n, w, r: drawn.isSmall ? 1 : n - w + 1 } },
+      id,
+      through,
+    )
     return () => {}
   },
 })

@@ -31,6 +31,14 @@ export const bucketsInUse = (topology: Topology): Bucket[] =>
 export const displayNameOf = ({ prefixes }: Topology, { name }: Bucket): string =>
   prefixes?.find(({ multiMaster }) => multiMaster === name)?.prefix ?? name
 
+/** Names buckets by their display names: `the bucket "a"`, `the buckets "a", "b"`, `the default bucket and the bucket "a"`. */
+export function bucketNames(names: readonly string[]): string {
+  const quoted = names.filter((name) => name !== '').map((name) => JSON.stringify(name))
+  const named = `the bucket${quoted.length === 1 ? '' : 's'} ${quoted.join(', ')}`
+  if (!names.includes('')) return named
+  return quoted.length === 0 ? 'the default bucket' : `the default bucket and ${named}`
+}
+
 export const quorumsOf = ({ n, r, w }: Quorums): Quorums => ({ n, r, w })
 
 export const sameQuorums = (a: Quorums, b: Quorums): boolean => a.n === b.n && a.r === b.r && a.w === b.w

@@ -177,7 +177,7 @@ describe('buckets', () => {
     ...[{ n: 1, r: 1, w: 1 }, { r: 3, w: 1 }, { r: 1, w: 3 }, siblings(1), siblings(255), merge('!~')].map(
       (options): Case => [`valid: ${JSON.stringify(options)}`, {}, create(options), created(options)],
     ),
-    ...[{ n: 4, r: 3 }, { r: 4 }, { w: 4 }, { r: 4 }, { r: 0, w: 3 }, { r: 1.5 }].map(
+    ...[{ n: 4, r: 3 }, { r: 4 }, { w: 4 }, { r: 0, w: 3 }, { r: 1.5 }].map(
       (options): Case => [`invalid: ${JSON.stringify(options)}`, {}, create(options), bad('n must be from 1 to 3')],
     ),
     ...[0, 256, 1.5].map((count): Case => [`${count} siblings`, {}, create(siblings(count)), bad('siblingsMax')]),

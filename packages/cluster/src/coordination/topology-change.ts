@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import type { ChangeId, ClientAddresses, Settings, Topology } from '../port/topology.js'
 import { alterBucket, type BucketOptions, createBucket, raiseBuckets, takeBackRaises } from './bucket-changes.js'
-import { displayNameOf, isDeleted } from './bucket-replicas.js'
+import { bucketNames, displayNameOf, isDeleted } from './bucket-replicas.js'
 import { type SetCatalog, setCatalog } from './catalog-change.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
@@ -192,7 +192,7 @@ function checkBucketsFit(topology: Topology, replicas: number): void {
   const advice = isBeingLowered ? 'wait until its change has ended' : 'lower its n, r and w first, or delete it'
   throw new ChangeRefusal(
     'CASKADE_BAD_REQUEST',
-    `the bucket ${JSON.stringify(name)} has n=${bucket.n}, so the replication factor cannot be ${replicas}: ${advice}`,
+    `${bucketNames([name])} has n=${bucket.n}, so the replication factor cannot be ${replicas}: ${advice}`,
   )
 }
 

@@ -138,7 +138,8 @@ function readOf(
   if (session !== undefined) for (const each of session) checkContextKey(each, key)
   const r = request.r === undefined ? readQuorums[level] : checkedInteger('r', request.r, 1, bucket.n)
   const isForUpdate = request.type === 'get' && request.isForUpdate
-  return { client, id, bucket, key, r, session, isForUpdate, deadlineMs }
+  const widensTo = request.type === 'get' ? request.widensTo : undefined
+  return { client, id, bucket, key, r, session, isForUpdate, widensTo, deadlineMs }
 }
 
 function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): ClientWrite {

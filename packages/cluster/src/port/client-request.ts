@@ -1,12 +1,12 @@
 /**
  * Consistency level of a multi-master request: how many replicas must take part.
  *
- * - `quorum` (default): the bucket's r and w, with r + w > n. Hints do not count. A read sees every write that was
+ * - `quorum` (default): the bucket's r and w. Hints do not count. If r + w > n, a read sees every write that was
  *   acknowledged before the read began.
  * - `all`: every replica.
  * - `one`: any one replica.
- * - `eventual`: a sloppy write quorum of the bucket's w, in which a hint on a fallback node counts for its replica. A
- *   read queries any one replica.
+ * - `eventual`: a sloppy write quorum of the bucket's w, in which a hint on a fallback node counts for its replica. If
+ *   fewer nodes respond, it succeeds like `one`. A read queries any one replica.
  * - `session`: the bucket's w. A read returns once it has found every write that `sessionContext` covers.
  */
 export type Level = 'one' | 'quorum' | 'all' | 'eventual' | 'session'
@@ -63,6 +63,11 @@ export interface GetRequest extends Request {
    * majority, and returns `repairedMs`.
    */
   readonly isForUpdate?: boolean | undefined
+  /**
+   * In a bucket whose quorums do not overlap, makes the read ask enough replicas to see every acknowledged write, as far
+   * as they can answer. It waits up to `resendIntervalMs` for `responsive` ones, and until its deadline for `reachable` ones.
+   */
+  readonly widensTo?: 'responsive' | 'reachable' | undefined
 }
 
 export interface GetManyRequest extends Request {

@@ -1,5 +1,6 @@
 import { originOf } from '../coordination/bucket-changes.js'
 import { bucketsInUse, displayNameOf, needsGiveUp, quorumsOf, servedBy } from '../coordination/bucket-replicas.js'
+import { conditionalQuorum } from '../multi-master/replication/quorum.js'
 import type { MemberNumber } from '../port/identity.js'
 import { type Bucket, completeReplicasOf, type Move, type Quorums, type Topology } from '../port/topology.js'
 import { moveBlockers } from './move-blockers.js'
@@ -8,6 +9,8 @@ interface BucketAvailability {
   /** Number of partitions in which too few replicas are alive for a quorum read (or, in `unwritable`, a write). */
   readonly unreadable: number
   readonly unwritable: number
+  /** Number of further partitions, in which only conditional writes fail, because they need a majority. Absent if 0. */
+  readonly withoutMajority?: number
   /** The lowest number of live replicas of any key. */
   readonly fewestCopies: number
   /** The dead replicas of the unreadable and unwritable partitions. */
@@ -79,19 +82,22 @@ function availabilityOf(
   const isDead = (member: MemberNumber): boolean => dead.includes(member)
   const isAlive = (member: MemberNumber): boolean => !isDead(member)
   const deadReplicas = new Set<MemberNumber>()
-  let [unreadable, unwritable, fewestCopies] = [0, 0, bucket.n]
+  const conditional = { ...bucket, w: conditionalQuorum(bucket) }
+  let [unreadable, unwritable, withoutMajority, fewestCopies] = [0, 0, 0, bucket.n]
   for (const { replicas, move, count } of groups) {
     const complete = replicas.slice(0, completeReplicasOf(bucket))
     fewestCopies = Math.min(fewestCopies, complete.filter(isAlive).length)
     const { reads, writes } = servedBy(bucket, replicas, move, isAlive)
     if (!reads) unreadable += count
     if (!writes) unwritable += count
+    if (reads && writes && !servedBy(conditional, replicas, move, isAlive).writes) withoutMajority += count
     for (const each of reads && writes ? [] : [replicas, move?.to ?? []])
       for (const member of each.slice(0, bucket.n).filter(isDead)) deadReplicas.add(member)
   }
   return {
     unreadable,
     unwritable,
+    ...(withoutMajority > 0 && { withoutMajority }),
     fewestCopies,
     deadReplicas: [...deadReplicas].sort((a, b) => a - b),
     needsGiveUp: groups.some(({ replicas }) => needsGiveUp(topology, bucket, replicas, isDead)),

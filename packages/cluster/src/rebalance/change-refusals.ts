@@ -1,4 +1,4 @@
-import { bucketsInUse, displayNameOf, sameQuorums } from '../coordination/bucket-replicas.js'
+import { bucketNames, bucketsInUse, displayNameOf, sameQuorums } from '../coordination/bucket-replicas.js'
 import { desiredReplicas } from '../coordination/two-nodes.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Topology } from '../port/topology.js'
@@ -28,8 +28,7 @@ export function departureRefusal(
   if (departing.length === 0) return undefined
   const { irreplaceable: members, buckets } = moveBlockers(next, dead)
   if (!members.some((member) => departing.includes(member))) return undefined
-  const names = buckets.map((name) => JSON.stringify(name)).join(', ')
-  const where = buckets.length === 0 ? 'strong partitions' : `the bucket${buckets.length === 1 ? '' : 's'} ${names}`
+  const where = buckets.length === 0 ? 'strong partitions' : bucketNames(buckets)
   return (
     `${areDead(members)}, and may have the only copies of writes in ${where}: start ${pronounOf(members)}, ` +
     `or see what is lost with "caskade node give-up ${dead.join(' ')}"`
@@ -68,7 +67,7 @@ export function quorumsRefusal(before: Topology, next: Topology, dead: readonly 
     const old = before.buckets.find(({ number }) => number === bucket.number)
     if (bucket.change === undefined || old === undefined || sameQuorums(bucket.change, old.change ?? old)) continue
     const name = displayNameOf(next, bucket)
-    const subject = `the bucket ${JSON.stringify(name)}`
+    const subject = bucketNames([name])
     const refusal = waitRefusal(subject, next, dead)
     if (refusal !== undefined) return refusal
     const { n, r, w, deadReplicas } = bucketOverviews(next, dead).find((each) => each.name === name)!

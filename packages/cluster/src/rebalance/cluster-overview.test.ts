@@ -181,3 +181,17 @@ test('a status of re-replication is shown for a member that is dead, unfit or ou
     undefined,
   ])
 })
+
+test.each([
+  [bucketOf(3, 1, 1), 1],
+  [bucketOf(5, 1, 1), 2],
+  [bucketOf(5, 2, 2), 1],
+])('conditional writes and read repair limit the nodes that may stop under %j', (bucket, spareNodes) => {
+  expect(overview(sketch({ rows: ['1:12345'], voters: '12345', buckets: [bucket] })).spareNodes).toBe(spareNodes)
+})
+
+test('a bucket with small quorums counts the partitions in which only conditional writes fail', () => {
+  const topology = sketch({ rows: ['1:12345'], voters: '12345', buckets: [bucketOf(3, 1, 1)] })
+  expect(overview(topology, [2]).buckets![0]).not.toHaveProperty('withoutMajority')
+  expect(overview(topology, [2, 3]).buckets).toMatchObject([{ unreadable: 0, unwritable: 0, withoutMajority: 1 }])
+})

@@ -1,5 +1,6 @@
 import { bucketsInUse } from '../coordination/bucket-replicas.js'
 import { desiredReplicas, type NodePair, pairOf } from '../coordination/two-nodes.js'
+import { conditionalQuorum, responsesNeeded } from '../multi-master/replication/quorum.js'
 import { lowerTolerance, type Tolerance, toleranceOf } from '../placement/failure-domains.js'
 import { countLeaders } from '../placement/leader-policy.js'
 import { isFit } from '../port/fitness.js'
@@ -173,9 +174,14 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
   // replicas need a majority by themselves.
   for (const [partition, wanted] of desiredReplicas(topology).entries())
     if (wanted.length < (rows[partition]?.at(-1)?.owners.length ?? 0)) need(wanted, majorityOf(wanted))
-  // During a move, a multi-master write needs a quorum of both the old and the new replicas.
+  // During a move, a multi-master write needs a quorum of both the old and the new replicas. Conditional writes need
+  // a majority, however small the bucket's quorums are.
   for (const owners of buckets.length === 0 ? [] : [...claim, ...moves.map(({ to }) => to)])
-    for (const { n, r, w } of buckets) need(owners.slice(0, n), Math.max(r, w))
+    for (const bucket of buckets)
+      need(
+        owners.slice(0, bucket.n),
+        Math.max(responsesNeeded(bucket.n, bucket.r), bucket.w, conditionalQuorum(bucket)),
+      )
   return tolerance
 }
 

@@ -7,3 +7,23 @@ export const quorumBugs = {
     '(n - w)',
   ),
 }
+
+/** Deliberate bugs in `eventual` writes. */
+export const eventualBugs = {
+  'an eventual write does not wait for reachable nodes': inFile('minter.js')(
+    'if (missing === 0)',
+    'return 1; if (false)',
+  ),
+  'an eventual write waits for unreachable nodes': inFile('minter.js')('missing, w) ? w : 1', 'missing, w) ? w : w'),
+}
+
+/** Deliberate bugs in buckets whose quorums do not overlap. */
+export const smallQuorumBugs = {
+  listing: { 'differing keys are read at r replicas': inFile('request-intake.js')('request.widensTo', 'undefined') },
+  change: {
+    'a change to overlapping quorums copies nothing': inFile('bucket-changes.js')(
+      'return restartMoves({ ...topology, buckets })',
+      'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
+    ),
+  },
+}

@@ -13,8 +13,9 @@ export function answersNeeded({ n, r, w }: Bucket, level: Level): { r: number; w
       return { r, w, strict: true }
     case 'all':
       return { r: n, w: n, strict: true }
+    // It waits for w nodes only while that many respond, which a client cannot know.
     case 'eventual':
-      return { r: 1, w, strict: false }
+      return { r: 1, w: 1, strict: false }
     // The `session-reads` checker verifies the guarantee of session reads. Session writes behave as at `quorum`.
     case 'session':
       return { r: 1, w, strict: true }

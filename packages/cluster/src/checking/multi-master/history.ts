@@ -7,7 +7,7 @@ export interface Bucket {
   readonly name: string
   readonly rule: Rule
   /**
-   * Whether the bucket's quorums change during the run. Read quorums still overlap write quorums, but two write quorums
+   * Whether the bucket's quorums change during the run. Strict reads still overlap write quorums, but two write quorums
    * may not overlap.
    */
   readonly isAltered?: boolean
@@ -83,6 +83,8 @@ export interface Listing {
   readonly bucket: Bucket
   readonly beganAtMs: number
   readonly endedAtMs: number
+  /** Whether all replicas were reachable. The listing must then see every quorum write, even if r + w <= n. */
+  readonly hadAllReplicas?: boolean
   /** The listed keys in order, each with what a get would report. */
   readonly entries: readonly Pick<Operation, 'key' | 'values' | 'timestampMs'>[]
 }

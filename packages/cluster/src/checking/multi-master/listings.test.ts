@@ -37,3 +37,13 @@ test.each([
   expect(violations).toMatchObject(involved.map((operations) => ({ checker: 'listings', operations })))
   expect(counts.listings).toBe(2)
 })
+
+test('with small quorums, a listing may miss a write only if a replica was unreachable', () => {
+  const bucket = { ...history.operations[0]!.bucket, r: 1, w: 1 }
+  const operations = [{ ...history.operations[0]!, bucket, w: 1 }]
+  const violationsOf = (hadAllReplicas: boolean) => {
+    const listings = [{ id: 9, bucket, beganAtMs: 6000, endedAtMs: 7000, entries: [], hadAllReplicas }]
+    return check({ ...history, operations, listings }).violations.length
+  }
+  expect([violationsOf(true), violationsOf(false)]).toEqual([1, 0])
+})

@@ -21,7 +21,8 @@ export const listings: Checker = (history) => {
 }
 
 /** Returns one read for each key that was listed or written. It finds nothing if the listing lacks the key. */
-function readsOf({ id, bucket, beganAtMs, endedAtMs, entries }: Listing, writes: readonly Operation[]): Operation[] {
+function readsOf(listing: Listing, writes: readonly Operation[]): Operation[] {
+  const { id, bucket, beganAtMs, endedAtMs, entries, hadAllReplicas } = listing
   const written = writes.filter((each) => each.bucket.name === bucket.name)
   return [...new Set([...written, ...entries].map(({ key }) => key))].map((key) => ({
     id,
@@ -31,6 +32,7 @@ function readsOf({ id, bucket, beganAtMs, endedAtMs, entries }: Listing, writes:
     key,
     level: 'quorum',
     ...answersNeeded(bucket, 'quorum'),
+    r: Math.max(bucket.r, hadAllReplicas ? bucket.n - bucket.w + 1 : 1),
     value: '',
     seen: [],
     expiresAtMs: Number.POSITIVE_INFINITY,

@@ -291,6 +291,30 @@ describe('a quorum scan', () => {
     ])
   })
 
+  test.each([
+    [{ r: 1, w: 1 }, 'a? b?', ['1 scan 0', '2 compare 0', '3 compare 0']],
+    [{ r: 1, w: 2 }, 'b', ['1 scan 0', '2 compare 0']],
+    [
+      { r: 2, w: 2, change: { n: 3, r: 2, w: 2, ownersMin: 3, copiesMin: 1 } },
+      'a? b?',
+      ['1 scan 0', '2 compare 0', '3 compare 0'],
+    ],
+  ])('with %j asks enough replicas to see each write', (quorums, page, rounds) => {
+    const cluster = new Cluster({}, quorums).put('a', two, [3]).put('b').put('b', deleted, [3])
+    expect([cluster.page({ partitions: [0] }), cluster.rounds]).toEqual([page, rounds])
+  })
+
+  test('with r = w = 1 goes on without dead, unreachable and damaged replicas, but not without a slow one', () => {
+    const cluster = new Cluster({}, { r: 1, w: 1 }).put('a')
+    cluster.rigs[2]!.watermarks.incomplete.add(0)
+    expect(cluster.page()).toBe('a')
+    cluster.silent.add(3)
+    expect(cluster.page()).toBeUndefined()
+    cluster.rigs[1]!.unreachable.add(3)
+    cluster.rigs[1]!.verdicts.set(2, 'dead')
+    expect([cluster.page(), cluster.rounds]).toEqual(['a', ['1 scan 0,1']])
+  })
+
   test('during a move scans an old replica, and meets the read quorums of the new replicas too', () => {
     const cluster = new Cluster({ moves: [{ partition: 0, to: [3, 4, 5], phase: 'readOld' }] }).put('a', two, [1, 2, 3])
     expect(cluster.page({ partitions: [0] }, 4)).toBe('a?')

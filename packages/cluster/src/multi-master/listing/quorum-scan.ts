@@ -3,9 +3,17 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { resultOfRead } from '../replication/key-result.js'
-import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
-import { countBits, intersectsReadQuorums, isQuorum, majority, responsesNeeded } from '../replication/quorum.js'
-import { bitOf, type Route, type RoutingTable } from '../replication/route.js'
+import { isAlive, isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import {
+  countBits,
+  intersectsReadQuorums,
+  isQuorum,
+  majority,
+  mayMissWrites,
+  overlappingQuorum,
+  responsesNeeded,
+} from '../replication/quorum.js'
+import { bitOf, maskOf, type Route, type RoutingTable } from '../replication/route.js'
 import { clientKeyOf, partitionOf, storedKey } from '../replication/stored-key.js'
 import {
   type CompareRequest,
@@ -47,7 +55,8 @@ export interface QuorumScanHost {
 export interface ScannedKey {
   readonly key: Uint8Array
   /**
-   * Whether the replicas disagree, so that the caller must read the key at a quorum. If false, a quorum agrees that the
+   * Whether the replicas disagree, so that the caller must read the key at a quorum, widened to the reachable
+   * replicas. If false, a quorum agrees that the
    * key has a value.
    */
   readonly differs: boolean
@@ -94,6 +103,8 @@ interface PartitionProgress {
   readonly route: Route
   queried: number
   responded: number
+  /** Those that answered that they cannot read the partition. */
+  refused: number
 }
 
 const comparePositions = (a: Position, b: Position): number => a.partition - b.partition || compareBytes(a.key, b.key)
@@ -103,8 +114,9 @@ const comparePositions = (a: Position, b: Position): number => a.partition - b.p
  * `BucketScans` creates one instance per page.
  *
  * As in a digest read, one replica of each partition returns its records, and further replicas compare their own
- * against the hashes until a read quorum has responded. The scan repairs nothing: it flags differing keys for the
- * caller to read.
+ * against the hashes until a read quorum has responded. If the bucket's quorums do not overlap, it goes on until the
+ * replicas have every acknowledged write, or no other is reachable. The scan repairs nothing: it flags differing keys
+ * for the caller to read.
  */
 export class QuorumScan {
   readonly #deps: MultiMasterDeps
@@ -138,7 +150,12 @@ export class QuorumScan {
       lt: lt && scanKeyText(lt),
     }
     for (const partition of range.partitions)
-      this.#progress.set(partition, { route: deps.routes.route(partition, this.#bucket.n), queried: 0, responded: 0 })
+      this.#progress.set(partition, {
+        route: deps.routes.route(partition, this.#bucket.n),
+        queried: 0,
+        responded: 0,
+        refused: 0,
+      })
   }
 
   /** Runs the scan. Returns the page, or `undefined` if too few replicas responded. */
@@ -151,17 +168,30 @@ export class QuorumScan {
     if (!isScanned) return undefined
     this.#records = this.#records.sort((a, b) => a.partition - b.partition).filter((each) => this.#isInPage(each))
     yield* this.#queryUntil(
-      (progress) => this.#range.queriesAll !== true && this.#hasQuorum(progress),
-      ({ route }) => route.membersMask,
+      (progress) => this.#range.queriesAll !== true && this.#isComplete(progress),
+      ({ route }) => (mayMissWrites(this.#bucket) ? this.#reachableIn(route) : route.membersMask),
       (member, partitions) => this.#compare(member, partitions),
     )
-    return this.#partitionsInPage.every((progress) => this.#hasQuorum(progress)) ? this.#page() : undefined
+    return this.#partitionsInPage.every((progress) => this.#isComplete(progress)) ? this.#page() : undefined
   }
 
   /** The partitions up to and including the one in which the page of results currently ends. */
   get #partitionsInPage(): PartitionProgress[] {
     const lastPartition = this.#last?.partition ?? Number.POSITIVE_INFINITY
     return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
+  }
+
+  /** Whether enough replicas have responded. A slow one is never left out if it may have a write's only copy. */
+  #isComplete(progress: PartitionProgress): boolean {
+    const { route, responded, refused } = progress
+    if (!this.#hasQuorum(progress)) return false
+    if (!mayMissWrites(this.#bucket) || isQuorum(route.readSets, responded, overlappingQuorum(this.#bucket)))
+      return true
+    return (route.readSets[0]! & this.#reachableIn(route) & ~(responded | refused)) === 0
+  }
+
+  #reachableIn(route: Route): number {
+    return maskOf(route, (member) => isReachable(this.#deps, member))
   }
 
   /**
@@ -262,9 +292,9 @@ export class QuorumScan {
     const end = last === undefined ? undefined : this.#positionOf(last)
     if (end !== undefined && this.#isInPage(end)) this.#last = end
     const partitions = new Set(queried.filter((partition) => !refused.includes(partition)))
-    for (const partition of partitions) {
+    for (const partition of queried) {
       const progress = this.#progress.get(partition)!
-      progress.responded |= bitOf(progress.route, member)
+      progress[partitions.has(partition) ? 'responded' : 'refused'] |= bitOf(progress.route, member)
     }
     return partitions
   }

@@ -1,5 +1,5 @@
 import type { Now } from '../../port/now.js'
-import type { Bucket } from '../../port/topology.js'
+import { areSmall, type Bucket } from '../../port/topology.js'
 import { type ClientWrite, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { resultOfWrite, writeError } from './key-result.js'
 import type { Messenger } from './messenger.js'
@@ -45,6 +45,14 @@ const finalStatuses: ReadonlySet<number> = new Set([
   replyStatus.tooLarge,
   replyStatus.tooManySiblings,
 ])
+
+/**
+ * Whether a replica mints this write of its own client itself, so that the write depends on no particular other node.
+ * That holds for `eventual` writes, and for those that need only one replica of a bucket whose quorums do not overlap.
+ * A condition is still checked at the usual minter, which sees the competing writes first.
+ */
+const isMintedLocally = ({ sloppy, w, ifVersion, conditional }: ClientWrite, bucket: Bucket): boolean =>
+  sloppy || (areSmall(bucket) && (w || bucket.w) === 1 && ifVersion < 0 && conditional === undefined)
 
 /**
  * Forwards each client write from this node to one replica, whose `Minter` assigns the dot and replicates the write
@@ -97,7 +105,7 @@ export class Forwarder {
     const route = routes.writeRoute(partition, bucket)
     if (route.replicaEpoch !== request.replicaEpoch) request.tried = 0
     request.replicaEpoch = route.replicaEpoch
-    const index = now.monotonicMs < deadlineMs ? this.#bestMinter(request, route) : -1
+    const index = now.monotonicMs < deadlineMs ? this.#bestMinter(request, bucket, route) : -1
     if (index < 0) {
       this.#waitOrFail(request, now)
       return
@@ -117,16 +125,14 @@ export class Forwarder {
    * Chooses the replica that should coordinate the write: the first untried candidate that is responsive, or else at
    * least reachable. Returns its index in `members`, or -1 if there is none.
    */
-  #bestMinter({ tried, write }: ForwardedWrite, { members, minters }: Route): number {
+  #bestMinter({ tried, write }: ForwardedWrite, bucket: Bucket, { members, minters }: Route): number {
     const { peers, self } = this.#deps
     let best = -1
     let lowestLevel: number = suspicion.dead
     for (const index of minters) {
       if (tried & (1 << index)) continue
       const isSelf = members[index] === self
-      // If this node is a replica, it coordinates its own clients' sloppy-quorum (`eventual`) writes, so that they
-      // depend on no particular other node.
-      if (isSelf && write.sloppy) return index
+      if (isSelf && isMintedLocally(write, bucket)) return index
       const level = isSelf || lowestLevel === suspicion.none ? suspicion.none : peers.suspicionOf(members[index]!)
       if (level >= lowestLevel || (level === suspicion.unresponsive && peers.isUnreachable(peers.of(members[index]!)!)))
         continue

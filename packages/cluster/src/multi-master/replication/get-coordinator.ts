@@ -1,3 +1,4 @@
+import type { GetRequest } from '../../port/client-request.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { KeyResult } from '../../port/result.js'
@@ -8,12 +9,18 @@ import { sameBytes } from '../record/merge-records.js'
 import { purgedValues, type RepairedRecord, withoutPurgedValues } from '../record/purged-values.js'
 import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
-import type { MultiMasterDeps } from './multi-master-deps.js'
-import { suspicion } from './peers.js'
-import { conditionalQuorum, intersectsReadQuorums, isQuorum, responsesNeeded } from './quorum.js'
+import { isReachable, isResponsive, type MultiMasterDeps } from './multi-master-deps.js'
+import {
+  conditionalQuorum,
+  intersectsReadQuorums,
+  isQuorum,
+  mayMissWrites,
+  overlappingQuorum,
+  responsesNeeded,
+} from './quorum.js'
 import { isTopologyMismatch, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
-import { bitOf, type Route } from './route.js'
+import { bitOf, maskOf, type Route } from './route.js'
 import { partitionOf } from './stored-key.js'
 
 /** A validated client request to read one key. */
@@ -32,6 +39,7 @@ export interface ClientRead {
   readonly session: readonly Context[] | undefined
   /** See `GetRequest.isForUpdate`. */
   readonly isForUpdate?: boolean | undefined
+  readonly widensTo?: GetRequest['widensTo']
   readonly deadlineMs: number
 }
 
@@ -43,6 +51,8 @@ interface PendingRead extends PendingRequest {
   readonly r: number
   /** The read ends when fewer than this many replicas lack its result, so that a later read of this many finds it. */
   readonly laterR: number
+  /** As in `read`, but `undefined` if the bucket's quorums overlap. */
+  readonly widensTo: ClientRead['widensTo']
   readonly beganAtMs: number
   readonly avoided: number
   queried: number
@@ -54,6 +64,8 @@ interface PendingRead extends PendingRequest {
   responded: number
   /** Replicas that were queried, but cannot currently serve the read. */
   failed: number
+  /** Those of `failed` that had another topology. */
+  mismatched: number
   /** Replicas that rejected the read repair for lack of disk space or file descriptors. */
   unwritable: number
   /** The merge of all records received so far. */
@@ -129,12 +141,14 @@ export class GetCoordinator {
       bucket,
       r,
       laterR: read.isForUpdate ? bucket.n - rMin + 1 : r,
+      widensTo: read.widensTo !== undefined && mayMissWrites(bucket) ? read.widensTo : undefined,
       beganAtMs: now.monotonicMs,
       avoided,
       queried: avoided,
       queriedFirst: 0,
       responded: 0,
       failed: avoided,
+      mismatched: 0,
       unwritable: 0,
       merged: undefined,
       holders: 0,
@@ -149,7 +163,8 @@ export class GetCoordinator {
     }
     this.table.add(request)
     if (isDisputed) this.#sendTo(request, unqueried(request))
-    else this.#queryEnough(request)
+    else if (request.widensTo !== undefined) this.#sendTo(request, this.#awaitedByWidening(request, now))
+    this.#queryEnough(request)
     request.queriedFirst = request.queried & ~avoided
     this.#scheduleHedge(request, now)
     this.#check(request, now)
@@ -308,7 +323,10 @@ export class GetCoordinator {
       this.#meanLatencyMs += (now.monotonicMs - request.beganAtMs - this.#meanLatencyMs) / 16
       this.#deps.peers.of(from)?.recordLatency(now.monotonicMs - request.beganAtMs)
     }
-    if (isTopologyMismatch(status)) this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
+    if (isTopologyMismatch(status)) {
+      request.mismatched |= bit
+      this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
+    }
     request.repairedMs = Math.max(request.repairedMs, repairedMs)
     this.#recordResponse(request, bit, status, record, this.#deps.handshake.provenMs(from, repairedMs) ?? 0)
     if (status !== replyStatus.ok && !request.isRepairing) this.#queryEnough(request)
@@ -328,6 +346,7 @@ export class GetCoordinator {
         return
       }
       if (!hasEnoughResponses(request, request.responded) || this.#awaitsDispute(request, now)) return
+      if (request.widensTo !== undefined && this.#awaitedByWidening(request, now) !== 0) return
       if (read.session !== undefined && !coversSession(request.merged, read.session, this.#sessionMs(request))) {
         this.#queryBest(request)
         this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
@@ -349,12 +368,19 @@ export class GetCoordinator {
 
   /** Whether the repetition of a disputed read should wait for more replicas, which it does until the first resend. */
   #awaitsDispute({ responses, route, responded, failed, beganAtMs }: PendingRead, now: Now): boolean {
-    const { config, peers, self } = this.#deps
-    if (responses === undefined || now.monotonicMs >= beganAtMs + config.resendIntervalMs) return false
+    if (responses === undefined || now.monotonicMs >= beganAtMs + this.#deps.config.resendIntervalMs) return false
     const missing = route.readSets[0]! & ~(responded | failed)
-    return route.members.some(
-      (each, i) => missing & (1 << i) && (each === self || peers.suspicionOf(each) === suspicion.none),
-    )
+    return (missing & maskOf(route, (each) => isResponsive(this.#deps, each))) !== 0
+  }
+
+  /** Returns the replicas for which a read with `widensTo` still waits. */
+  #awaitedByWidening(request: PendingRead, now: Now): number {
+    const { route, responded, widensTo } = request
+    if (isQuorum(route.readSets, responded, overlappingQuorum(request.bucket))) return 0
+    if (widensTo === 'responsive' && now.monotonicMs >= request.beganAtMs + this.#deps.config.resendIntervalMs) return 0
+    const mayAnswer = widensTo === 'responsive' ? isResponsive : isReachable
+    const missing = route.readSets[0]! & ~responded & (~request.failed | request.mismatched)
+    return missing & maskOf(route, (each) => mayAnswer(this.#deps, each))
   }
 
   /**
@@ -427,9 +453,14 @@ export class GetCoordinator {
   #hedge(request: PendingRead, now: Now): void {
     const { route, read } = request
     this.hedges++
-    for (const [i, member] of route.members.entries())
-      if (request.queriedFirst & (1 << i))
-        this.#deps.peers.of(member)?.recordLatency(4 * (now.monotonicMs - request.beganAtMs))
+    const waitedMs = now.monotonicMs - request.beganAtMs
+    for (const [i, member] of route.members.entries()) {
+      const peer = request.queriedFirst & (1 << i) ? this.#deps.peers.of(member) : undefined
+      peer?.recordLatency(4 * waitedMs)
+      // Otherwise each widened read would wait for it again, until the failure detector notices.
+      if (request.widensTo !== undefined && waitedMs >= this.#deps.config.resendIntervalMs)
+        peer?.onTimeout(request.beganAtMs)
+    }
     if (request.isRepairing) this.#sendTo(request, route.membersMask & ~request.holders)
     else if (unqueried(request) !== 0) this.#queryBest(request)
     // A session read queries all replicas again, because they may have received the session's writes by now.

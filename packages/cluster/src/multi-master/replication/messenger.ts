@@ -30,6 +30,7 @@ export class Messenger {
   readonly #deps: MultiMasterDeps
   readonly #epoch: MintingEpoch
   #nextPingAtMs = 0
+  #probedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: MultiMasterDeps, epoch: MintingEpoch) {
     this.#deps = deps
@@ -96,6 +97,17 @@ export class Messenger {
       if (peer.isUnresponsive && peers.suspicionOf(peer.member) !== suspicion.dead)
         this.#end(this.#begin(peer.member, messageType.ping, 0, 0))
     }
+  }
+
+  /** Pings all responsive peers, at most once per resend interval. Returns the time at which they were pinged. */
+  probeAll(now: Now): number {
+    const { peers, config } = this.#deps
+    if (now.monotonicMs < this.#probedAtMs + config.resendIntervalMs) return this.#probedAtMs
+    this.#probedAtMs = now.monotonicMs
+    for (const peer of peers.all)
+      if (peer !== undefined && peer.member !== this.#deps.self && peers.suspicionOf(peer.member) === suspicion.none)
+        this.#end(this.#begin(peer.member, messageType.ping, 0, 0))
+    return this.#probedAtMs
   }
 
   #reply(

@@ -15,13 +15,13 @@ import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
 import { resultOfWrite, writeError } from './key-result.js'
 import type { Messenger } from './messenger.js'
-import type { MultiMasterDeps } from './multi-master-deps.js'
+import { isResponsive, type MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
 import { canReachQuorum, conditionalQuorum, isQuorum } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
-import { bitOf, type Route } from './route.js'
+import { bitOf, maskOf, type Route } from './route.js'
 import { bucketOfKey } from './stored-key.js'
 
 /**
@@ -45,6 +45,8 @@ interface MintedWrite extends PendingRequest {
   /** The merge of the records that replicas kept instead of `record`, because their timestamps are later. */
   laterRecord: Uint8Array | undefined
   sentAtMs: number
+  /** When all peers were pinged because this sloppy write is overdue, or Infinity if they were not. */
+  probedAtMs: number
   /** The LSN that must be durable before this node counts its own acknowledgement, or Infinity if none is pending. */
   localLsn: number
   acks: number
@@ -54,7 +56,7 @@ interface MintedWrite extends PendingRequest {
   hinted: number
   /**
    * For each non-replica node that was sent a hint (sloppy quorum), the index in `route.members` of the replica that it
-   * stands in for.
+   * stands in for, or -1 if it has refused the hint.
    */
   fallbacks: Map<MemberNumber, number> | undefined
 }
@@ -69,8 +71,9 @@ const writeQuorum = ({ w, conditional }: ClientWrite, bucket: Bucket): number =>
  * timestamp on top of the local record, and sends the record to all other replicas. Writes come from the `Forwarder` of
  * this or another node.
  *
- * It responds when w replicas have the record durably, in both the old and the new replica set during a move. Replicas
- * that do not acknowledge get a hint. Once a write is minted, its result is either success or UNCERTAIN.
+ * It responds when w replicas have the record durably, in both the old and the new replica set during a move. A sloppy
+ * write also counts fallbacks, and needs only one replica if fewer than w nodes respond. Replicas that do not
+ * acknowledge get a hint. Once a write is minted, its result is either success or UNCERTAIN.
  */
 export class Minter {
   readonly table: RequestTable<MintedWrite>
@@ -140,7 +143,8 @@ export class Minter {
     if (!this.#mayMint(route)) return replyStatus.stale
     if (!write.tombstone && this.#deps.store.refusesValues) return replyStatus.diskFull
     if (!this.#freeSlot()) return replyStatus.overloaded
-    if (!this.#areEnoughAlive(route, writeQuorum(write, bucket), write.sloppy)) return replyStatus.unavailable
+    if (!this.#areEnoughAlive(route, write.sloppy ? 1 : writeQuorum(write, bucket), write.sloppy))
+      return replyStatus.unavailable
     if (write.conditional !== undefined && !this.#acceptsStamp(write.conditional.stampMs)) return replyStatus.condition
     const status = local.mint(partition, key, write, bucket, now.wallMs)
     if (status !== replyStatus.ok) return status
@@ -161,6 +165,7 @@ export class Minter {
       phase: 'first',
       laterRecord: undefined,
       sentAtMs: now.monotonicMs,
+      probedAtMs: Number.POSITIVE_INFINITY,
       localLsn: Number.POSITIVE_INFINITY,
       acks: 0,
       failed: 0,
@@ -216,6 +221,7 @@ export class Minter {
     this.table.add(request)
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
     request.sentAtMs = now.monotonicMs
+    request.probedAtMs = Number.POSITIVE_INFINITY
     request.localLsn = isStoredLocally ? local.lsnOf(request.partition, request.key) : Number.POSITIVE_INFINITY
     request.acks = request.hinted = 0
     request.fallbacks = undefined
@@ -230,7 +236,8 @@ export class Minter {
     request.failed = 0
     if (request.fallbacks !== undefined)
       for (const [fallback, index] of request.fallbacks)
-        if (!(request.acks & (1 << index))) this.#messenger.replicate(fallback, request, request.record, members[index])
+        if (index >= 0 && !(request.acks & (1 << index)))
+          this.#messenger.replicate(fallback, request, request.record, members[index])
     for (let index = 0; index < members.length; index++) {
       const member = members[index]!
       if (member === self || request.acks & (1 << index)) continue
@@ -278,7 +285,8 @@ export class Minter {
     } else {
       // Do not count `overloaded` as a failed replica. The replica rejects new writes whose timestamp is too old (up to
       // its `fencedMs`), but will accept this record when it is delivered as a hint.
-      if (status !== replyStatus.overloaded && !request.write.sloppy) request.failed |= 1 << index
+      if (request.fallbacks?.has(from)) request.fallbacks.set(from, -1)
+      else if (status !== replyStatus.overloaded) request.failed |= 1 << index
       this.#handOff(request, index)
     }
     this.#check(request, now)
@@ -297,16 +305,43 @@ export class Minter {
 
   #check(request: MintedWrite, now: Now): void {
     const { route, acks } = request
-    const w = writeQuorum(request.write, request.bucket)
     if (request.phase !== 'answered') {
-      if (now.monotonicMs >= request.deadlineMs || !canReachQuorum(route.writeSets, request.failed, w))
-        this.#end(request)
+      const w = this.#acksNeeded(request)
+      const failed = request.write.sloppy ? 0 : request.failed
+      if (now.monotonicMs >= request.deadlineMs || !canReachQuorum(route.writeSets, failed, w)) this.#end(request)
       else if (!isQuorum(route.writeSets, acks, w) || !isQuorum(route.retainedSets, acks, 1)) return
       else if (request.laterRecord !== undefined && request.phase === 'first') this.#remint(request, now)
       else this.#acknowledge(request, now)
     }
     if (request.phase === 'answered' && (request.acks | request.hinted) === route.membersMask)
       this.table.remove(request)
+  }
+
+  /** Returns the write quorum. That of a sloppy write is 1 while too few nodes are responsive and can store the record. */
+  #acksNeeded({ write, bucket, route, acks, failed, fallbacks }: MintedWrite): number {
+    const w = writeQuorum(write, bucket)
+    if (!write.sloppy || isQuorum(route.writeSets, acks, w)) return w
+    const mayAnswer = (member: MemberNumber): boolean => isResponsive(this.#deps, member)
+    let missing = (failed | maskOf(route, (member) => !mayAnswer(member))) & ~acks
+    if (missing === 0) return w
+    for (const [fallback, index] of fallbacks ?? []) if (index >= 0 && mayAnswer(fallback)) missing &= ~(1 << index)
+    // The next resend gives each unused fallback one of the missing replicas.
+    for (const each of route.fallbacks)
+      if (each !== this.#deps.self && !fallbacks?.has(each) && mayAnswer(each)) missing &= missing - 1
+    return canReachQuorum(route.writeSets, missing, w) ? w : 1
+  }
+
+  /**
+   * Finds the silent nodes for an overdue sloppy write. Trying the fallbacks one after the other would take too long on
+   * an isolated node of a large cluster, so all are pinged at once.
+   */
+  #probe(request: MintedWrite, now: Now): void {
+    const { peers, config, self } = this.#deps
+    if (now.monotonicMs >= request.probedAtMs + config.resendIntervalMs) {
+      for (const member of [...request.route.members, ...request.route.fallbacks])
+        if (member !== self) peers.of(member)?.onTimeout(request.probedAtMs)
+    } else if (request.probedAtMs !== Number.POSITIVE_INFINITY) return
+    request.probedAtMs = this.#messenger.probeAll(now)
   }
 
   /**
@@ -395,7 +430,9 @@ export class Minter {
       if (request.phase === 'answered' || now.monotonicMs >= request.deadlineMs) this.#end(request)
       else {
         this.table.wakeAt(request, now.monotonicMs + Math.max(waitedMs, config.resendIntervalMs))
+        if (request.write.sloppy) this.#probe(request, now)
         this.#send(request, true)
+        if (request.write.sloppy) this.#check(request, now)
       }
     }
   }

@@ -55,6 +55,14 @@ export interface MultiMasterDeps {
   routes: RoutingTable
 }
 
+/** Whether a member may still answer, however slowly. */
+export const isReachable = (deps: MultiMasterDeps, member: MemberNumber): boolean =>
+  member === deps.self || (isAlive(deps, member) && !deps.peers.isUnreachable(deps.peers.of(member)!))
+
+/** Whether a member is expected to answer at once. */
+export const isResponsive = ({ peers, self }: MultiMasterDeps, member: MemberNumber): boolean =>
+  member === self || peers.suspicionOf(member) === suspicion.none
+
 /**
  * Whether a member is alive or merely suspected. False if it has left or is considered dead, or if its node has
  * rejoined as a new member.

@@ -55,6 +55,15 @@ export function conditionalQuorum({ n, change }: Pick<Bucket, 'n' | 'change'>): 
 }
 
 /**
+ * Returns how many replicas include one with each acknowledged quorum write, also of those from before an unfinished
+ * change. It exceeds the bucket's `r` only if its quorums do not overlap, or did not before the change.
+ */
+export const overlappingQuorum = ({ n, w, change }: Bucket): number => n - Math.min(w, change?.copiesMin ?? w) + 1
+
+/** Whether a quorum read may miss an acknowledged quorum write. */
+export const mayMissWrites = (bucket: Bucket): boolean => overlappingQuorum(bucket) > bucket.r
+
+/**
  * Whether every read quorum of `r` replicas includes one of the `holders`, because fewer than `r` replicas in each set
  * lack the record.
  */

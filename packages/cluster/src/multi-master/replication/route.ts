@@ -47,6 +47,10 @@ export function bitOf({ members }: Route, member: MemberNumber): number {
   return 0
 }
 
+/** Returns the mask of the route's members that pass the test. */
+export const maskOf = ({ members }: Route, test: (member: MemberNumber) => boolean): number =>
+  members.reduce((mask, member, i) => (test(member) ? mask | (1 << i) : mask), 0)
+
 /**
  * An index of one topology, in which requests look up members, buckets and each partition's preference list (`Route`).
  * `MultiMasterNode` builds a new table for each topology epoch, so the lists are computed on demand and cached without
