@@ -322,7 +322,7 @@ describe('the command line', () => {
   })
 })
 
-test('conditional writes wait for upgrade finish, and plain deletions do not', async () => {
+test('conditional writes and small quorums wait for upgrade finish, and plain deletions do not', async () => {
   const { node, url } = await testNode({ peerPort: 0, partitions: 4, testCluster: { isFounder: true } })
   const { founder } = node.partitions!.node
   await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 4)
@@ -338,11 +338,19 @@ test('conditional writes wait for upgrade finish, and plain deletions do not', a
     expect(response).toMatchObject({ status: 409, body: { error: { code: 'CASKADE_UPGRADE_NEEDED' } } })
   for (const reply of await all('INCR m:a', 'SET m:a 1 NX')) expect(reply).toMatch(/^-ERR .*caskade upgrade finish/)
   expect(await all('CASKADE.WRITE m:a 0 1 0 0     0')).toEqual([expect.stringMatching(/^-ERR CASKADE_UPGRADE_NEEDED /)])
+  const buckets = (await client.ask('GET', '/api/v1/buckets')).text
+  for (const prefix of ['m:', 'small:'])
+    expect((await client.create(prefix, { r: 1, w: 1, ttlSeconds: 9 })).body.error).toMatchObject({
+      code: 'CASKADE_UPGRADE_NEEDED',
+      message: expect.stringContaining('caskade upgrade finish'),
+    })
+  expect((await client.ask('GET', '/api/v1/buckets')).text).toBe(buckets)
   expect((await caskade(['del', 'm:old', '--url', url])).code).toBe(0)
   expect(await client.keys('prefix=m:')).toEqual([])
 
   expect((await caskade(['upgrade', 'finish', '--url', url])).code).toBe(0)
   expect(await all('INCR m:a')).toEqual([':1'])
+  expect((await client.create('small:', { r: 1, w: 1 })).status).toBe(200)
 })
 
 test('an isolated node refuses conditional writes, and still deletes and sets expiries with small quorums', async () => {

@@ -35,6 +35,12 @@ test.each<[Partial<BucketStatus>[], string[]]>([
       'In the bucket "a:", writes fail in 16 of 16 partitions: nodes 2 and 3 are dead, and the quorums are n=5 r=1 w=5.',
     ],
   ],
+  [[{ ...small, prefix: '' }], ['In the default bucket, keys have only 3 copies.']],
+  [[small, { ...small, prefix: '' }], ['In the default bucket and the bucket "a:", keys have only 3 copies.']],
+  [
+    [{ r: 1, w: 1, withoutMajority: 4 }],
+    ['In the bucket "a:", conditional writes fail in 4 of 16 partitions, where no majority of the replicas is alive.'],
+  ],
   [
     [{ r: 4, w: 4, change }],
     [
@@ -53,6 +59,7 @@ test.each<[Partial<BucketStatus>, string[]]>([
   [{ change: { ...change, waitsFor: [] } }, []],
   [small, ['warning: Unless that is intended, run "caskade replicas 5 --raise-buckets".']],
   [{ unwritable: 1 }, [`${ifLost} remove 2 3`]],
+  [{ withoutMajority: 1 }, [`${ifLost} remove 2 3`]],
   [{ unreadable: 1, needsGiveUp: true }, [`${ifLost} give-up 2 3`]],
   [
     { prefix: "it's:", change },

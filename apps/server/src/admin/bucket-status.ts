@@ -1,3 +1,4 @@
+import { bucketNames } from '@caskade/cluster/internal'
 import { countOf, countText } from '../number-text.js'
 import type { BucketStatus, ClusterReport } from './cluster-schema.js'
 import { nodeNames } from './node-names.js'
@@ -8,10 +9,6 @@ type Report = Pick<ClusterReport, 'buckets' | 'partitions' | 'copiesWanted'>
 type Quorums = Pick<BucketStatus, 'n' | 'r' | 'w'>
 
 export const quorumsText = ({ n, r, w }: Quorums): string => `n=${n} r=${r} w=${w}`
-
-/** Returns `the bucket "a"` or `the buckets "a", "b"`. */
-export const bucketNames = (prefixes: readonly string[]): string =>
-  `the bucket${prefixes.length === 1 ? '' : 's'} ${prefixes.map((prefix) => JSON.stringify(prefix)).join(', ')}`
 
 export const lacksQuorum = ({ unreadable, unwritable }: Pick<BucketStatus, 'unreadable' | 'unwritable'>): boolean =>
   unreadable + unwritable > 0
@@ -26,8 +23,16 @@ function grouped({ buckets = [] }: Report, describe: (bucket: BucketStatus) => s
   return Array.from(groups, ([text, prefixes]) => `In ${bucketNames(prefixes)}, ${text}.`)
 }
 
-/** Names the buckets in which quorum reads or writes fail. */
-export const missingQuorumMessages = (report: Report): string[] =>
+/** Names the buckets in which quorum reads, quorum writes or conditional writes fail. */
+export const missingQuorumMessages = (report: Report): string[] => [
+  ...plainQuorumMessages(report),
+  ...grouped(report, ({ withoutMajority = 0 }) => {
+    const where = `${countText(withoutMajority)} of ${countOf(report.partitions, 'partition')}`
+    return withoutMajority > 0 && `conditional writes fail in ${where}, where no majority of the replicas is alive`
+  }),
+]
+
+const plainQuorumMessages = (report: Report): string[] =>
   grouped(report, (bucket) => {
     const { unreadable, unwritable, deadReplicas } = bucket
     if (!lacksQuorum(bucket)) return undefined

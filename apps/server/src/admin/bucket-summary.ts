@@ -1,13 +1,18 @@
+import { mayMissWrites, responsesNeeded } from '@caskade/cluster/internal'
 import { bucketLabel, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import type { Explanation } from './cluster-schema.js'
 
 /** Explains the result of reading a key in a multi-master bucket, in human-readable sentences. */
 export function multiMasterSummary(bucket: MultiMasterBucket, replicas: Explanation['copies']): string[] {
   const responders = replicas.filter(({ state }) => state === 'alive')
-  const [r, w] = [bucket.replication.r, bucket.replication.w].map((each) => Math.min(each, replicas.length))
+  const { replication } = bucket
+  const needed = [responsesNeeded(replicas.length, replication.r), replication.w]
+  const [r, w] = needed.map((each) => Math.min(each, replicas.length))
   const messages = [
     `The key is in the multi-master ${bucketLabel(bucket)}: a read needs ${r} and a write ${w} of ${replicas.length} owners.`,
   ]
+  if (mayMissWrites(replication) && r! + w! <= replicas.length)
+    messages.push('A read may therefore miss an acknowledged write.')
   const record = responders[0]?.record
   if (responders.length < replicas.length) messages.push(`Only ${responders.length} of them can be reached.`)
   if (responders.some((replica) => replica.record?.version !== record?.version))

@@ -120,6 +120,9 @@ const BucketStatus = Type.Object({
   ...Quorums.properties,
   unreadable: Type.Integer({ description: 'Partitions in which too few replicas are alive for a quorum read.' }),
   unwritable: Type.Integer({ description: 'Partitions in which too few replicas are alive for a quorum write.' }),
+  withoutMajority: Type.Optional(
+    Type.Integer({ description: 'Further partitions, in which only conditional writes lack replicas. Absent: none.' }),
+  ),
   fewestCopies: Type.Integer({ description: 'Copies on living nodes of the key that has the fewest.' }),
   deadReplicas: Type.Array(NodeNumber, {
     description: 'The dead replicas of the unreadable and unwritable partitions.',

@@ -37,7 +37,9 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   const partitionsText = (count: number) =>
     `${count === partitions ? 'All' : `${countText(count)} of`} ${countText(partitions)} partitions`
   const messages: string[] = []
-  if (withoutLeader > 0) messages.push(`${partitionsText(withoutLeader)} have no leader: requests for their keys wait.`)
+  const waiting =
+    report.buckets === undefined ? 'requests for their keys' : 'conditional writes and requests for strong keys'
+  if (withoutLeader > 0) messages.push(`${partitionsText(withoutLeader)} have no leader: ${waiting} wait.`)
   const outages = [...missingQuorumMessages(report), ...stallMessages(nodes)]
   messages.push(...outages)
   if (withFewerCopies > 0) {

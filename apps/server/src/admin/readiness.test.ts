@@ -95,6 +95,19 @@ test.each<[string, Situation]>([
   expect(notReadyReasons(member(situation), 'node')).toEqual(['the node is cut off from the majority'])
 })
 
+test.each([
+  [{ name: '', unreadable: 0, unwritable: 0 }, true],
+  [{ name: '', unreadable: 0, unwritable: 1 }, false],
+  [{ name: 'a:', unreadable: 0, unwritable: 0 }, false],
+])('with the bucket %j, a node that is cut off keeps its clients: %s', (bucket, isReady) => {
+  const inputs = member({ dead: [2, 3], withoutLeader: 32 })
+  inputs.member!.overview!.buckets = [bucket]
+  expect([notReadyReasons(inputs, 'node').length, notReadyReasons(inputs, 'cluster').length]).toEqual([
+    Number(!isReady),
+    1,
+  ])
+})
+
 test('lag fails the scope of the node after a start or an absence, but not while it keeps leading', () => {
   const node = {} as RunningNode
   const statusOf = watchMember({ isClustered: true, node })

@@ -1,5 +1,6 @@
 import type { ClusterOverview } from '@caskade/cluster'
 import type { Partitions } from '../routing/partitions.js'
+import { lacksQuorum } from './bucket-status.js'
 
 /**
  * The scope of a readiness check. `cluster` checks that this node can serve all keys. `node` ignores cluster-wide
@@ -21,6 +22,7 @@ export interface ReadinessInputs {
 }
 
 interface Overview extends Pick<ClusterOverview, 'self' | 'partitions' | 'withoutLeader'> {
+  buckets?: readonly { name: string; unreadable: number; unwritable: number }[]
   members: readonly Pick<ClusterOverview['members'][number], 'number' | 'state' | 'deadForMs' | 'leads' | 'holds'>[]
 }
 
@@ -100,7 +102,10 @@ function memberReasons(member: MemberStatus, scope: ReadinessScope): string[] {
   const reasons: string[] = []
   if (scope === 'cluster' && withoutLeader > 0)
     reasons.push(`${withoutLeader} of ${partitions} partitions have no leader`)
-  if (scope === 'node' && isCutOff(overview, voters)) reasons.push('the node is cut off from the majority')
+  // Whoever gives the default bucket quorums that a minority meets wants that minority to keep its clients.
+  const servesDefaultBucket = overview.buckets?.some((bucket) => bucket.name === '' && !lacksQuorum(bucket))
+  if (scope === 'node' && !servesDefaultBucket && isCutOff(overview, voters))
+    reasons.push('the node is cut off from the majority')
   const behind = scope === 'node' ? member.partitionsCatchingUp : member.partitionsBehind
   if (behind > 0 && (scope === 'cluster' || member.isReturning))
     reasons.push(`the node is catching up in ${behind} of ${partitions} partitions`)

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { bucketNames } from '../admin/bucket-status.js'
+import { bucketNames } from '@caskade/cluster/internal'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import type { MovesReport } from '../admin/members/member-schema.js'
 import { nodeNames } from '../admin/node-names.js'

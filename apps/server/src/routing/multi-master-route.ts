@@ -23,6 +23,7 @@ import {
   checkValueBytes,
   entryOf,
   errorOf,
+  readBefore,
   restoredValues,
   type SuccessResult,
   siblingsOf,
@@ -310,7 +311,7 @@ export class MultiMasterRoute {
     return new Promise((resolve, reject) => {
       new QuorumRun(this.#partitions, observer, store, {
         access: readsBeforeDelete ? 'replace' : 'overwrite',
-        read: { level: level === 'session' ? 'quorum' : level, r: w },
+        read: readBefore(bucket, level, w),
         write: { level, w, context, restoredRecord },
         addsSibling: isPut && !readsFirst,
         body(fetched: CommandStore) {

@@ -68,7 +68,7 @@ export class HealthTracker {
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad =
       withoutLeader > 0 ||
-      buckets.some(lacksQuorum) ||
+      buckets.some((bucket) => lacksQuorum(bucket) || bucket.withoutMajority) ||
       stallMessages(nodes).length > 0 ||
       refusing.length > 0 ||
       nodes.length === 0 ||

@@ -1,7 +1,8 @@
 import { bucketLosses, type Topology } from '@caskade/cluster'
+import { bucketNames } from '@caskade/cluster/internal'
 import { bucketLabel } from '../../keyspace/bucket-table.js'
 import { bytesText, countOf, countText } from '../../number-text.js'
-import { bucketNames, quorumsText } from '../bucket-status.js'
+import { quorumsText } from '../bucket-status.js'
 import { nodeNames } from '../node-names.js'
 
 export const standaloneMessage =

@@ -1,4 +1,5 @@
-import { bucketNames, missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
+import { bucketNames } from '@caskade/cluster/internal'
+import { missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
 import type { BucketStatus, ClusterReport } from '../../admin/cluster-schema.js'
 import { type Finding, problem, warning } from './finding.js'
 

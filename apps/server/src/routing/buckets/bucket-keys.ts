@@ -1,5 +1,5 @@
 import { BucketRecords, clientKeyOf, type KeyPage, protocolOf, storedKey } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
+import { gates, overlappingQuorum } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -132,7 +132,13 @@ export class BucketKeys {
       const scanned = range.partition === undefined ? [...Array(partitions.count).keys()] : [range.partition]
       const isEnough = scanned.every((partition) => {
         const readers = records.readers(partition)
-        return readers.filter((each) => responders.includes(each)).length >= Math.min(r, readers.length)
+        // If the quorums do not overlap, a live replica may have the only copy of a write.
+        const living = readers.filter((each) => each === node.strong?.self || others.includes(each))
+        const needed = Math.max(
+          Math.min(r, readers.length),
+          Math.min(overlappingQuorum(bucket.replication), living.length),
+        )
+        return readers.filter((each) => responders.includes(each)).length >= needed
       })
       if (isEnough) return records.merge(responses.filter((each) => each !== undefined).map(pageOf))
     }

@@ -53,7 +53,7 @@ const valueBytesOf = (result: KeyResult | undefined): number =>
   result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
 
 /**
- * Reads multi-master buckets page by page, with the guarantees of quorum reads. Listings, counts, clears and backups
+ * Reads multi-master buckets page by page, with the guarantees of overlapping quorums. Listings, counts, clears and backups
  * all use it. It also answers the scan requests of peers.
  *
  * One replica scans its records, and others compare them by hash. Only the keys on which they disagree need an
@@ -113,7 +113,9 @@ export class BucketPages {
       if (differs && results.length === 0) {
         const batch = differing.splice(0, concurrentReadsMax)
         results = await Promise.all(
-          batch.map(({ key, r }) => this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }) })),
+          batch.map(({ key, r }) =>
+            this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }), widensTo: 'reachable' }),
+          ),
         )
       }
       const result = differs ? results.shift() : agreed

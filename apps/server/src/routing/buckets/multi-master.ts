@@ -1,5 +1,5 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
-import type { ConditionalMint, RestoredRecord } from '@caskade/cluster/internal'
+import { type ConditionalMint, majority, mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
 import {
   bucketChangingError,
@@ -18,6 +18,20 @@ export interface ReadOptions {
   readonly context?: Uint8Array
   /** Whether a conditional write will act on the result. */
   readonly isForUpdate?: boolean
+  /** If the bucket's quorums do not overlap: the further replicas to ask, so that the read sees all acknowledged writes. */
+  readonly widensTo?: 'responsive' | 'reachable'
+}
+
+/** Returns the options of the read that precedes a write. It must not need more replicas than that write. */
+export function readBefore(
+  { replication }: MultiMasterBucket,
+  level: Level | undefined,
+  w: number | undefined,
+): ReadOptions {
+  if (level === 'eventual') return { level }
+  // A read with 1 < r < majority needs n - r + 1 replicas. Without overlapping quorums, it is widened instead.
+  const isSmall = w !== undefined && w < majority(replication.n) && mayMissWrites(replication)
+  return { level: level === 'session' ? 'quorum' : level, r: isSmall ? 1 : w }
 }
 
 export interface MultiMasterWrite {
@@ -80,10 +94,10 @@ export class MultiMaster {
   ): void {
     if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
     const { requests, records } = this.#partitions.node
-    const { level, r, context: sessionContext, isForUpdate } = options
+    const { level, r, context: sessionContext, isForUpdate, widensTo } = options
     const id = requests.nextId()
     requests.submit(
-      { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, isForUpdate, deadlineMs },
+      { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, isForUpdate, widensTo, deadlineMs },
       (result) => done(withoutExpired(result, records.clock)),
     )
   }

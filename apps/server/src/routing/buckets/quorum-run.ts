@@ -1,5 +1,5 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
-import type { RestoredRecord } from '@caskade/cluster/internal'
+import { mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
@@ -106,18 +106,20 @@ export class QuorumRun extends OrderedRun {
 
   #read(options: ReadOptions, keys: readonly FetchedKey[] = this.#store.keys): void {
     const { access } = this.#request
-    // With keyspace events on, even an overwrite must read, because the events `new` and `del` depend on the previous
-    // record.
-    const isBlind = access === 'overwrite' && !this.#observer.isOn
     const needsContext = this.#replacesOwnRead
     this.#readBytes = 0
     for (const fetched of keys) {
       const { bucket, key } = fetched
       // Skip the read for a plain overwrite, unless the write must replace the key's siblings (concurrent values). In
-      // that case, the read supplies the causal context that covers them.
-      if (isBlind && (!needsContext || bucket.replication.resolution.rule === 'lww')) continue
+      // that case, the read supplies the causal context that covers them. With keyspace events on, even an overwrite must
+      // read, because the events `new` and `del` depend on the previous record.
+      const ignoresRecord = access === 'overwrite' && (!needsContext || bucket.replication.resolution.rule === 'lww')
+      if (ignoresRecord && !this.#observer.isOn) continue
+      // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
+      const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
+      const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
       this.#pendingCount++
-      this.#partitions.multiMaster.submitRead(bucket, key, options, this.deadlineMs, (result) =>
+      this.#partitions.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) =>
         this.#onRead(fetched, result),
       )
     }
@@ -225,19 +227,22 @@ export class QuorumRun extends OrderedRun {
    * because the replica that checked it had a different version than the read quorum.
    *
    * After repeated failures, it joins the key's queue at the leader, because it would keep losing to a stream of `INCR`
-   * commands. Without a leader, one retry reads all replicas, so that read repair makes them agree.
+   * commands. Without a leader, one retry reads all replicas, so that read repair makes them agree. That is
+   * not needed if the quorums do not overlap, because each read then asks all that respond.
    */
   #rewrite(): void {
     const partitions = this.#partitions
-    const { key } = this.#store.keys[0]!
-    const isContended = ++this.#rewrites >= rewritesBeforeLeader && partitions.conditionalWrites.seemAvailable(key)
+    const { bucket, key } = this.#store.keys[0]!
+    const isContended =
+      ++this.#rewrites >= rewritesBeforeLeader && partitions.conditionalWrites.seemAvailable(bucket, key)
     const conditional = isContended ? this.#request.asConditional?.() : undefined
     if (conditional !== undefined) {
       void runConditional(partitions, key, conditional, this.deadlineMs).then(() => this.startNext())
       return
     }
     this.#error = this.#rewrites < rewritesMax ? undefined : contended
-    if (this.#error === undefined) this.#read(this.#rewrites === rewritesMax / 2 ? { level: 'all' } : quorum)
+    const readsAll = this.#rewrites === rewritesMax / 2 && !mayMissWrites(bucket.replication)
+    if (this.#error === undefined) this.#read(readsAll ? { level: 'all' } : quorum)
     else this.#end()
   }
 

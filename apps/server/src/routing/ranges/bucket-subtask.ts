@@ -5,6 +5,7 @@ import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'
 import type { RequestError } from '../../keyspace/request-error.js'
 import type { BucketPage, ListedKey } from '../buckets/bucket-pages.js'
+import { readBefore } from '../buckets/multi-master.js'
 import { partitionError } from '../partition-error.js'
 import type { Lease } from './leased-work.js'
 import type { SubtaskRequest, SubtaskResult } from './range-job-format.js'
@@ -87,7 +88,7 @@ export class BucketSubtask {
       // have, such as a value written at the consistency level `one`.
       ...(action.name === 'count'
         ? { detail: 'none' }
-        : { detail: 'metadata', queriesAll: true, read: { level: level === 'session' ? 'quorum' : level, r: w } }),
+        : { detail: 'metadata', queriesAll: true, read: readBefore(bucket, level, w) }),
     })
   }
 

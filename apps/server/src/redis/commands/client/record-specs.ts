@@ -6,7 +6,7 @@ import { loadOperations } from '../../../keyspace/key-loading.js'
 import { applyWrites } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { ConditionalRequest } from '../../../routing/buckets/conditions/conditional-run.js'
-import { entryOf, type ReadOptions } from '../../../routing/buckets/multi-master.js'
+import { entryOf, type ReadOptions, readBefore } from '../../../routing/buckets/multi-master.js'
 import type { QuorumRequest } from '../../../routing/buckets/quorum-run.js'
 import { type Command, keyIndexes, type QuorumNode, type RecordCommandSpec, type Reply } from '../../command.js'
 import { failureReply } from './failure-reply.js'
@@ -145,7 +145,7 @@ function write(request: BucketCommand): QuorumRequest | ConditionalRequest {
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
   return {
     access: type === 'delete' || keepsExpiry ? 'replace' : 'overwrite',
-    read: quorum,
+    read: readBefore(bucket, quorum.level, quorum.r),
     write: { level: quorum.level, w: quorum.r, context },
     body(store) {
       node.notifications.observe(store, (view) => applyWrites(view, operations, node.clock(), true))

@@ -3,6 +3,7 @@ import { respondsLater } from '@caskade/cluster/internal'
 import { CaskadeError, valueTag } from '@caskade/engine'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { Effects } from '../../../keyspace/effects.js'
 import type { Partitions } from '../../partitions.js'
 import type { MultiMasterWrite } from '../multi-master.js'
@@ -51,6 +52,7 @@ class Rig {
   bucketW = 2
   protocol = 10
   isDown = false
+  dead: number[] = []
   storeError: Error | undefined
   /** The timeout of the latest strong command. */
   timeoutMs = 0
@@ -74,7 +76,13 @@ class Rig {
       get topology() {
         return { protocol: rig.protocol, rows: [[{ leader: rig.leader }]] }
       },
-      strong: { leadsSince: () => this.term, leasedSince: () => (this.hasLease ? this.term : 0) },
+      strong: {
+        leadsSince: () => this.term,
+        leasedSince: () => (this.hasLease ? this.term : 0),
+        get dead() {
+          return rig.dead
+        },
+      },
       submit: (asker: Asker, _: number, __: number, command: Uint8Array, writes: boolean, timeoutMs: number) => {
         this.timeoutMs = timeoutMs
         this.#steps.push(writes ? 'reserve' : 'confirm')
@@ -110,7 +118,12 @@ class Rig {
     }
     const buckets = { multiMasterOf: () => ({ replication: { n: 3, w: this.bucketW, resolution: { rule: 'lww' } } }) }
     const fields = { node, runtime, effects, multiMaster, runOnFetched, buckets, count: 1, requestTimeoutMs: 1000 }
-    return { ...fields, of: () => 0, isDown: () => this.isDown } as unknown as Partitions
+    return {
+      ...fields,
+      of: () => 0,
+      bucketKeys: { localRecords: () => ({ readers: () => [1, 2, 3] }) },
+      isDown: () => this.isDown,
+    } as unknown as Partitions
   }
 
   #await(step: string, done: (result: never) => void): void {
@@ -318,10 +331,13 @@ describe('between nodes', () => {
   test.each([
     [{}, true, 'reserve, read'],
     [{ isDown: true }, false, 'reserve, read'],
+    [{ dead: [2] }, true, 'reserve, read'],
+    [{ dead: [2, 3] }, false, 'reserve, read'],
     [{ protocol: 9 }, false, 'CASKADE_UPGRADE_NEEDED'],
   ])('with %j, an expiry change may go to the leader: %s', async (fields, isAvailable, steps) => {
     const rig = Object.assign(new Rig(), fields)
-    expect([rig.conditional.seemAvailable(Buffer.from('k')), await rig.start()]).toEqual([isAvailable, steps])
+    const bucket = { replication: { n: 3 } } as MultiMasterBucket
+    expect([rig.conditional.seemAvailable(bucket, Buffer.from('k')), await rig.start()]).toEqual([isAvailable, steps])
   })
 
   test('a write is sent again only if it has not run', async () => {

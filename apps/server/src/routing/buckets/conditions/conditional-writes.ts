@@ -1,6 +1,7 @@
 import { protocolOf } from '@caskade/cluster'
-import { defaultNodeConfig, gates, respondsLater } from '@caskade/cluster/internal'
+import { conditionalQuorum, defaultNodeConfig, gates, respondsLater } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { Partitions } from '../../partitions.js'
 import { requireGate } from '../../protocol-gate.js'
@@ -46,11 +47,16 @@ export class ConditionalWrites {
     requireGate(this.#partitions, gates.bucketConditions, 'conditional writes in multi-master buckets')
   }
 
-  /** Whether all nodes support conditional writes, and the key's partition is considered to have a leader. */
-  seemAvailable(key: Uint8Array): boolean {
+  /** Whether all nodes support conditional writes, and the key seems to have a leader and a majority of its replicas. */
+  seemAvailable(bucket: MultiMasterBucket, key: Uint8Array): boolean {
     const partitions = this.#partitions
-    const isEnabled = protocolOf(partitions.node.topology!) >= gates.bucketConditions.protocol
-    return isEnabled && !partitions.isDown(partitions.of(key, 0, key.length))
+    const partition = partitions.of(key, 0, key.length)
+    if (protocolOf(partitions.node.topology!) < gates.bucketConditions.protocol || partitions.isDown(partition))
+      return false
+    const dead = partitions.node.strong?.dead ?? []
+    const replicas = partitions.bucketKeys.localRecords(bucket).readers(partition)
+    const needed = Math.min(conditionalQuorum(bucket.replication), replicas.length)
+    return replicas.filter((each) => !dead.includes(each)).length >= needed
   }
 
   /** Runs the write at its leader. Rejects with a `RequestError`. */
