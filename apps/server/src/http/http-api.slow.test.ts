@@ -569,6 +569,7 @@ describe('operations', () => {
     const { body } = await ask('GET', '/openapi.json')
     expect(Object.keys(body.paths).sort()).toEqual([
       '/api/v1/buckets',
+      '/api/v1/buckets/',
       '/api/v1/buckets/{prefix}',
       '/api/v1/changes',
       '/api/v1/checkpoint',
