@@ -1,5 +1,6 @@
 import { type Bucket, type BucketPrefix, hiddenKeys, type Topology } from '@caskade/cluster'
 import { compareBytes, databaseKeys } from '@caskade/engine'
+import { restoreKey } from '@caskade/engine/internal'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from './keys.js'
 import { RequestError } from './request-error.js'
 
@@ -23,8 +24,15 @@ export interface KeySpan extends KeyRange {
   readonly bucket: KeyBucket | undefined
 }
 
-/** The keys of databases 1 to 15 and internal records. They belong to no bucket, not even the default one. */
-const reservedRanges: readonly KeyRange[] = [databaseKeys, rangeUnder(hiddenKeys)]
+/**
+ * The keys of databases 1 to 15, internal records, and the key that marks an unfinished restore. They belong to no
+ * bucket, not even the default one.
+ */
+const reservedRanges: readonly KeyRange[] = [
+  databaseKeys,
+  rangeUnder(hiddenKeys),
+  { gte: Buffer.from(restoreKey), lt: Buffer.from(`${restoreKey}\0`) },
+]
 
 const isReserved = (key: Uint8Array): boolean => reservedRanges.some((range) => isInRange(key, range))
 
