@@ -162,7 +162,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
  * one.
  */
 async function checkCanStream({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
-  const request = { since: since === 'snapshot' ? undefined : since, prefix, limit: 1, waitMs: 1 }
+  const request = { since: since === 'snapshot' ? undefined : since, prefix, database: 0, limit: 1, waitMs: 1 }
   await history.read(request).catch((error: RequestError) => {
     if (error.code !== 'CASKADE_UNAVAILABLE') throw error
   })
@@ -182,8 +182,10 @@ async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerato
   }
   let after: Uint8Array | undefined
   do {
-    const { entries, last }: EntryPage = await router.list({ ...range, ...(after && { after }) })
-    yield entries.filter(({ key }) => router.partitions?.buckets?.multiMasterOf(key) === undefined)
+    const page = { ...range, ...(after && { after }) }
+    const { partitions } = router
+    const { entries, last }: EntryPage = await (partitions?.buckets ? partitions.strongPage(page) : router.list(page))
+    yield entries
     after = last
   } while (after !== undefined)
 }

@@ -6,7 +6,8 @@ import {
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import { needsStrongMessage } from '../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
+import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
@@ -20,8 +21,21 @@ export interface NodeHistoryStats extends HistorySettings {
 }
 
 /**
+ * Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. Only strong
+ * keys report their changes, so a stream with such a prefix would stay empty.
+ */
+export function bucketWithoutChanges(
+  partitions: Partitions | undefined,
+  prefix: Uint8Array,
+): MultiMasterBucket | undefined {
+  const table = partitions?.buckets?.stored
+  const bucket = table?.multiMasterOf(prefix)
+  return bucket === undefined || table!.hasStrongKeysIn(rangeUnder(prefix)) ? undefined : bucket
+}
+
+/**
  * Gives the Redis and HTTP ports access to the change history, in standalone or cluster mode. It converts errors to
- * `RequestError`, and rejects change streams of multi-master buckets.
+ * `RequestError`, and rejects change streams that can have only multi-master keys.
  */
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
@@ -53,7 +67,10 @@ export class NodeHistory implements StoreHistory {
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    const bucket = request.prefix && this.#partitions?.buckets?.multiMasterOf(request.prefix)
+    const { prefix = new Uint8Array(), database } = request
+    // The stored keys of the other databases, which backups follow too, begin with a zero byte.
+    const isInDatabase0 = database === 0 || (prefix[0] ?? 0) > 0
+    const bucket = isInDatabase0 ? bucketWithoutChanges(this.#partitions, prefix) : undefined
     if (bucket !== undefined)
       throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
     return this.#env.history.read(request).catch(asRequestError)

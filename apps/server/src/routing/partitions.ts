@@ -470,10 +470,11 @@ export class Partitions {
    */
   async page(range: ListedRange): Promise<EntryPage> {
     if (range.partitions?.size === 0) return { entries: [], last: undefined }
-    return this.listing.page({ ...fullRange, ...range }, (after) => this.#strongPage({ ...range, after }))
+    return this.listing.page({ ...fullRange, ...range }, (after) => this.strongPage({ ...range, after }))
   }
 
-  async #strongPage(range: ListedRange): Promise<EntryPage> {
+  /** Like `page`, without the multi-master buckets. */
+  async strongPage(range: ListedRange): Promise<EntryPage> {
     const { records, last } = await this.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
