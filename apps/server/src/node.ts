@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
@@ -18,6 +19,7 @@ import type { ReportedNode } from './admin/reported-node.js'
 import { Scrub } from './admin/scrub/scrub.js'
 import { Backups } from './backup/backups.js'
 import { listBuckets, loadRestoredBuckets } from './backup/bucket-backup.js'
+import { bucketFileOf } from './backup/bucket-file.js'
 import { ClusterCheckpoint } from './backup/cluster-checkpoint.js'
 import { TargetState } from './backup/target-state.js'
 import { checkClusterSecret, requiresClusterSecret } from './config/cluster-secret.js'
@@ -182,7 +184,9 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     allWallsMs: config.testCluster?.allWallsMs,
   })
   const storeClock = new StoreClock(clusterClock.now)
-  const storeConfig = { ...config, clock: storeClock.now }
+  // A restored backup brings its own buckets.
+  const defaultBucket = existsSync(bucketFileOf(directory)) ? undefined : config.defaultBucket
+  const storeConfig = { ...config, defaultBucket, clock: storeClock.now }
   let certificate: NodeCertificate | undefined
   try {
     certificate = config.tls && new NodeCertificate(config.tls, config, log.child({ component: 'tls' }))

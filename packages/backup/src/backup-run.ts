@@ -11,7 +11,7 @@ import { type Base, type RepositoryContents, type TimelinePoint, takeoverName } 
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
-import { type DatabaseSettings, multiMasterPrefixes, type Repository } from './repository.js'
+import { type DatabaseSettings, formats, multiMasterPrefixes, type Repository } from './repository.js'
 import type { RunnerReport } from './runner-report.js'
 import type { Source } from './source.js'
 import { RestartRun, SourceLineage } from './source-lineage.js'
@@ -143,7 +143,8 @@ export class BackupRun {
   async #takeOver(contents: RepositoryContents): Promise<void> {
     const { id, began } = this.#lineage.newestTimeline
     const last = contents.takeovers.at(-1)
-    if (id !== '') await this.#report.runNonFatal('format', this.#signal, () => this.#repository.raiseFormat())
+    if (id !== '')
+      await this.#report.runNonFatal('format', this.#signal, () => this.#repository.raiseFormat(formats.timelines))
     if ((last?.timeline ?? '') === id) return
     if (isHeldByOtherCopy(contents, id, began)) {
       this.#report.restorableAt = 0

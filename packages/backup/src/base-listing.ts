@@ -1,7 +1,8 @@
 import { Buffer } from 'node:buffer'
 import { compareBytes, slotCount, slotOfKey } from '@caskade/engine'
 import { tallyRecords } from './backup-record-format.js'
-import { codeOf } from './errors.js'
+import { hasEnclosingBucket } from './bucket-layout.js'
+import { BackupError, codeOf } from './errors.js'
 import { groupsOf } from './leader-groups.js'
 import { type MergeWindow, mergeWindow } from './record-merge.js'
 import type { BucketSettings } from './repository.js'
@@ -65,7 +66,7 @@ const readsPerLeader = 2
  */
 function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (string | null)[] {
   const cursors = Array<string | null>(count).fill('')
-  if (compareToPrefix(after, prefix) !== 0) return cursors
+  if (after.length === 0 || compareToPrefix(after, prefix) !== 0) return cursors
   const partition = Math.floor((slotOfKey(after, 0, after.length) * count) / slotCount)
   cursors[partition] = Buffer.from(after).toString('base64')
   return cursors.fill(null, 0, partition)
@@ -84,15 +85,21 @@ export async function* scanWindows(
   options: ListingOptions,
 ): AsyncGenerator<ScannedWindow, undefined> {
   let after: Uint8Array | undefined = start
-  try {
-    if (source.cluster?.leaders().length)
-      for await (const listed of new ClusterScan(source.cluster, options).windows(start)) {
+  const cluster = source.cluster?.leaders().length ? source.cluster : undefined
+  if (hasEnclosingBucket(options.buckets)) {
+    // The parallel scan and the scan through one node have different orders, so each resumes only its own positions.
+    if (cluster !== undefined && (start.length === 0 || options.bucket !== undefined))
+      return yield* new ClusterScan(cluster, options).nestedWindows(start)
+    if (options.bucket !== undefined) throw new BackupError('CASKADE_UNAVAILABLE', 'the leaders are not known yet')
+  } else if (cluster !== undefined)
+    try {
+      for await (const listed of new ClusterScan(cluster, options).windows(start)) {
         after = listed.after
         yield listed
       }
-  } catch (error) {
-    if (!isUnsupportedCommand(error)) throw error
-  }
+    } catch (error) {
+      if (!isUnsupportedCommand(error)) throw error
+    }
   while (after !== undefined) {
     const page: DumpPage = await source.dump(after)
     await options.pace(page.records.length, 1)
@@ -101,10 +108,7 @@ export async function* scanWindows(
   }
 }
 
-/**
- * Scans a cluster, reading from all leaders in parallel. Each multi-master bucket occupies one key prefix, so the scan
- * alternates between such buckets and the ranges of strongly consistent keys around them.
- */
+/** Scans a cluster, reading from all leaders in parallel. */
 class ClusterScan {
   readonly #cluster: NonNullable<Source['cluster']>
   readonly #options: ListingOptions
@@ -120,11 +124,12 @@ class ClusterScan {
     this.#prefixes = buckets.map(({ prefix }) => Buffer.from(prefix)).sort(compareBytes)
   }
 
+  /** Alternates between the multi-master buckets and the strong keys around them. No such bucket may enclose another. */
   async *windows(start: Uint8Array): AsyncGenerator<ScannedWindow, undefined> {
     let after = start
     for (const prefix of this.#prefixes) {
-      if (this.#progress !== undefined && compareBytes(prefix, Buffer.from(this.#progress.prefix)) < 0) continue
-      if (compareToPrefix(after, prefix) < 0) after = yield* this.#scanStrong(after, prefix)
+      if (this.#isScanned(prefix)) continue
+      if (compareToPrefix(after, prefix) < 0) after = yield* this.#scanStrong(after, prefix, this.#prefixes)
       if (compareToPrefix(after, prefix) > 0) continue
       try {
         yield* this.#scanBucket(after, prefix)
@@ -133,15 +138,34 @@ class ClusterScan {
         after = yield* this.#scanBucketAtOneNode(after, prefix)
       }
     }
-    yield* this.#scanStrong(after, undefined)
+    yield* this.#scanStrong(after, undefined, this.#prefixes)
+  }
+
+  /** Scans all multi-master buckets first, and then all strong keys, which may have the prefixes of those buckets. */
+  async *nestedWindows(start: Uint8Array): AsyncGenerator<ScannedWindow, undefined> {
+    try {
+      for (const prefix of this.#prefixes) if (!this.#isScanned(prefix)) yield* this.#scanBucket(start, prefix)
+    } catch (error) {
+      if (!isUnsupportedCommand(error)) throw error
+      throw new BackupError('CASKADE_UNAVAILABLE', 'a bucket was deleted during the base backup', { cause: error })
+    }
+    yield* this.#scanStrong(start, undefined, [])
+  }
+
+  #isScanned(prefix: Uint8Array): boolean {
+    return this.#progress !== undefined && compareBytes(prefix, Buffer.from(this.#progress.prefix)) < 0
   }
 
   /**
    * Scans the strongly consistent keys up to `limit`, which is the prefix of the next multi-master bucket. It reads
    * from all leaders in parallel, and restarts those reads from the current key when leaders change. Returns the key
-   * reached.
+   * reached. `gaps` are prefixes that no live strong key has.
    */
-  async *#scanStrong(start: Uint8Array, limit: Uint8Array | undefined): AsyncGenerator<ScannedWindow, Uint8Array> {
+  async *#scanStrong(
+    start: Uint8Array,
+    limit: Uint8Array | undefined,
+    gaps: readonly Uint8Array[],
+  ): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ; ) {
       const leaders = this.#cluster.leaders()
       const groups = groupsOf(leaders.length > 0 ? leaders : [0])
@@ -163,7 +187,7 @@ class ClusterScan {
         // Skip a batch whose last key has the prefix of a multi-master bucket: the batch ends among deleted strongly
         // consistent keys. If that key were saved as the resume position, a resumed scan would mistake it for a
         // position inside the bucket.
-        if (this.#prefixes.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
+        if (gaps.some((prefix) => compareToPrefix(last!, prefix) === 0)) continue
         after = last!
         yield { window, after, bucket: this.#progress }
       } while (String(this.#cluster.leaders()) === String(leaders))

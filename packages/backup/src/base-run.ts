@@ -4,6 +4,7 @@ import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
 import { indexDefinitionsIn } from '@caskade/engine/internal'
 import type { BackupEvent, BackupOptions, BackupTuning } from './backup-options.js'
 import { type BucketProgress, compareToPrefix, scanWindows } from './base-listing.js'
+import { hasEnclosingBucket, isSameBucket } from './bucket-layout.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
@@ -13,7 +14,7 @@ import { Pace } from './pace.js'
 import { bytesOfWindow, type MergeWindow } from './record-merge.js'
 import type { BasePart, BaseSummary, DatabaseSettings, Repository } from './repository.js'
 import type { Source } from './source.js'
-import type { SourceLineage } from './source-lineage.js'
+import { RestartRun, type SourceLineage } from './source-lineage.js'
 
 export interface BaseOptions extends BackupTuning, Pick<BackupOptions, 'onEvent'> {
   readonly signal: AbortSignal
@@ -107,18 +108,28 @@ interface ScanPosition {
 
 type Estimate = Pick<Extract<BackupEvent, { type: 'progress' }>, 'fraction' | 'bucket'>
 
+/** Among nested buckets, a scan position means something else once a bucket has been created or deleted. */
+function checkLayout({ buckets: scanned }: DatabaseSettings, { buckets }: DatabaseSettings): void {
+  const isSame = scanned.length === buckets.length && scanned.every((each, i) => isSameBucket(each, buckets[i]))
+  if (!isSame && [scanned, buckets].some(hasEnclosingBucket)) throw new RestartRun()
+}
+
 /** Returns a function that estimates, from a scan position, how much of the scan is done. */
 function estimator(source: Source, { buckets }: DatabaseSettings): (position: ScanPosition) => Promise<Estimate> {
   let fraction: number | undefined
   let dueMs = 0
+  const isNested = hasEnclosingBucket(buckets)
   return async ({ after, bucket: progress }) => {
     if (after === undefined) return { fraction: 1 }
-    if (progress !== undefined && compareToPrefix(after, Buffer.from(progress.prefix)) <= 0) {
+    if (
+      progress !== undefined &&
+      (isNested ? after.length === 0 : compareToPrefix(after, Buffer.from(progress.prefix)) <= 0)
+    ) {
       const { prefix, cursors } = progress
       return { bucket: prefix, fraction: cursors.filter((cursor) => cursor === null).length / cursors.length }
     }
     const bucket = buckets.find(
-      ({ kind, prefix }) => kind === 'multi-master' && compareToPrefix(after, Buffer.from(prefix)) === 0,
+      ({ kind, prefix }) => !isNested && kind === 'multi-master' && compareToPrefix(after, Buffer.from(prefix)) === 0,
     )
     // Before cluster protocol version 9, a multi-master bucket is scanned one partition at a time, so the key's hash
     // slot shows the progress.
@@ -146,12 +157,13 @@ export async function scanBase(
 ): Promise<ScannedBase> {
   const { from, settingsHash } = resumeFrom
   const parts = [...resumeFrom.parts]
+  await repository.raiseFormatFor(settings)
   // Include a random id in the object names, because another backup process may be writing the same base backup.
   const runId = randomBytes(6).toString('hex')
   const nameOf = (number: number) => partName(from, number, runId)
   const latestTime = async () => {
     const { latest } = await source.history.read({ signal })
-    await lineage.revalidate()
+    checkLayout(settings, await lineage.revalidate())
     return latest
   }
   const limiter = new Pace(bytesPerSecond ?? leaderBytesPerSecond)

@@ -2,13 +2,13 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { scanWindows } from './base-listing.js'
+import { compareToPrefix, scanWindows } from './base-listing.js'
+import { survivingSiblings } from './bucket-layout.js'
 import { loadCommands } from './load-commands.js'
 import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
 import type { RestoreProgress } from './recovery-point-reader.js'
 import type { BaseSummary, DatabaseSettings, Repository } from './repository.js'
-import { deletedBuckets } from './restore-run.js'
 import { ServerDestination } from './server-destination.js'
 import { clientSource, type RawClient } from './source.js'
 
@@ -31,9 +31,9 @@ export async function proveBuckets(
 ): Promise<{ records: number; isEqual: boolean }> {
   const startMs = Date.now()
   const [expected, actual] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
-  const deleted = deletedBuckets(summary, settings)
+  const filter = survivingSiblings(summary.buckets, settings.buckets)
   const isRestored = ({ kind, key }: BackupRecord) =>
-    kind === 'sibling' && !deleted.some((prefix) => compareBytes(key.subarray(0, prefix.length), prefix) === 0)
+    kind === 'sibling' && !filter.find(({ prefix }) => compareToPrefix(key, prefix) === 0)?.isOmitted
   await using destination = new ServerDestination(client, { workDirectory: '', bytesPerSecond: 0, signal })
   await destination.createBuckets(settings)
   let [done, records] = [0, 0]

@@ -13,6 +13,7 @@ import {
 import { mergeSpans, recordIs } from '@caskade/engine/internal'
 import { checkNonNegative, jobsOf } from './backup-options.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
+import { noSiblings } from './bucket-layout.js'
 import { proveBuckets } from './bucket-proof.js'
 import {
   basesInChain,
@@ -31,7 +32,7 @@ import { pieceStart } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
 import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
-import { allBuckets, type RestoreProgress, recoveryPointWindows, settingsAt } from './recovery-point-reader.js'
+import { type RestoreProgress, recoveryPointWindows, settingsAt } from './recovery-point-reader.js'
 import { multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
 import { clientOf, type Database } from './source.js'
@@ -367,7 +368,7 @@ async function proveStrong(
     pool,
     directory: join(workPath, 'changes'),
     secret: key,
-    omittedBuckets: allBuckets,
+    siblingFilter: noSiblings,
     signal,
     onProgress,
   }

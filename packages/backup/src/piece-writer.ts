@@ -78,6 +78,7 @@ export class PieceWriter {
   async #follow(signal: AbortSignal): Promise<void> {
     const { source, lineage, unsure } = this.#deps
     const settings = await lineage.revalidate()
+    await this.#deps.repository.raiseFormatFor(settings)
     const start = this.written.time
     let since = lineage.cursorOf(this.written)
     this.#setBuffered([])

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer'
 import { compareBytes, copyBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
+import type { SiblingFilter } from './bucket-layout.js'
 
 /** A deleted key range. An empty `lt` means that the range has no upper bound. */
 export interface DeletedRange {
@@ -29,8 +30,7 @@ export interface MergeWindow {
   readonly after?: Uint8Array | undefined
   readonly last?: Uint8Array | undefined
   readonly keepsDeletions?: boolean
-  /** Prefixes of the multi-master buckets whose records are left out of the merge result. */
-  readonly omittedBuckets?: readonly Uint8Array[]
+  readonly siblingFilter?: SiblingFilter
 }
 
 export const bytesOfWindow = ({ layers }: MergeWindow): number =>
@@ -93,7 +93,7 @@ function siftDown(heap: MergeHead[], head: MergeHead): void {
  * multi-master values (siblings).
  */
 export function mergeWindow(window: MergeWindow): Uint8Array {
-  const { layers, after, last, keepsDeletions = false, omittedBuckets = [] } = window
+  const { layers, after, last, keepsDeletions = false, siblingFilter = [] } = window
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))
   let length = 0
   const emit = ({ bytes, start, end }: RecordCursor): void => {
@@ -102,7 +102,7 @@ export function mergeWindow(window: MergeWindow): Uint8Array {
   const advance = (cursor: RecordCursor): boolean => {
     while (cursor.next()) {
       if (cursor.kind !== 'sibling') return last === undefined || cursor.compareKey(last) <= 0
-      if (!omittedBuckets.some(cursor.hasPrefix, cursor)) emit(cursor)
+      if (!siblingFilter.find(({ prefix }) => cursor.hasPrefix(prefix))?.isOmitted) emit(cursor)
     }
     return false
   }

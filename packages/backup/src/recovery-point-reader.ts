@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { hkdfSync } from 'node:crypto'
 import { decodeRecords } from './backup-record-format.js'
+import { noSiblings, type SiblingFilter } from './bucket-layout.js'
 import { piecesBetween } from './chain-policy.js'
 import { ChangeRunReader } from './change-run-reader.js'
 import { ChangeRuns } from './change-runs.js'
@@ -46,8 +47,7 @@ export interface RecoveryPointOptions {
   readonly directory: string
   /** Secret from which the restore derives the key that encrypts its temporary sort files. */
   readonly secret: string | Uint8Array | undefined
-  /** Prefixes of the multi-master buckets whose records are left out of the restore. */
-  readonly omittedBuckets: readonly Uint8Array[]
+  readonly siblingFilter: SiblingFilter
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
 }
@@ -65,8 +65,6 @@ interface RecoveryPointWindow {
 const jobBytes = 8 << 20
 const fanIn = 32
 const noKey = new Uint8Array()
-/** A value for `omittedBuckets` that omits all multi-master buckets, because the empty prefix matches every key. */
-export const allBuckets: readonly Uint8Array[] = [noKey]
 
 /**
  * Returns the last database settings stored in an incremental backup up to the recovery point, or `undefined` if none
@@ -117,7 +115,7 @@ export async function* recoveryPointWindows(
   options: RecoveryPointOptions,
   start: RestorePosition,
 ): AsyncGenerator<RecoveryPointWindow, undefined> {
-  const { repository, summary, pool, omittedBuckets, signal } = options
+  const { repository, summary, pool, siblingFilter, signal } = options
   const slices = [...summary.parts, undefined]
   if (start.slices >= slices.length) return
   const { runs, pieces } = await sortedChanges(options)
@@ -144,7 +142,7 @@ export async function* recoveryPointWindows(
           layers: [{ lists: [records] }, ...layers],
           after,
           last,
-          omittedBuckets: isSliceDone ? omittedBuckets : allBuckets,
+          siblingFilter: isSliceDone ? siblingFilter : noSiblings,
         },
         position: { slices: done, after: isSliceDone ? undefined : Buffer.from(last!).toString('base64') },
         progress: { done: pieces + done, total, fraction: (pieces + merged * slices.length) / total },

@@ -1,5 +1,6 @@
 import type { Catalog } from '@caskade/engine'
 import { checkSha256, type ObjectBinding, openObject, sealObject } from './backup-object-format.js'
+import { hasEnclosingBucket } from './bucket-layout.js'
 import { BackupError, damaged } from './errors.js'
 import type { JobPool } from './job-pool.js'
 import type { SerializedBinding } from './jobs.js'
@@ -60,10 +61,10 @@ export interface BaseSummary extends DatabaseSettings {
 
 const metadataName = 'repository.json'
 /**
- * Newest format version of a backup. Version 2 allows object names to contain timeline ids, which identify the periods
- * between database restarts.
+ * Format versions of a backup. With `timelines`, object names may contain timeline ids, which identify the periods
+ * between database restarts. With `nestedBuckets`, the settings may satisfy `hasEnclosingBucket`.
  */
-const format = 2
+export const formats = { first: 1, timelines: 2, nestedBuckets: 3 } as const
 
 interface RepositoryMetadata {
   readonly format: number
@@ -113,7 +114,11 @@ export class Repository implements Disposable {
       // only if this process has already confirmed that the location belongs to this database.
       if (this.#databaseId !== databaseId && (await this.target.list('bases')).length > 0)
         throw damaged(metadataName, 'is missing')
-      const initial: RepositoryMetadata = { format: 1, databaseId, keyFingerprint: this.#key?.fingerprint ?? null }
+      const initial: RepositoryMetadata = {
+        format: formats.first,
+        databaseId,
+        keyFingerprint: this.#key?.fingerprint ?? null,
+      }
       await this.#putMetadata(initial)
       metadata = (await this.#readMetadata()) ?? initial
     }
@@ -122,12 +127,17 @@ export class Repository implements Disposable {
   }
 
   /**
-   * Raises the backup's format version. Call it before writing the first object whose name has a timeline id: releases
-   * that know only format 1 would ignore such objects, and silently restore an older recovery point.
+   * Raises the backup's format version. Call it before writing the first object that needs that version: earlier
+   * releases would ignore or misread such objects, and silently restore other records.
    */
-  async raiseFormat(): Promise<void> {
+  async raiseFormat(format: number): Promise<void> {
     const metadata = await this.#readMetadata()
     if (metadata !== undefined && metadata.format < format) await this.#putMetadata({ ...metadata, format })
+  }
+
+  /** Call it before writing an object with these settings. */
+  async raiseFormatFor({ buckets }: DatabaseSettings): Promise<void> {
+    if (hasEnclosingBucket(buckets)) await this.raiseFormat(formats.nestedBuckets)
   }
 
   #putMetadata(metadata: RepositoryMetadata): Promise<void> {
@@ -184,9 +194,9 @@ export class Repository implements Disposable {
     try {
       metadata = JSON.parse(bytes.toString())
     } catch {}
-    if ((metadata?.format === 1 || metadata?.format === format) && /^[0-9a-f]{32}$/.test(metadata.databaseId))
-      return metadata
-    if (Number(metadata?.format) > format)
+    const known: number[] = Object.values(formats)
+    if (metadata && known.includes(metadata.format) && /^[0-9a-f]{32}$/.test(metadata.databaseId)) return metadata
+    if (Number(metadata?.format) > Math.max(...known))
       throw new BackupError('CASKADE_BAD_TARGET', `a later release has written ${this.location}: use that one`)
     throw damaged(metadataName, 'is damaged')
   }

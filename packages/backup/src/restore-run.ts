@@ -1,4 +1,3 @@
-import { Buffer } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -7,6 +6,7 @@ import { isDate } from 'node:util/types'
 import type { EncryptionOptions } from '@caskade/engine'
 import { copyRules } from '@caskade/engine/internal'
 import { checkNonNegative, jobsOf } from './backup-options.js'
+import { noSiblings, survivingSiblings } from './bucket-layout.js'
 import { timelineIn } from './chain-policy.js'
 import {
   chooseRecoveryPoint,
@@ -25,7 +25,6 @@ import type { RepositoryContents } from './object-name-format.js'
 import { OrderedTasks } from './ordered-tasks.js'
 import { bytesOfWindow } from './record-merge.js'
 import {
-  allBuckets,
   type RecoveryPointOptions,
   type RestoreProgress,
   recoveryPointWindows,
@@ -172,7 +171,7 @@ export async function restoreTo(
   if (omittedBuckets.length > 0 && buckets)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `a directory cannot have the buckets ${omittedBuckets.join(', ')}: restore to a running node with --url. With ` +
+      `a directory cannot have the buckets ${omittedBuckets.map((prefix) => prefix || '(default)').join(', ')}: restore to a running node with --url. With ` +
         '--no-buckets, their settings and the keys of multi-master buckets are left out',
     )
   const { base, chain, time } = recoveryPoint
@@ -197,7 +196,7 @@ export async function restoreTo(
     pool,
     directory,
     secret: key?.trim() ?? fileEncryption?.keys[0],
-    omittedBuckets: destination.leaders ? deletedBuckets(summary, settings) : allBuckets,
+    siblingFilter: destination.leaders ? survivingSiblings(summary.buckets, settings.buckets) : noSiblings,
     signal,
     onProgress,
   }).catch(async (error: unknown) => {
@@ -227,20 +226,6 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
   return restored
     .filter(({ prefix, n = 0 }) => buckets.some((each) => each.prefix === prefix && (each.n ?? 0) > n))
     .map(({ prefix }) => prefix)
-}
-
-/**
- * Returns the prefixes of the multi-master buckets that were deleted after the base backup. A bucket is empty when it
- * is deleted, so the keys that the base backup holds for it were deleted too, and must not be restored.
- */
-export function deletedBuckets(base: DatabaseSettings, { buckets }: DatabaseSettings): Buffer[] {
-  return base.buckets
-    .filter(({ kind }) => kind === 'multi-master')
-    .filter(
-      ({ prefix, rule, siblingsMax }) =>
-        !buckets.some((each) => each.prefix === prefix && each.rule === rule && each.siblingsMax === siblingsMax),
-    )
-    .map(({ prefix }) => Buffer.from(prefix))
 }
 
 /**

@@ -1,12 +1,13 @@
 import { join } from 'node:path'
 import { valueTag } from '@caskade/engine'
 import { decodeRecords } from './backup-record-format.js'
+import { isSameBucket } from './bucket-layout.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
 import { restoreKey } from './node-side.js'
 import { Pace, pause } from './pace.js'
-import type { BucketSettings, DatabaseSettings } from './repository.js'
+import { type BucketSettings, type DatabaseSettings, multiMasterPrefixes } from './repository.js'
 import { callOptionsWith, clientSource, type RawClient } from './source.js'
 
 /** Maximum number of commands of one batch in flight to each leader. */
@@ -39,6 +40,8 @@ export class ServerDestination implements Destination {
   readonly #client: RawClient
   readonly #pace: Pace
   readonly #signal: AbortSignal | undefined
+  /** The buckets that the database had before this restore, such as the default bucket of a new cluster. */
+  #ownBuckets: DatabaseSettings['buckets'] = []
 
   constructor(client: RawClient, { workDirectory, bytesPerSecond, signal }: ServerOptions) {
     this.#client = client
@@ -70,26 +73,30 @@ export class ServerDestination implements Destination {
         )
       after = page.last
     }
-    if ((await this.buckets()).length > 0)
-      throw new BackupError(
-        'CASKADE_BAD_DESTINATION',
-        'the database has buckets: delete them, since a restore brings its own',
-      )
+    this.#ownBuckets = await this.buckets()
     return undefined
   }
 
   async begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void> {
+    const foreign = this.#ownBuckets.filter((own) => !settings.buckets.some((each) => isSameBucket(own, each)))
+    if (foreign.length > 0)
+      throw new BackupError(
+        'CASKADE_BAD_DESTINATION',
+        'the database has buckets that the backup lacks, or has with another kind, rule or siblingsMax: ' +
+          `${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. Delete them, since a restore brings its own`,
+      )
     await this.savePlan(plan)
     await this.createBuckets(settings)
   }
 
   /**
-   * Creates the multi-master buckets without their TTL, which `finish` sets. Otherwise restored records without an
-   * expiry would get one.
+   * Creates the buckets without their TTL, which `finish` sets. Otherwise restored records without an expiry would get
+   * one. If all are strong and new, they wait for `finish`, because a bucket turns a standalone node into a slower
+   * cluster.
    */
-  async createBuckets({ buckets }: DatabaseSettings): Promise<void> {
-    for (const bucket of buckets)
-      if (bucket.kind === 'multi-master') await this.#putBucket({ ...bucket, ttlSeconds: 0 })
+  async createBuckets(settings: DatabaseSettings): Promise<void> {
+    if (multiMasterPrefixes(settings).length + this.#ownBuckets.length === 0) return
+    for (const bucket of settings.buckets) await this.#putBucket({ ...bucket, ttlSeconds: 0 })
   }
 
   async write(batches: readonly RestoreBatch[]): Promise<void> {

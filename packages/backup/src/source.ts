@@ -114,10 +114,22 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
     const [last, records] = (await client.rawCommand(['CASKADE.DUMP', ...args], call, slot)) as [Buffer, Buffer]
     return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
   }
+  let knowsNesting: string[] = []
+  /** A cluster with nested buckets refuses the plain request, and releases up to 0.4.0 refuse the word `NESTED`. */
+  async function settings(): ReturnType<Source['settings']> {
+    const words = knowsNesting
+    try {
+      return JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', ...words], call)))
+    } catch (error) {
+      if (codeOf(error) !== 'CASKADE_UPGRADE_NEEDED' || words.length > 0) throw error
+      knowsNesting = ['NESTED']
+      return settings()
+    }
+  }
   return {
     history: client.history(call),
     clockMs: () => Date.now(),
-    settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS'], call))),
+    settings,
     dump: (after) => dump(undefined, [after]),
     fractionAt: (after) =>
       client.rawCommand(['CASKADE.DUMP', after, 'FRACTION'], call).then(

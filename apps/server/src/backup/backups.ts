@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path'
 import { type AbortOptions, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
 import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory.js'
-import { type BucketBlocks, bucketBlocksIn } from './bucket-file.js'
+import { bucketBlocksIn, type ListedBuckets } from './bucket-file.js'
 import { TargetState } from './target-state.js'
 
 /** A backup name begins with a letter or digit and has no slash, so it is never a path, a hidden file or a flag. */
@@ -47,7 +47,7 @@ export interface BackupsOptions {
   /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   clock: () => number
   /** Returns the bucket settings and multi-master records to back up, or `undefined` if there are no buckets. */
-  listBuckets?: (options: AbortOptions) => BucketBlocks | undefined
+  listBuckets?: (options: AbortOptions) => ListedBuckets | undefined
   onMade?: (backup: Backup) => void
 }
 
@@ -150,8 +150,10 @@ export class Backups {
     try {
       // Fall back to the data directory's `BUCKETS` file. After a restore, the bucket settings and multi-master records
       // exist only in that file until a node has loaded it.
-      const buckets = this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
-      await writeBackup(path, (to) => this.#source.checkpoint(to, options), buckets, this.#encryption)
+      const buckets: ListedBuckets | undefined =
+        this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
+      const checkpoint = (to: string) => this.#source.checkpoint(to, options).then(buckets?.checkUnchanged)
+      await writeBackup(path, checkpoint, buckets, this.#encryption)
     } catch (error) {
       this.latestFailed = true
       throw error

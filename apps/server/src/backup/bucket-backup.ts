@@ -1,16 +1,18 @@
 import { rename, rm } from 'node:fs/promises'
 import { decodeRecords, syncDirectory } from '@caskade/backup/node-side'
 import { presentMembers } from '@caskade/cluster'
+import { changesStore } from '@caskade/cluster/internal'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
 import type { Operation } from '../keyspace/operations.js'
+import { RequestError } from '../keyspace/request-error.js'
 import type { Logger } from '../log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/bucket-settings.js'
 import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
-import { type BucketBlocks, bucketBlocksIn, bucketFileOf } from './bucket-file.js'
+import { type BucketBlocks, bucketBlocksIn, bucketFileOf, type ListedBuckets } from './bucket-file.js'
 import { bucketPage, bucketSettingsOf } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
@@ -24,14 +26,27 @@ import { loadRecords, putOf } from './raw-load.js'
  * Returns the blocks of the `BUCKETS` file, or `undefined` if there are no buckets. The blocks include every write that
  * was acknowledged before the call.
  */
-export function listBuckets(router: Router, { signal }: AbortOptions): BucketBlocks | undefined {
+export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuckets | undefined {
   const buckets = bucketSettingsOf(router)
   async function* blocks(): BucketBlocks {
     yield Buffer.from(JSON.stringify(buckets))
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
       yield* blocksOf(router.partitions!, Buffer.from(prefix), signal)
   }
-  return buckets.length === 0 ? undefined : blocks()
+  const layout = layoutOf(router)
+  function checkUnchanged(): void {
+    if (layoutOf(router) !== layout)
+      throw new RequestError('CASKADE_UNAVAILABLE', 'a bucket was created or deleted during the backup: try again')
+  }
+  return buckets.length === 0 ? undefined : Object.assign(blocks(), { checkUnchanged })
+}
+
+/** Describes which store has which keys. */
+function layoutOf({ partitions }: Router): string {
+  const buckets = partitions?.buckets?.stored.all ?? []
+  return JSON.stringify(
+    buckets.filter((each) => changesStore(buckets, each)).map((each) => [each.prefix, each.multiMaster]),
+  )
 }
 
 /**
@@ -110,8 +125,9 @@ async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: A
     }
     buckets = JSON.parse(Buffer.from(block).toString())
     // Create the buckets without their default TTL, which would otherwise apply to restored records that have no
-    // expiry.
-    for (const { prefix, ...settings } of buckets!) await put(prefix, { ...settings, ttlSeconds: 0 })
+    // expiry. Nested buckets come first, or the restored strong keys in them would keep the enclosing one from being
+    // created.
+    for (const { prefix, ...settings } of buckets!.toReversed()) await put(prefix, { ...settings, ttlSeconds: 0 })
   }
   for (const { prefix, ...settings } of buckets ?? []) {
     await put(prefix, settings)

@@ -28,6 +28,14 @@ import {
  */
 export type BucketBlocks = AsyncIterable<Uint8Array>
 
+export interface ListedBuckets extends BucketBlocks {
+  /**
+   * Throws if keys have changed their store since the listing began. A later checkpoint may then have strong keys that
+   * the listed buckets would hide, and could not be restored with them.
+   */
+  readonly checkUnchanged?: () => void
+}
+
 const headerBytes = 8
 const fileName = 'BUCKETS'
 

@@ -3,13 +3,12 @@ import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
 import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
-import { entryAt } from '../keyspace/forwarded-command-format.js'
 import { rangeUnder } from '../keyspace/keys.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
 import type { ListedKey } from '../routing/buckets/bucket-pages.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/bucket-settings.js'
-import type { ListedRange, Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 
 /**
@@ -24,7 +23,7 @@ export async function rawPage(router: Router, after: Uint8Array, withMultiMaster
     limit: 5000,
     bytesMax: 1 << 20,
   }
-  const { entries, last } = await (withMultiMaster ? router.list(range) : strongPage(router, range))
+  const { entries, last } = await (withMultiMaster ? router.list(range) : router.partitions!.strongPage(range))
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
@@ -93,13 +92,13 @@ export async function bucketPage(
 }
 
 function bucketWith(partitions: Partitions, prefix: Uint8Array): MultiMasterBucket {
-  const bucket = partitions.buckets?.multiMasterOf(prefix)
+  const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => bytes.equals(prefix))
   if (bucket === undefined) throw new RangeError('no multi-master bucket has this prefix')
   return bucket
 }
 
 const startIn = (prefix: Uint8Array, after: Uint8Array): Uint8Array | undefined =>
-  comparePrefix(after, 0, after.length, prefix) === 0 ? after : undefined
+  after.length > 0 && comparePrefix(after, 0, after.length, prefix) === 0 ? after : undefined
 
 function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
   const records: ReturnType<typeof recordOf>[] = []
@@ -147,11 +146,4 @@ export function bucketSettingsOf({ partitions }: Router): Omit<BucketResponse, '
   return buckets
     .map(describeBucket)
     .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)
-}
-
-async function strongPage({ partitions }: Router, range: ListedRange): Promise<EntryPage> {
-  const { records, last } = await partitions!.list(range)
-  const entries: EntryPage['entries'] = []
-  for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
-  return { entries, last }
 }

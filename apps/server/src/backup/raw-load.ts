@@ -32,8 +32,11 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   for (const put of puts) {
     if (kindOf(put.tag) === 'page' && !isPageKey(put.key)) throw new RangeError('this is not the key of a page')
     if (router.multiMasterOf(put.key) === undefined) operations.push(put)
-    else if (isOfCollection(put.tag)) throw new RangeError('a multi-master bucket cannot have collections')
-    else if (siblings[0]?.key.equals(put.key)) siblings.push(put)
+    else if (isOfCollection(put.tag)) {
+      // A base backup may have a collection that expired before its key became multi-master.
+      if (put.expiresAt === 0 || put.expiresAt > router.store.clock.now())
+        throw new RangeError('a multi-master bucket cannot have collections')
+    } else if (siblings[0]?.key.equals(put.key)) siblings.push(put)
     else {
       siblings = [put]
       operations.push({ ...put, siblings })

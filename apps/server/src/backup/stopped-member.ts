@@ -22,8 +22,8 @@ export async function examineMember(directory: string, encryption?: EncryptionOp
   if (heldCount < topology.partitions)
     missingKeys.push(`it has only ${heldCount} of the ${topology.partitions} partitions`)
   for (const { prefix, multiMaster } of topology.prefixes ?? [])
-    if (multiMaster === '') caveats.push(`the settings of the bucket ${prefix} are left out`)
-    else missingKeys.push(`the multi-master bucket ${prefix} is left out`)
+    if (multiMaster === '') caveats.push(`the settings of the bucket ${prefix || '(default)'} are left out`)
+    else missingKeys.push(`the multi-master bucket ${prefix || '(default)'} is left out`)
   if (presentMembers(topology).size > 1) caveats.push('the other members may have later writes')
   return { missingKeys, caveats }
 }

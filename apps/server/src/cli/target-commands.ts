@@ -222,7 +222,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
     }),
   )
   for (const prefix of result.loweredBuckets ?? [])
-    warn(err, [`the N of the bucket ${prefix} was lowered to the replication factor of this cluster`])
+    warn(err, [`the N of the bucket ${prefix || '(default)'} was lowered to the replication factor of this cluster`])
   if (result.inexactUpTo !== undefined)
     err.write(
       'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and of later ones those ' +

@@ -133,9 +133,11 @@ export function omissionMessages(
     buckets:
       buckets === 'unknown'
         ? ['any buckets are']
-        : buckets.map(({ prefix }) =>
-            method === 'export' ? `the settings of the bucket ${prefix} are` : `the bucket ${prefix} is`,
-          ),
+        : buckets
+            .map(({ prefix }) => prefix || '(default)')
+            .map((prefix) =>
+              method === 'export' ? `the settings of the bucket ${prefix} are` : `the bucket ${prefix} is`,
+            ),
   }
   return Object.entries(copyRules[method]).flatMap(([part, treatment]) =>
     treatment === 'left out' ? subjects[part as CopiedPart].map((subject) => `${subject} left out`) : [],

@@ -1,4 +1,4 @@
-import { listedFraction } from '@caskade/backup/node-side'
+import { hasEnclosingBucket, listedFraction } from '@caskade/backup/node-side'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { lazyImport, withoutUsers } from '@caskade/engine/internal'
 import {
@@ -14,6 +14,7 @@ import {
 import { loadRecords, putOf } from '../../../backup/raw-load.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Operation } from '../../../keyspace/operations.js'
+import { RequestError } from '../../../keyspace/request-error.js'
 import { BucketSettings } from '../../../routing/buckets/bucket-schema.js'
 import { checkPrefix, restorableSettings } from '../../../routing/buckets/bucket-settings.js'
 import type { Router } from '../../../routing/router.js'
@@ -109,13 +110,21 @@ export const load = withFailureReply('caskade.load', async ({ node }, args) => {
   return ok
 })
 
-/** CASKADE.BACKUP SETTINGS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
+/** CASKADE.BACKUP SETTINGS [NESTED] | BUCKET prefix json | REPORT restorable-at proven-at [json] */
 export const backup = withFailureReply('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
-  if (is('settings', 2)) {
+  const knowsNesting = is('settings', 3) && args.is(2, 'nested')
+  if (is('settings', 2) || knowsNesting) {
+    const buckets = bucketSettingsOf(node.router)
+    // The backups of earlier releases would skip the strong keys inside a multi-master bucket.
+    if (!knowsNesting && hasEnclosingBucket(buckets))
+      throw new RequestError(
+        'CASKADE_UPGRADE_NEEDED',
+        'this cluster has a multi-master default bucket or nested buckets: back it up and restore it with a release after 0.4.0',
+      )
     const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
-    const text = JSON.stringify({ catalog: withoutUsers(catalog), buckets: bucketSettingsOf(node.router), isCluster })
+    const text = JSON.stringify({ catalog: withoutUsers(catalog), buckets, isCluster })
     return (out) => out.bulkBytes(Buffer.from(text))
   }
   if (is('bucket', 4)) {
@@ -126,7 +135,9 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     if (typeof health !== 'object') throw new RangeError('the last argument of REPORT is a JSON object')
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
-    throw new RangeError('CASKADE.BACKUP takes SETTINGS, BUCKET prefix json or REPORT restorable-at proven-at [json]')
+    throw new RangeError(
+      'CASKADE.BACKUP takes SETTINGS [NESTED], BUCKET prefix json or REPORT restorable-at proven-at [json]',
+    )
   return ok
 })
 

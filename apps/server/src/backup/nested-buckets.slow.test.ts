@@ -1,0 +1,199 @@
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type BackupEvent, type BackupOptions, backup, restore, verifyBackup } from '@caskade/backup'
+import { restoreKey } from '@caskade/backup/node-side'
+import { connect } from '@caskade/client'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { startScratchNode } from '../cli/scratch-node.js'
+import { caskade } from '../testing/caskade-process.js'
+import { type Clients, clientsOf, contentOf, emptyCluster, fill, nestedCluster } from '../testing/nested-buckets.js'
+import { temporaryDirectory, testNode } from '../testing/test-node.js'
+import { ClusterCheckpoint } from './cluster-checkpoint.js'
+
+const encryption = { keys: [Buffer.alloc(32, 7)] }
+const pollOptions = { timeout: 60_000, interval: 20 }
+
+async function connectTo({ server }: Clients) {
+  const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
+  onTestFinished(() => client.close())
+  return client
+}
+
+const backUp = async (from: Clients, target: string, options: BackupOptions = {}) =>
+  backup(await connectTo(from), target, { encryption: false, once: true, jobs: 1, ...options })
+
+const inOslo = async ({ run }: Clients) => run('query by-city Oslo')
+
+test('a local backup of nested buckets is restored, with or without the setting for the default bucket', async () => {
+  const from = await nestedCluster({ nodes: 3 })
+  const keys = await fill(from, 30)
+  await from.run('index put by-city city --prefix lock:user:')
+  await from.http.create('', { ttlSeconds: 1000 })
+  const expected = await contentOf(from, keys)
+  const { path } = JSON.parse(await from.run('backup -o json'))
+  async function restored(flags: string[], defaultBucket?: 'multi-master') {
+    const dataDir = join(await temporaryDirectory(), 'restored')
+    expect((await caskade(['restore', path, '--data-dir', dataDir, ...flags])).code).toBe(0)
+    const config = { dataDir, defaultBucket, peerPort: 0, partitions: 4, requestTimeoutMs: 60_000, drainMs: 0 }
+    return clientsOf((await testNode(config)).node)
+  }
+  for (const defaultBucket of [undefined, 'multi-master'] as const) {
+    const to = await restored([], defaultBucket)
+    expect(await contentOf(to, keys)).toEqual(expected)
+    await expect.poll(() => inOslo(to), pollOptions).toContain('lock:user:1')
+  }
+  const strong = keys.filter((key) => /^lock:(?!cart:)/.test(key))
+  expect(await (await restored(['--no-buckets'])).http.keys('')).toEqual(strong)
+})
+
+test('a local backup fails if its strong keys could be hidden by its buckets', async () => {
+  const { http, redis, attempt } = await nestedCluster()
+  const { checkpoint } = ClusterCheckpoint.prototype
+  using _ = vi.spyOn(ClusterCheckpoint.prototype, 'checkpoint').mockImplementationOnce(async function (
+    this: ClusterCheckpoint,
+    ...args
+  ) {
+    await http.create('queue:', { kind: 'strong' })
+    await redis.last('RPUSH queue:1 job')
+    return checkpoint.apply(this, args)
+  })
+  expect((await attempt('backup')).err).toContain('a bucket was created or deleted during the backup')
+  expect((await attempt('backup')).code).toBe(0)
+})
+
+test('a base of nested buckets survives interruptions, and is restored to every kind of destination', async () => {
+  const from = await nestedCluster({ config: { encryption } })
+  const keys = await fill(from, 30)
+  // Several pages of strong keys, which all have the prefix of the default bucket.
+  for (let i = 0; i < 4; i++) keys.push(`lock:long${i}`)
+  await from.redis.all(...keys.slice(-4).map((key) => `SET ${key} ${'x'.repeat(300_000)}`))
+  await from.run('index put by-city city --prefix lock:user:')
+  const expected = await contentOf(from, keys)
+  const [target, records] = [await temporaryDirectory(), keys.length + 4]
+
+  const stoppedIn: (string | undefined)[] = []
+  for (const bucket of ['', undefined]) {
+    const stop = new AbortController()
+    const onEvent = (event: BackupEvent) => {
+      if (event.type !== 'progress' || event.bucket !== bucket || stop.signal.aborted) return
+      stoppedIn.push(event.bucket)
+      stop.abort(new Error('stopped'))
+    }
+    await expect(
+      backUp(from, target, { partBytes: 1, progressEveryMs: 0, onEvent, signal: stop.signal }),
+    ).rejects.toThrow('stopped')
+  }
+  expect(stoppedIn).toEqual(['', undefined])
+  await backUp(from, target, { partBytes: 1 })
+  expect(await readdir(join(target, 'parts'))).toHaveLength(1)
+  expect(await readFile(join(target, 'repository.json'), 'utf8')).toContain('"format":3')
+
+  for (const options of [{}, { defaultBucket: 'multi-master' }] as const) {
+    const to = await emptyCluster(options)
+    // The collector of collections and the eviction look for the marker among the strong keys.
+    let isMarked: Promise<boolean> | undefined
+    const onProgress = () => {
+      isMarked ??= to.server
+        .partitions!.strongPage({ prefix: Buffer.from(restoreKey) })
+        .then(({ entries }) => entries.length === 1)
+    }
+    expect(await restore(target, await connectTo(to), { onProgress, jobs: 1 })).toMatchObject({ records })
+    expect(await isMarked).toBe(true)
+    expect(await contentOf(to, keys)).toEqual(expected)
+    expect(await to.redis.last(`EXISTS ${restoreKey}`)).toBe(':0')
+    expect(await inOslo(to)).toContain('lock:user:1')
+  }
+  const directory = await temporaryDirectory()
+  await expect(restore(target, directory)).rejects.toThrow('cannot have the buckets (default), a:, lock:, lock:cart:')
+  const { err, out } = await caskade(['restore', target, '--data-dir', directory, '--no-buckets', '--jobs', '1'])
+  expect(err).toContain('the bucket (default) is left out')
+  expect(out).toContain(`${keys.filter((key) => /^lock:(?!cart:)/.test(key)).length + 4} records`)
+  const proof = await verifyBackup(target, {
+    restore: true,
+    workDirectory: await temporaryDirectory(),
+    startNode: startScratchNode,
+  })
+  expect(proof).toMatchObject({ problems: [], restored: { records } })
+})
+
+test('a restore refuses a default bucket that the backup lacks, and only nesting locks out earlier releases', async () => {
+  const [from, to] = [await emptyCluster(), await emptyCluster({ defaultBucket: 'multi-master' })]
+  await from.http.create('a:', { kind: 'strong' })
+  await from.http.create('a:b:')
+  await from.redis.last('RPUSH queue job')
+  const target = await temporaryDirectory()
+  await backUp(from, target)
+  expect(await readFile(join(target, 'repository.json'), 'utf8')).toContain('"format":2')
+  expect(await from.redis.last('CASKADE.BACKUP SETTINGS')).toContain('"prefix":"a:b:"')
+  expect(await to.redis.last('CASKADE.BACKUP SETTINGS')).toMatch(/^-ERR CASKADE_UPGRADE_NEEDED .* after 0\.4\.0/)
+  await expect(restore(target, await connectTo(to))).rejects.toThrow(/buckets that the backup lacks.*\(default\)/)
+  await to.http.drop('')
+  expect(await restore(target, await connectTo(to))).toMatchObject({ records: 1 })
+})
+
+test('keys of a base come back only if their bucket is the same at the restored moment', async () => {
+  const from = await nestedCluster()
+  const { http, redis } = from
+  await http.create('a:b:')
+  const keys = [
+    'kept',
+    'a:1',
+    'a:b:kept',
+    'b:1',
+    'c:1',
+    'lock:kept',
+    'lock:cart:1',
+    'lock:x:1',
+    'b:new',
+    'lock:cart:new',
+  ]
+  await redis.all(...keys.slice(0, -2).map((key) => `SET ${key} old`), 'RPUSH lock:x:list a')
+  const target = await temporaryDirectory()
+  await backUp(from, target)
+
+  const stop = new AbortController()
+  const restorable: Date[] = []
+  const onEvent = (event: BackupEvent) => void (event.type === 'restorable' && restorable.push(event.at))
+  // At this pace it completes no further base.
+  const running = backUp(from, target, {
+    once: false,
+    bytesPerSecond: 0.001,
+    pieceEveryMs: 30,
+    onEvent,
+    signal: stop.signal,
+  })
+  onTestFinished(() => stop.abort())
+  await redis.all(...['a:1', 'b:1', 'c:1', 'lock:cart:1', 'lock:x:1', 'lock:x:list'].map((key) => `DEL ${key}`))
+  const changes = [await http.drop('a:'), await http.drop('lock:cart:'), await http.create('b:', { kind: 'strong' })]
+  changes.push(await http.create('c:'), await http.create('lock:x:'))
+  expect(changes.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200])
+  await redis.all('SET b:new new', 'SET lock:cart:new new')
+  const [reports, writtenMs] = [restorable.length, Date.now()]
+  await expect.poll(() => restorable.length > reports + 1 && +restorable.at(-1)! > writtenMs, pollOptions).toBe(true)
+  stop.abort()
+  await running
+  expect(await readdir(join(target, 'bases'))).toHaveLength(1)
+
+  const to = await emptyCluster()
+  expect(await restore(target, await connectTo(to))).toMatchObject({ records: 5 })
+  expect(await contentOf(to, keys)).toEqual(await contentOf(from, keys))
+  expect(await to.redis.last('CASKADE.LOAD c:expired x 8 1')).toBe('+OK')
+  expect(await to.redis.last('CASKADE.LOAD c:alive x 8 0')).toContain('cannot have collections')
+})
+
+test('a base starts again if a bucket is nested during its scan', async () => {
+  const from = await emptyCluster({ defaultBucket: 'multi-master' })
+  await from.redis.all('SET a 1', 'SET b 2')
+  const [target, client] = [await temporaryDirectory(), await connectTo(from)]
+  const send = client.rawCommand.bind(client)
+  let created: Promise<unknown> | undefined
+  vi.spyOn(client, 'rawCommand').mockImplementation(async (args, ...rest) => {
+    if (args[0] === 'CASKADE.DUMP') created ??= from.http.create('new:').then(() => from.redis.last('SET new:1 3'))
+    await created
+    return send(args, ...rest)
+  })
+  await backup(client, target, { encryption: false, once: true })
+  const to = await emptyCluster()
+  await restore(target, await connectTo(to))
+  expect(await to.redis.last('MGET a b new:1')).toBe('*3 1 2 3')
+})
