@@ -315,7 +315,13 @@ export const ListQuery = Type.Object(
       Type.String({
         description:
           'FIRST-LAST, from 0 to 16383: only the partitions whose first slot is in this range, to list a multi-master bucket in ' +
-          'parallel. "prefix" must lie in that bucket.',
+          'parallel. "prefix" must lie in that bucket, and may be omitted for the default bucket.',
+      }),
+    ),
+    nested: Type.Optional(
+      Type.Boolean({
+        description:
+          'With "slots", false: only the keys of that bucket, without those of nested buckets and other databases. Default true.',
       }),
     ),
     values: Type.Optional(Type.Boolean({ description: 'false: keys without values. Default true.' })),

@@ -1,5 +1,7 @@
 import { slotCount } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { type BucketEntry, valueBytesOf } from '../routing/buckets/multi-master.js'
 import { pageBytesMax } from '../routing/response-limits.js'
@@ -10,19 +12,40 @@ import { ListQuery, ListResponse, listLimitDefault, responseSchemas } from './kv
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
 import { pageJson, pageLines } from './record-json.js'
 
-function partitionsIn(slots: string, prefix: Uint8Array | undefined, router: Router): Set<number> {
-  const refuse = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
+const refuse = (message: string): RequestError => new RequestError('CASKADE_BAD_REQUEST', message)
+
+function partitionsIn(slots: string, router: Router): Set<number> {
   const [first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(slots)?.slice(1).map(Number) ?? []
   if (first === undefined || last === undefined || first > last || last >= slotCount)
     throw refuse(`"slots" is FIRST-LAST, from 0 to ${slotCount - 1}`)
-  if (prefix === undefined || router.multiMasterOf(prefix) === undefined)
-    throw refuse('"slots" needs a "prefix" that lies in a multi-master bucket')
   const { count, hasBucketJobs } = router.partitions!
   if (!hasBucketJobs) throw refuse('"slots" needs all nodes to be upgraded: run "caskade upgrade finish"')
   const width = slotCount / count
   return new Set(
     [...Array(count).keys()].filter((partition) => partition * width >= first && partition * width <= last),
   )
+}
+
+/**
+ * Checks a listing by slots. Returns its bucket if the listing ends with that bucket's own keys, which come before all
+ * others with the prefix.
+ */
+function onlyBucketOf(
+  { partitions }: Router,
+  prefix: Uint8Array,
+  { nested, databases }: { nested?: boolean; databases?: boolean },
+): MultiMasterBucket | undefined {
+  const table = partitions?.buckets?.stored
+  const bucket = table?.multiMasterOf(prefix)
+  if (table === undefined || bucket === undefined)
+    throw refuse('"slots" needs a "prefix" that lies in a multi-master bucket, unless the default bucket is one')
+  const hasOthers = bucket.prefix === '' || table.spansIn(rangeUnder(prefix)).some((span) => span.bucket !== bucket)
+  // An export of 0.4.0 would go on to list the other keys a second time.
+  if (databases && nested === undefined && hasOthers)
+    throw refuse(
+      'in a default or enclosing bucket, "slots" with "databases" needs "nested": export with a release after 0.4.0',
+    )
+  return nested === false ? bucket : undefined
 }
 
 /** Registers `GET /api/v1/kv`, which lists records in key order, one page at a time. */
@@ -45,6 +68,8 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         const { prefix, limit = listLimitDefault, cursor, slots, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
         const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
+        if (slots === undefined && request.query.nested !== undefined) throw refuse('"nested" needs "slots"')
+        const only = slots === undefined ? undefined : onlyBucketOf(router, start ?? new Uint8Array(), request.query)
         const after =
           cursor === undefined
             ? undefined
@@ -52,7 +77,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         const range = {
           ...(start && { prefix: start }),
           ...(after && { after }),
-          ...(slots !== undefined && { partitions: partitionsIn(slots, start, router) }),
+          ...(slots !== undefined && { partitions: partitionsIn(slots, router) }),
           database: databases ? undefined : 0,
           // Fetch one extra record to find out whether another page follows.
           limit: limit + 1,
@@ -64,6 +89,8 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         let bytes = 0
         let more = false
         await router.visit(range, (entry) => {
+          if (only !== undefined && router.partitions!.buckets?.stored.of(entry.key)?.prefix !== only.prefix)
+            return false
           more = entries.length === limit || bytes >= pageBytesMax
           if (more) return false
           entries.push(entry)

@@ -1,3 +1,4 @@
+import { hasEnclosingBucket } from '@caskade/backup/node-side'
 import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
@@ -51,11 +52,10 @@ export class ExportPages {
   readonly #failover: Failover
   readonly #prefix: string | undefined
   readonly #remaining: (() => number) | undefined
-  /**
-   * Prefixes of the multi-master buckets, fetched on first use. A prefix is removed once the export has tried to read
-   * that bucket's hash slot ranges in parallel.
-   */
-  #buckets: string[] | undefined
+  /** The buckets, sorted by prefix and fetched on first use. */
+  #buckets: readonly BucketResponse[] | undefined
+  /** Prefixes of the buckets whose hash slot ranges the export has tried to read in parallel. */
+  readonly #tried = new Set<string>()
 
   /** `remaining` returns how many records may still be exported. With such a limit, pages are read one at a time. */
   constructor(failover: Failover, prefix: string | undefined, remaining: (() => number) | undefined) {
@@ -83,12 +83,13 @@ export class ExportPages {
   }
 
   /**
-   * Yields the rest of a multi-master bucket, reading its slot ranges concurrently. Returns the cursor of the bucket's
-   * last record.
+   * Yields the rest of a multi-master bucket's own keys, reading its slot ranges concurrently. Returns the cursor of
+   * the last one, after which come the keys of nested buckets.
    */
   async *#bucket(cursor: string, start: NonNullable<ExportPosition['bucket']>): AsyncGenerator<ExportPage, string> {
     const { prefix } = start
     const ranges = [...start.ranges]
+    this.#buckets ??= await this.#fetchBuckets()
     const read = (index: number) =>
       ranges[index]!.isDone
         ? undefined
@@ -118,12 +119,13 @@ export class ExportPages {
    */
   async #bucketAt(cursor: string): Promise<ExportPosition['bucket']> {
     if (!this.#failover.isCluster || this.#remaining !== undefined || !cursor.startsWith('a')) return undefined
-    this.#buckets ??= await this.#multiMasterPrefixes()
+    this.#buckets ??= await this.#fetchBuckets()
     const key = decodeCursor(cursor)
-    const index = this.#buckets.findIndex((each) => comparePrefix(key, 0, key.length, Buffer.from(each)) === 0)
-    if (index < 0) return undefined
-    const [bucket] = this.#buckets.splice(index, 1) as [string]
-    const prefix = this.#prefix?.startsWith(bucket) ? this.#prefix : bucket
+    // Of the prefixes that a key has, the longest sorts last.
+    const bucket = this.#buckets.findLast(({ prefix }) => comparePrefix(key, 0, key.length, Buffer.from(prefix)) === 0)
+    if (bucket?.kind !== 'multi-master' || this.#tried.has(bucket.prefix)) return undefined
+    this.#tried.add(bucket.prefix)
+    const prefix = this.#prefix?.startsWith(bucket.prefix) ? this.#prefix : bucket.prefix
     // Test whether the bucket can be read by hash slot range, by requesting one record. A cluster rejects the `slots`
     // parameter until it is upgraded (400), and the user may lack permission to list the entire bucket (403).
     const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
@@ -131,14 +133,15 @@ export class ExportPages {
     return status === 200 ? { prefix, ranges, turn: 0 } : undefined
   }
 
-  async #multiMasterPrefixes(): Promise<string[]> {
+  async #fetchBuckets(): Promise<BucketResponse[]> {
     const { status, body } = await this.#failover.read({ path: '/api/v1/buckets', accept: [403, 404] })
-    const buckets: BucketResponse[] = status === 200 ? JSON.parse(body.toString()).buckets : []
-    return buckets.filter(({ kind }) => kind === 'multi-master').map(({ prefix }) => prefix)
+    return status === 200 ? JSON.parse(body.toString()).buckets : []
   }
 
   #pathOf(prefix: string, range: number, cursor: string, limit = pageRecords): string {
-    return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}`
+    // Nodes up to 0.4.0 reject this parameter, and have no nested buckets.
+    const own = hasEnclosingBucket(this.#buckets!) ? '&nested=false' : ''
+    return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}${own}`
   }
 
   #read(path: string, slot?: number): Promise<HttpResponse> {

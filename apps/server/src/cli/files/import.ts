@@ -186,7 +186,8 @@ async function importRecords(context: CommandContext, text: InputText, client: N
       // Finish the pending batches first, because an earlier line may write the same key.
       if (!isDryRun) await sender.finish()
       const refusal = isDryRun ? undefined : await storeCollectionChunk(link, chunk).catch(refusalIn)
-      if (refusal !== undefined) return bad(refusal)
+      // The node names the transaction, which is only the means of storing the collection.
+      if (refusal !== undefined) return bad(refusal.replace(/^WRONGBUCKET \w+/, `a ${chunk.type}`))
       collections += Number(!chunk.isMore)
       outcome.records += Number(!chunk.isMore)
       outcome.bytes += chunk.bytes.length + 1

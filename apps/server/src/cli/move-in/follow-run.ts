@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Config } from '../../config/resolve-config.js'
 import { bytesText, countOf } from '../../number-text.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
-import type { RedisConnection } from '../files/redis-connection.js'
+import { type RedisConnection, RedisError } from '../files/redis-connection.js'
 import { onStopSignal } from '../stop-signals.js'
 import { Follower } from './follower.js'
 import { releaseExpiry } from './held-expiry.js'
@@ -107,6 +107,13 @@ export class FollowRun {
       throw new CliError(
         exitCode.failed,
         '--follow needs an empty node, because it deletes all keys whenever it must load the source again',
+      )
+    const [, watched] = await node.tryPipeline([['SELECT', '0'], ['WATCH', positionKey(0)], ['UNWATCH']])
+    if (watched instanceof RedisError && watched.message.startsWith('WRONGBUCKET'))
+      throw new CliError(
+        exitCode.failed,
+        `--follow applies writes in transactions, which need strong buckets, and its key ${positionKey(0)} is multi-master: ` +
+          'stop the writers, and leave out --follow',
       )
     const sources = await openSources()
     retrier.markConnected()
