@@ -82,7 +82,7 @@ export const growingSchemes: readonly VersionScheme[] = [
     usesClock: true,
     syncsOrder: true,
   },
-  ...[8, 14, 15, 32, 48].map(actorHash),
+  ...[8, 12, 15, 32, 48].map(actorHash),
 ]
 
 /** `count` writes in a row by one node, each acknowledged by `w` replicas. Only the last is kept in the state. */

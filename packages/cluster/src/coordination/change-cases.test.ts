@@ -241,6 +241,8 @@ describe('buckets', () => {
   })
   const creating = (multiMaster: string) => prefix({ multiMaster, state: 'creating', since: 2 })
   const second = bucketOf(3, 2, 2, { name: '2', number: 2 })
+  const whole = prefix({ prefix: '', multiMaster: '1' })
+  const createStrong = step({ step: 'create', ttlMs: 0 })
   const unfit = [
     { ...free, r: 3 },
     { ...free, resolution: siblings(2).resolution as never },
@@ -273,14 +275,48 @@ describe('buckets', () => {
       step({ step: 'create', ttlMs: 0, options }),
       { buckets: [free, second], prefixes: [{ ...q, multiMaster: '1' }, creating('2')] },
     ],
-    ...['p', 'p:x'].map(
-      (text): Case => [
-        'an overlap',
-        { prefixes: [q, prefix({ prefix: text })] },
-        step({ step: 'create' }),
-        refused('BUCKET_EXISTS', `"${text}"`),
-      ],
-    ),
+    ['the same prefix', { prefixes: [q, prefix()] }, step({ step: 'create' }), refused('BUCKET_EXISTS', '"p:"')],
+    ...['', 'p', 'p:x'].flatMap((text): Case[] => {
+      const other = prefix({ prefix: text })
+      const busy = { ...other, multiMaster: '1', state: 'creating' as const }
+      const conflict = refused('MOVE_CONFLICT', `"${text}" is being created`)
+      return [
+        ['strong prefixes nest', { prefixes: [other] }, createStrong, { prefixes: [other, prefix({ since: 2 })] }],
+        ['but not before protocol 10', { prefixes: [other], protocol: 9 }, createStrong, refused('UPGRADE_NEEDED', '')],
+        ['nor during a change of the other', { prefixes: [busy] }, createStrong, conflict],
+        ['which holds up a deletion too', { prefixes: [busy, prefix()] }, step({ step: 'delete' }), conflict],
+      ]
+    }),
+    [
+      'the empty prefix before protocol 10',
+      { protocol: 9 },
+      step({ step: 'create', prefix: '' }),
+      refused('UPGRADE_NEEDED', ''),
+    ],
+    [
+      'a prefix beside a changing one, before protocol 10',
+      { prefixes: [{ ...q, state: 'deleting' }], protocol: 9 },
+      createStrong,
+      { prefixes: [{ ...q, state: 'deleting' }, prefix({ since: 2 })] },
+    ],
+    [
+      'a strong prefix in a multi-master one is checked first',
+      { prefixes: [whole] },
+      createStrong,
+      { prefixes: [whole, creating('')] },
+    ],
+    [
+      'also before its deletion',
+      { prefixes: [whole, prefix()] },
+      step({ step: 'delete' }),
+      { prefixes: [whole, prefix({ state: 'deleting', since: 2 })] },
+    ],
+    [
+      'unless the next shorter prefix is strong',
+      { prefixes: [prefix({ prefix: 'p' }), whole, prefix()] },
+      step({ step: 'delete' }),
+      { prefixes: [prefix({ prefix: 'p' }), whole] },
+    ],
     ['too many prefixes', { prefixes: Array(256).fill(q) }, step({ step: 'create' }), refused('TOO_MANY', '256')],
     ['an expiry', withPrefix({}), step({ step: 'expire', ttlMs: 9 }), { prefixes: withPrefix({ ttlMs: 9 }).prefixes }],
     ['an unknown prefix', {}, step({ step: 'delete' }), refused('NO_SUCH_BUCKET', '"p:"')],

@@ -1,0 +1,69 @@
+import { hiddenKeys } from '@caskade/cluster'
+import { databasePrefixes } from '@caskade/engine'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { BucketTable } from './bucket-table.js'
+import { isInRange, rangeUnder } from './keys.js'
+
+const replication = { number: 1, n: 3, r: 2, w: 2, resolution: { rule: 'lww' } } as const
+
+/** A prefix that ends with `*` is multi-master, and one that ends with `+` is also being created. */
+function tableOf(...names: string[]) {
+  const prefixes = names.map((name) => ({
+    prefix: name.replace(/[*+]$/, ''),
+    multiMaster: /[*+]$/.test(name) ? name : '',
+    ttlMs: 0,
+    state: name.endsWith('+') ? ('creating' as const) : ('active' as const),
+    since: 1,
+  }))
+  return new BucketTable({
+    prefixes,
+    buckets: names.filter((name) => /[*+]$/.test(name)).map((name) => ({ ...replication, name })),
+  })
+}
+const under = (prefix: string) => rangeUnder(Buffer.from(prefix))
+
+test('a key belongs to its longest prefix, and lies in exactly one span of that bucket', () => {
+  const text = (maxLength: number) => fc.string({ unit: fc.constantFrom('a', 'b', 'c', 'é', '\x7f'), maxLength })
+  fc.assert(
+    fc.property(fc.uniqueArray(text(3), { maxLength: 12 }), text(5), (prefixes, name) => {
+      const table = tableOf(...prefixes)
+      const [longest] = prefixes.filter((each) => name.startsWith(each)).sort((a, b) => b.length - a.length)
+      const key = Buffer.from(name)
+      expect(table.of(Buffer.from(`zz${name}zz`), 2, 2 + key.length)?.prefix).toBe(longest)
+      const spans = table.spansIn(under('')).filter((span) => isInRange(key, span))
+      expect(spans.map(({ bucket }) => bucket?.prefix)).toEqual([longest])
+    }),
+    { numRuns: 500 },
+  )
+})
+
+test('the default bucket has all keys of database 0, and no others', () => {
+  const table = tableOf('*')
+  const owned = (...parts: (Uint8Array | string)[]) =>
+    table.multiMasterOf(Buffer.concat(parts.map((part) => Buffer.from(part)))) !== undefined
+  for (const key of ['a', '\0', '\0caskade', '\0caskade\0dc', '\0caskade\0|']) expect(owned(key), key).toBe(true)
+  expect(owned(Uint8Array.of(255, 255))).toBe(true)
+  expect([owned(databasePrefixes[1]!, 'a'), owned(databasePrefixes[15]!, 'a'), owned(hiddenKeys, '1}')]).not.toContain(
+    true,
+  )
+  expect(table.hasStrongKeysIn(under(''))).toBe(false)
+})
+
+test.each([
+  ['', ['', 'lock:cart:'], true],
+  ['lock:', ['lock:cart:'], true],
+  ['lock:a', [], true],
+  ['lock:cart:1', ['lock:cart:'], false],
+  ['m', [''], false],
+])('the keys with the prefix %j belong to the multi-master buckets %j', (prefix, expected, hasStrongKeys) => {
+  const table = tableOf('lock:cart:*', '*', 'lock:')
+  expect(table.multiMasterIn(under(prefix)).map((bucket) => bucket.prefix)).toEqual(expected)
+  expect(table.hasStrongKeysIn(under(prefix))).toBe(hasStrongKeys)
+})
+
+test('while a bucket is being created, its keys are still stored in its parent', () => {
+  const table = tableOf('a*', 'ab+')
+  const key = Buffer.from('abc')
+  expect([table.of(key)?.prefix, table.stored.of(key)?.prefix]).toEqual(['ab', 'a'])
+})
