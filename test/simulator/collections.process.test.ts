@@ -1,9 +1,7 @@
-import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { ciCases, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { cacheBugs } from '../cache-bugs.js'
+import { seedWithBug } from './bug-search.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import { plans } from './collection-plans.js'
 import { simulationRun } from './simulation-run.js'
@@ -102,11 +100,6 @@ test.each([...ciCases(bugs, 2, 3, 4), ...ciCases(staleCaches, 0, 2)].map(({ name
   'the checks notice that %s',
   { timeout },
   async (_, { bug, ...search }) => {
-    const main = fileURLToPath(new URL('bug-search-main.js', import.meta.url))
-    const args = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href, main, JSON.stringify(search)]
-    const env = { ...process.env, CHAOS_BUG: JSON.stringify(bug) }
-    const { stdout } = await promisify(execFile)(process.execPath, args, { env })
-    expect(stdout, 'the seed that finds it').toMatch(/^\d+\n$/)
-    expect((await run(Number(stdout), search.faults, search.plan)).violations).toEqual([])
+    expect((await run(await seedWithBug(bug, search), search.faults, search.plan)).violations).toEqual([])
   },
 )

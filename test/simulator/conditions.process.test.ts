@@ -1,8 +1,6 @@
-import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
+import { seedWithBug } from './bug-search.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import { conditionBugs } from './condition-bugs.js'
 import { conditionPlan } from './condition-plans.js'
@@ -54,14 +52,9 @@ test('without a majority, a conditional write is refused and does not hold up pl
 })
 
 test.for(ciCases(conditionBugs, 2))('the checks notice that $title', { timeout }, async ({ seed, suits, ...bug }) => {
-  const main = fileURLToPath(new URL('bug-search-main.js', import.meta.url))
   // Every fourth seed has only aimed faults.
   const aimed = Array.from({ length: 1000 }, (_, i) => seed + 4 * i)
   const seeds = aimed.filter((each) => suits?.(conditionPlan(each)) ?? true).slice(0, 30)
   const search = { seeds, plan: 'conditionPlan', violation: '^\\w+:\\{\\d+\\}\\w+: .*\\n' }
-  const args = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href, main, JSON.stringify(search)]
-  const env = { ...process.env, CHAOS_BUG: JSON.stringify(bug) }
-  const { stdout } = await promisify(execFile)(process.execPath, args, { env })
-  expect(stdout, 'the seed that finds it').toMatch(/^\d+\n$/)
-  expect((await run(Number(stdout))).violations).toEqual([])
+  expect((await run(await seedWithBug(bug, search))).violations).toEqual([])
 })

@@ -133,6 +133,53 @@ test('a bucket that is larger than a page is searched to its end, by one node, w
   expect(searches.map(({ mock }) => mock.calls.length)).toEqual([2, 0, 0])
 })
 
+test('a change waits for a write that a node has admitted before it', async () => {
+  const deployment = await withBuckets({ '': 'lww' })
+  const server = deployment.world.nodes[1]!.process!.server!
+  const { requests, runtime } = server.member
+  const submit = requests.submit.bind(requests)
+  const held = vi.spyOn(requests, 'run').mockReturnValue()
+  const written = vi.fn()
+  server.use((router) => router.write(put('{b}'), {}, nobody), written)
+  server.use(async () => {
+    await runtime.sleep(1000)
+    held.mockRestore()
+    // Another request makes the queue run again.
+    submit({ type: 'get', id: requests.nextId(), bucket: '', key: Buffer.from('a'), deadlineMs: 0 }, () => {})
+  })
+  await expect(create(deployment, '{b', 'strong')).rejects.toThrow('there is a key "{b}"')
+  expect(written).toHaveBeenCalledWith(expect.objectContaining({ version: expect.any(Number) }), undefined)
+})
+
+test.each(['strong', 'lww'] as const)(
+  'a request that has missed the creation of a %s bucket is refused',
+  async (kind) => {
+    const deployment = await withBuckets({ '': 'lww' })
+    const key = Buffer.from('{b}')
+    const parent = deployment.routers[0]!.multiMasterOf(key)!
+    await create(deployment, '{b', kind)
+    const refusal = { code: 'CASKADE_UNAVAILABLE' }
+    await expect(
+      deployment.use((router) => router.multiMaster!.writeOne(parent, put('{b}'), {}, nobody)),
+    ).rejects.toMatchObject(refusal)
+    await expect(deployment.use((router) => router.multiMaster!.read(parent, key, {}, nobody))).rejects.toMatchObject(
+      refusal,
+    )
+  },
+)
+
+test('changes of buckets that overlap wait for each other', async () => {
+  const deployment = await cluster()
+  const { bucketChanges } = deployment.routers[0]!.partitions!
+  await deployment.use(async ({ runtime, partitions }) => {
+    const outer = bucketChanges.put('{', kinds.lww)
+    while (partitions!.buckets === undefined) await runtime.sleep(1)
+    expect(partitions!.buckets.named('{')!.state).toBe('creating')
+    await Promise.all([outer, bucketChanges.put('{b', kinds.strong)])
+  })
+  expect(deployment.world.topology!.prefixes!.map(({ state }) => state)).toEqual(['active', 'active'])
+})
+
 test('a page that ends at a deleted key of another bucket does not derail the listing', async () => {
   const deployment = await withBuckets({ '': 'lww' })
   const { partitions } = deployment.routers[0]!

@@ -86,6 +86,7 @@ export function planOf(seed: number, options: SeedRunOptions): Plan {
   if (isFree && cluster === 'caskade' && changesQuorums(seed)) return withQuorums(quorumPlan(seed))
   if (isFree && cluster === 'caskade' && checksEventualWrites(seed)) return eventualPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 17) return oldCopyPlan(seed)
+  if (isFree && cluster === 'caskade' && seed % 21 === 20) return nestingPlan(seed)
   // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
   const plan = { ...withQuorums(swarmPlan(seed, options)), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
   return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan

@@ -322,7 +322,7 @@ describe('the command line', () => {
   })
 })
 
-test('conditional writes and small quorums wait for upgrade finish, and plain deletions do not', async () => {
+test('conditional writes, small quorums and nested buckets wait for upgrade finish, and plain deletions do not', async () => {
   const { node, url } = await testNode({ peerPort: 0, partitions: 4, testCluster: { isFounder: true } })
   const { founder } = node.partitions!.node
   await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 4)
@@ -344,6 +344,8 @@ test('conditional writes and small quorums wait for upgrade finish, and plain de
       code: 'CASKADE_UPGRADE_NEEDED',
       message: expect.stringContaining('caskade upgrade finish'),
     })
+  for (const prefix of ['', 'm', 'm:lock:'])
+    expect((await client.create(prefix, { kind: 'strong' })).body.error.message).toContain('caskade upgrade finish')
   expect((await client.ask('GET', '/api/v1/buckets')).text).toBe(buckets)
   expect((await caskade(['del', 'm:old', '--url', url])).code).toBe(0)
   expect(await client.keys('prefix=m:')).toEqual([])
@@ -351,6 +353,7 @@ test('conditional writes and small quorums wait for upgrade finish, and plain de
   expect((await caskade(['upgrade', 'finish', '--url', url])).code).toBe(0)
   expect(await all('INCR m:a')).toEqual([':1'])
   expect((await client.create('small:', { r: 1, w: 1 })).status).toBe(200)
+  expect((await client.create('m:lock:', { kind: 'strong' })).status).toBe(200)
 })
 
 test('an isolated node refuses conditional writes, and still deletes and sets expiries with small quorums', async () => {

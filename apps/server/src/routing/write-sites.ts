@@ -1,4 +1,3 @@
-import { changesStore } from '@caskade/cluster/internal'
 import type { Partitions } from './partitions.js'
 
 /* Tells client tracking where the writes to a key can be observed. */
@@ -15,10 +14,5 @@ export function writeSiteOf(partitions: Partitions | undefined, key: string): Wr
 }
 
 /** Returns a text that changes whenever keys get another kind of site, or none. */
-export function writeLayoutOf(partitions: Partitions | undefined): string {
-  const buckets = partitions?.buckets?.all ?? []
-  const prefixes = buckets
-    .filter((each) => changesStore(buckets, each))
-    .map(({ prefix, multiMaster }) => [prefix, multiMaster])
-  return JSON.stringify([partitions?.isClustered, prefixes])
-}
+export const writeLayoutOf = (partitions: Partitions | undefined): string =>
+  `${partitions?.isClustered} ${partitions?.bucketChanges.storeChangeCount}`

@@ -428,6 +428,10 @@ test('a multi-master key is invalidated at once, as are keys whose prefix or nod
   }
   expect(await client.all('GET first:key')).toEqual(['_'])
   expect(await client.read(1)).toEqual(['>2 invalidate *1 first:key'])
+  await create('first:lock:', { kind: 'strong' })
+  await all('GET first:lock:key')
+  expect((await bucketClient(nodes[0]!).drop('first:lock:')).status).toBe(200)
+  expect(await until('first:lock:key')).toEqual(['first:lock:key'])
 })
 
 test.each(['kill', 'stop', 'partition'] as const)('tracking survives a leader that leaves by %s', async (fault) => {

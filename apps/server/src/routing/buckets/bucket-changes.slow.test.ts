@@ -1,8 +1,10 @@
+import { connect } from '@caskade/client'
 import { expect, test, vi } from 'vitest'
 import { encodeOperations } from '../../keyspace/forwarded-command-format.js'
 import { withoutValue } from '../../keyspace/operations.js'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
+import { redisClient } from '../../testing/redis-client.js'
 
 const start = (nodes: number) => createTestCluster({ nodes, partitions: 4, config: { requestTimeoutMs: 20_000 } })
 const pollOptions = { timeout: 30_000 }
@@ -130,4 +132,41 @@ test('all nodes create the same bucket at once, and both sides of a cut network 
   await expect.poll(async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state, pollOptions).toBe('active')
   expect((await b.get('x:1')).status).toBe(300)
   expect((await b.ask('GET', '/api/v1/cluster')).body.spareNodes).toBe(0)
+})
+
+test('the ports list each key of nested buckets once, and the default bucket ends at database 0', async () => {
+  await using cluster = await start(3)
+  const [a, b] = [bucketClient(cluster.node(1)), bucketClient(cluster.node(2))]
+  const { all, last } = await redisClient(b.node)
+  await all('SELECT 3', 'RPUSH list a', 'SELECT 0', 'SET \0binary 1')
+  expect((await a.create('')).body.error.message).toMatch(/"caskade export FILE", delete them with FLUSHDB/)
+  await last('FLUSHDB')
+  for (const [prefix, kind] of [
+    ['lock:', 'strong'],
+    ['', 'multi-master'],
+    ['lock:cart:', 'multi-master'],
+  ] as const)
+    expect((await a.create(prefix, { kind })).status).toBe(200)
+  const keys = ['\0', '\0caskade\0e', '\0caskade\0~', 'a', 'lock:', 'lock:cart:', 'lock:z', 'z'].flatMap((prefix) =>
+    Array.from({ length: 200 }, (_, i) => `${prefix}${i}`),
+  )
+  await all(...keys.map((key) => `SET ${key} 1`))
+  expect(await all('DBSIZE', 'LPUSH lock:list a', 'DEL lock:list', 'LPUSH list a')).toEqual([
+    `:${keys.length}`,
+    ':1',
+    ':1',
+    expect.stringMatching(/^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong"$/),
+  ])
+  keys.sort()
+  expect((await b.keys('limit=70')).sort()).toEqual(keys)
+  expect((await last('KEYS *')).split(' ').slice(1).sort()).toEqual(keys)
+  const client = await connect(`caskade://127.0.0.1:${b.node.resp.port}`)
+  const scanned: string[] = []
+  for await (const page of client.pages()) scanned.push(...page.map(({ key }) => Buffer.from(key).toString()))
+  await client.close()
+  expect(scanned.sort()).toEqual(keys)
+  const drawn = await all(...Array<string>(200).fill('RANDOMKEY'))
+  expect(new Set(drawn.filter((key) => !key.startsWith('lock:'))).size).toBeGreaterThan(20)
+  expect(await last('FLUSHDB', 'SELECT 3', 'RPUSH list b')).toBe(':2')
+  expect((await a.drop('')).status).toBe(200)
 })

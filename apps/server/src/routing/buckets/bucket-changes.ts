@@ -1,5 +1,5 @@
 import type { BucketOptions, PrefixStep, TopologyChange } from '@caskade/cluster'
-import { areSmall, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
+import { areSmall, changesStore, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
 import { type Cancel, lazyImport } from '@caskade/engine/internal'
 import { bucketChangingError, bucketLabel, isMultiMaster, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
@@ -42,6 +42,10 @@ const abandonedMs = 2000
  * back. Any node can finish an abandoned change. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export class BucketChanges {
+  /** How often a new topology has assigned keys to another store. */
+  storeChangeCount = 0
+  /** The prefixes that have another store than their parent, as JSON. */
+  #stores = '[]'
   readonly #partitions: Partitions
   /**
    * The bucket creations and deletions that this node is currently completing, keyed by the topology epoch in which
@@ -94,7 +98,13 @@ export class BucketChanges {
   onTopology(): void {
     // `node` is still unset for the first topology, which is loaded from disk while the node opens.
     this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
-    const pending = this.#partitions.buckets?.all.filter(({ state }) => state !== 'active') ?? []
+    const all = this.#partitions.buckets?.all ?? []
+    const stores = JSON.stringify(
+      all.filter((each) => changesStore(all, each)).map((each) => [each.prefix, each.multiMaster]),
+    )
+    if (stores !== this.#stores) this.storeChangeCount++
+    this.#stores = stores
+    const pending = all.filter(({ state }) => state !== 'active')
     if (pending.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
       await Promise.allSettled(pending.map((bucket) => this.#resume(bucket)))

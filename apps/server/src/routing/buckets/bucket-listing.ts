@@ -1,6 +1,6 @@
 import type { PageRange } from '@caskade/cluster'
 import { compareBytes } from '@caskade/engine'
-import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import { boundsOf, type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
@@ -45,7 +45,7 @@ export class BucketListing {
     if (range.reverse)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
-        `the keys of the multi-master ${bucketLabel(buckets[0]!)} have no order, so they cannot be listed in reverse`,
+        `the keys of the multi-master ${bucketLabel(buckets[0]!)} have no order, so they cannot be listed in reverse: ${strongBucketAdvice}`,
       )
     const table = this.#partitions.buckets!.stored
     const hasStrongKeys = this.hasStrongKeys(range)

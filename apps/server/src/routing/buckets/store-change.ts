@@ -110,8 +110,9 @@ export class StoreChange {
     const deletion = prefix === '' ? 'FLUSHDB' : `"caskade del${flag}"`
     return new RequestError(
       'CASKADE_BUCKET_NOT_EMPTY',
-      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, save them ` +
-        `with "caskade export${flag} FILE", delete them with ${deletion}, repeat this request, and run "caskade import FILE"`,
+      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, stop their writers, save them ` +
+        `with "caskade export${flag} FILE", delete them with ${deletion}, repeat this request, and run "caskade import FILE". ` +
+        'A multi-master bucket takes no collections, and a strong one no siblings',
     )
   }
 }

@@ -1,0 +1,27 @@
+import { ciCases } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
+import { seedWithBug } from './bug-search.js'
+import { caskadeCluster } from './caskade-cluster.js'
+import { nestingPlan } from './nesting-plans.js'
+import { type RunResult, simulationRun } from './simulation-run.js'
+
+const timeout = 600_000
+const run = (seed: number): Promise<RunResult> => simulationRun(nestingPlan(seed), { cluster: caskadeCluster })
+const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
+
+test.for(ciCases(seeds, 2))('no change of nested buckets hides a key: seed %i', { timeout }, async (seed) => {
+  const { violations, counts } = await run(seed)
+  expect(violations).toEqual([])
+  for (const name of ['created', 'notEmpty', 'reads']) expect(counts[`nesting.${name}`], name).toBeGreaterThan(0)
+})
+
+const bugs = [
+  { title: 'no key is sought after the fence', file: 'buckets/bucket-changes.js', text: 'await change.check(false)' },
+  { title: 'a strong bucket takes writes in a change', file: 'key-view.js', text: " || bucket.state !== 'active'" },
+]
+
+test.for(ciCases(bugs, 0))('the checks notice that $title', { timeout }, async (bug) => {
+  // Every fourth seed has no faults, and so the most changes.
+  const search = { seeds: seeds.map((seed) => 4 * seed), plan: 'nestingPlan', violation: 'has found the' }
+  expect((await run(await seedWithBug({ ...bug, instead: '' }, search))).violations).toEqual([])
+})
