@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { type BackupEvent, type BackupOptions, backup, restore, verifyBackup } from '@caskade/backup'
 import { restoreKey } from '@caskade/backup/node-side'
 import { connect } from '@caskade/client'
@@ -196,4 +198,34 @@ test('a base starts again if a bucket is nested during its scan', async () => {
   const to = await emptyCluster()
   await restore(target, await connectTo(to))
   expect(await to.redis.last('MGET a b new:1')).toBe('*3 1 2 3')
+})
+
+// The first target of format 3, with the buckets of `nestedCluster`. After its base, `queue:old` was deleted, the strong
+// bucket `queue:` was created, and `queue:new` and `lock:1` were written. The archive never changes.
+const archive = fileURLToPath(new URL('../../../../test/fixtures/nested-buckets-target.tar.gz', import.meta.url))
+
+test('a stored target of format 3 is restored', async () => {
+  const [cwd, to] = [await temporaryDirectory(), await emptyCluster()]
+  execFileSync('tar', ['-xzf', archive], { cwd })
+  const target = join(cwd, 'target')
+  expect(await readFile(join(target, 'repository.json'), 'utf8')).toContain('"format":3')
+  await restore(target, await connectTo(to), { jobs: 1 })
+  expect((await to.http.ask('GET', '/api/v1/buckets')).body.buckets).toMatchObject([
+    { prefix: '', kind: 'multi-master' },
+    { prefix: 'a:', r: 1, w: 1 },
+    { prefix: 'lock:', kind: 'strong' },
+    { prefix: 'lock:cart:', rule: 'siblings' },
+    { prefix: 'queue:', kind: 'strong' },
+  ])
+  expect((await to.http.get('lock:cart:1')).body.siblings).toMatchObject([{ value: 'tea' }, { value: 'milk' }])
+  expect(
+    await to.redis.all(
+      'DBSIZE',
+      'MGET kept z a:1',
+      'MGET lock:1 lock:z',
+      'LRANGE queue:new 0 -1',
+      'SELECT 3',
+      'GET kept',
+    ),
+  ).toEqual([':7', '*3 base base base', '*2 piece base', '*1 job', '+OK', 'three'])
 })
