@@ -6,7 +6,7 @@ import type { Explanation } from './cluster-schema.js'
 export function multiMasterSummary(bucket: MultiMasterBucket, replicas: Explanation['copies']): string[] {
   const responders = replicas.filter(({ state }) => state === 'alive')
   const { replication } = bucket
-  const needed = [responsesNeeded(replicas.length, replication.r), replication.w]
+  const needed = [responsesNeeded(replication, replication.r, replicas.length), replication.w]
   const [r, w] = needed.map((each) => Math.min(each, replicas.length))
   const messages = [
     `The key is in the multi-master ${bucketLabel(bucket)}: a read needs ${r} and a write ${w} of ${replicas.length} owners.`,

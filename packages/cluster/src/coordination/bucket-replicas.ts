@@ -1,3 +1,4 @@
+import { responsesNeeded } from '../multi-master/replication/quorum.js'
 import type { MemberNumber } from '../port/identity.js'
 import {
   type Bucket,
@@ -64,7 +65,7 @@ export function servedBy(
   const has = (members: Replicas, size: number, needed: number): boolean =>
     members.slice(0, size).filter(isAlive).length >= Math.min(needed, members.length)
   return {
-    reads: has(move?.phase === 'readNew' ? move.to : replicas, n, r === 1 ? 1 : Math.max(r, n - r + 1)),
+    reads: has(move?.phase === 'readNew' ? move.to : replicas, n, responsesNeeded({ n, r, w })),
     writes: [replicas, move?.to ?? replicas].every((each) => has(each, n, w) && has(each, change?.ownersMin ?? n, 1)),
   }
 }

@@ -185,7 +185,8 @@ test('a status of re-replication is shown for a member that is dead, unfit or ou
 test.each([
   [bucketOf(3, 1, 1), 1],
   [bucketOf(5, 1, 1), 2],
-  [bucketOf(5, 2, 2), 1],
+  [bucketOf(5, 2, 2), 2],
+  [bucketOf(5, 2, 4), 1],
 ])('conditional writes and read repair limit the nodes that may stop under %j', (bucket, spareNodes) => {
   expect(overview(sketch({ rows: ['1:12345'], voters: '12345', buckets: [bucket] })).spareNodes).toBe(spareNodes)
 })

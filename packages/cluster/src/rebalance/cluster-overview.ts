@@ -178,10 +178,7 @@ function quorumTolerance(topology: Topology, buckets: readonly Bucket[], livenes
   // a majority, however small the bucket's quorums are.
   for (const owners of buckets.length === 0 ? [] : [...claim, ...moves.map(({ to }) => to)])
     for (const bucket of buckets)
-      need(
-        owners.slice(0, bucket.n),
-        Math.max(responsesNeeded(bucket.n, bucket.r), bucket.w, conditionalQuorum(bucket)),
-      )
+      need(owners.slice(0, bucket.n), Math.max(responsesNeeded(bucket), bucket.w, conditionalQuorum(bucket)))
   return tolerance
 }
 

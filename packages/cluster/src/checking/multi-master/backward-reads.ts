@@ -12,7 +12,7 @@ import { KeyHistory } from './key-history.js'
 /**
  * Checks that reads are monotonic: a later read reflects every write that an earlier read returned, if it queries at
  * least as many replicas. This holds because a read completes read repair before it responds. Reads with r = 1 are
- * exempt.
+ * exempt, as are reads of a minority in a bucket whose quorums do not overlap.
  */
 export const backwardReads: Checker = (history) => {
   const violations: Violation[] = []
@@ -38,8 +38,8 @@ export const backwardReads: Checker = (history) => {
   return { violations }
 }
 
-const isStrictQuorumRead = ({ kind, outcome, strict, r }: Operation): boolean =>
-  kind === 'get' && outcome === 'ok' && strict && r > 1
+const isStrictQuorumRead = ({ kind, outcome, strict, r, bucket }: Operation): boolean =>
+  kind === 'get' && outcome === 'ok' && strict && r > 1 && (2 * r > bucket.n || bucket.r + bucket.w > bucket.n)
 
 /**
  * Returns `write` with the lowest timestamp that it may have in any read that follows `read`.

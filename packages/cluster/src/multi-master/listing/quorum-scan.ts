@@ -7,6 +7,7 @@ import { isAlive, isReachable, type MultiMasterDeps } from '../replication/multi
 import {
   countBits,
   intersectsReadQuorums,
+  isMonotonic,
   isQuorum,
   majority,
   mayMissWrites,
@@ -195,14 +196,14 @@ export class QuorumScan {
   }
 
   /**
-   * Whether a read quorum of the partition's replicas has responded. Unless r is 1, the responding replicas must also
+   * Whether a read quorum of the partition's replicas has responded. If it is monotonic, the responding replicas must also
    * overlap every possible later read quorum.
    */
   #hasQuorum({ route, responded }: PartitionProgress): boolean {
     const r = Math.min(this.#bucket.r, this.#bucket.n)
     return (
-      isQuorum(route.readSets, responded, responsesNeeded(route.n, r)) &&
-      (r === 1 || intersectsReadQuorums(route.writeSets, responded, r))
+      isQuorum(route.readSets, responded, responsesNeeded(this.#bucket, r, route.n)) &&
+      (!isMonotonic(this.#bucket, r) || intersectsReadQuorums(route.writeSets, responded, r))
     )
   }
 

@@ -5,7 +5,7 @@ import { newSkipBudget, type RecordVisitor, type ReplicaStore } from '../../stor
 import { hasVisibleSibling } from '../record/read-record.js'
 import { resultOfRead } from './key-result.js'
 import { RoutingTable } from './route.js'
-import { clientKeyOf, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
+import { clientKeyHasPrefix, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
 
 /** One page of results of a key scan. All keys are as stored, prefixed with the bucket number and hash tree leaf. */
 export interface KeyPage {
@@ -56,10 +56,7 @@ export class BucketRecords {
     let scannedBytes = 0
     let keyBytes = 0
     const visitor: RecordVisitor = (key, record) => {
-      if (
-        hasVisibleSibling(record, wallMs) &&
-        Buffer.compare(clientKeyOf(key).subarray(0, prefix.length), prefix) === 0
-      ) {
+      if (clientKeyHasPrefix(key, prefix) && hasVisibleSibling(record, wallMs)) {
         keys.push(Uint8Array.from(key))
         keyBytes += key.length
       }

@@ -13,6 +13,7 @@ import { isReachable, isResponsive, type MultiMasterDeps } from './multi-master-
 import {
   conditionalQuorum,
   intersectsReadQuorums,
+  isMonotonic,
   isQuorum,
   mayMissWrites,
   overlappingQuorum,
@@ -355,8 +356,11 @@ export class GetCoordinator {
       if (request.merged !== undefined) this.#readRepair(request, now)
     }
     if (!hasEnoughResponses(request, request.responded | request.holders)) return
-    // A read with r = 1 does not wait for read repair.
-    if (request.merged === undefined || r === 1 || intersectsReadQuorums(route.writeSets, request.holders, laterR))
+    if (
+      request.merged === undefined ||
+      !isMonotonic(request.bucket, r) ||
+      intersectsReadQuorums(route.writeSets, request.holders, laterR)
+    )
       this.#succeed(request, now)
     else if (request.unwritable !== 0) this.#retryWithoutHolders(request, now)
   }
@@ -412,7 +416,10 @@ export class GetCoordinator {
    */
   #readRepair(request: PendingRead, now: Now): void {
     const { route, r, laterR, responded, holders } = request
-    const targets = r === 1 || intersectsReadQuorums(route.writeSets, responded, laterR) ? responded : route.membersMask
+    const targets =
+      !isMonotonic(request.bucket, r) || intersectsReadQuorums(route.writeSets, responded, laterR)
+        ? responded
+        : route.membersMask
     if (targets === holders) return
     this.repairs++
     this.table.add(request)
@@ -481,5 +488,5 @@ export class GetCoordinator {
 
 const unqueried = ({ route, queried }: PendingRead): number => route.readSets[0]! & ~queried
 
-const hasEnoughResponses = ({ route, r }: PendingRead, responded: number): boolean =>
-  isQuorum(route.readSets, responded, responsesNeeded(route.n, r))
+const hasEnoughResponses = ({ route, bucket, r }: PendingRead, responded: number): boolean =>
+  isQuorum(route.readSets, responded, responsesNeeded(bucket, r, route.n))

@@ -95,7 +95,9 @@ test.each([
   [3, 30, gets(1, 2, 3)],
   [4, 2, gets(1, 2, 3)],
 ])('with n = %i in the current topology, a read with r = %i sends %j', (n, r, sent) => {
-  expect(new Rig({ self: 5, claim: [[1, 2, 3, 4]], buckets: [{ ...siblingsBucket, n }] }).start({ r })).toEqual(sent)
+  expect(
+    new Rig({ self: 5, claim: [[1, 2, 3, 4]], buckets: [{ ...siblingsBucket, n, w: n - 1 }] }).start({ r }),
+  ).toEqual(sent)
 })
 
 test('a read prefers replicas by suspicion and then by latency, and replaces failed ones at once', () => {

@@ -57,7 +57,11 @@ test.each([
   [4, [1, 3, 3, 4], 3],
   [5, [1, 4, 3, 4, 5], 3],
 ])('with n = %i, reads with r from 1 to n query %j replicas, and a majority is %i', (n, needed, most) => {
-  expect([needed.map((_, i) => responsesNeeded(n, i + 1)), majority(n)]).toEqual([needed, most])
+  expect([needed.map((_, i) => responsesNeeded({ n, r: i + 1, w: n })), majority(n)]).toEqual([needed, most])
+})
+
+test('a read of a minority queries only r replicas if the quorums do not overlap', () => {
+  expect([1, 2, 3, 4].map((w) => responsesNeeded({ n: 5, r: 2, w }))).toEqual([2, 2, 2, 4])
 })
 
 test.each([

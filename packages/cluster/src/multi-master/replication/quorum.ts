@@ -5,7 +5,7 @@
  * partition moves, there are two replica sets, and a quorum must be reached in each.
  */
 
-import type { Bucket } from '../../port/topology.js'
+import { areSmall, type Bucket, type Quorums } from '../../port/topology.js'
 
 /** Maximum number of replicas in one request, counting both sets during a move. */
 export const membersMax = 30
@@ -35,11 +35,17 @@ export function canReachQuorum(sets: readonly number[], failed: number, needed: 
 }
 
 /**
- * Returns how many replicas a read must query. Before a read responds, its result must be on n - r + 1 replicas, so
- * that every later read finds it. If that number exceeds r, querying that many at the start avoids a read repair. A
- * read with r = 1 gives no such guarantee, and queries one replica.
+ * Whether a read of `r` replicas waits until every later such read would find its result. A read of one replica does
+ * not, nor a read of a minority in a bucket that has given up overlapping quorums for availability.
  */
-export const responsesNeeded = (n: number, r: number): number => (r === 1 ? 1 : Math.max(r, n - r + 1))
+export const isMonotonic = (bucket: Quorums, r: number): boolean => r > 1 && (2 * r > bucket.n || !areSmall(bucket))
+
+/**
+ * Returns how many of `n` replicas a read must query. The result of a monotonic read must be on n - r + 1 of them. If
+ * that number exceeds r, querying that many at the start avoids a read repair.
+ */
+export const responsesNeeded = (bucket: Quorums, r: number = bucket.r, n: number = bucket.n): number =>
+  isMonotonic(bucket, r) ? Math.max(r, n - r + 1) : r
 
 export function majority(n: number): number {
   return (n >>> 1) + 1

@@ -12,6 +12,15 @@ function durationOf(cluster: SmallCluster, run: () => unknown): number {
   return cluster.nowMs - beganMs
 }
 
+test('with n = 5 and r = w = 2, two replicas serve writes and reads', () => {
+  const buckets = [{ ...defaultBucket, n: 5, r: 2, w: 2 }]
+  const cluster = new SmallCluster({ nodes: 5, replicas: [1, 2, 3, 4, 5], buckets })
+  cluster.link = (from, to) => from <= 2 && to <= 2
+  succeeded(cluster.put(1, 'k', 'v'))
+  expect(valuesOf(cluster.get(2, 'k'))).toEqual(['v'])
+  expect(cluster.get(2, 'k', { r: 3 })).toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
+})
+
 describe('with r = w = 1', () => {
   /** Only member 3 has the key. */
   function withOneCopy(): SmallCluster {

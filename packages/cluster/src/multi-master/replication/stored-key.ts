@@ -37,6 +37,8 @@ export const keyPrefix = (bucket: number, leaf?: number): Uint8Array =>
   Uint8Array.of(bucket >>> 8, bucket, ...(leaf === undefined ? [] : [leaf >>> 8, leaf]))
 
 export const clientKeyOf = (stored: Uint8Array): Uint8Array => stored.subarray(keyHeadBytes)
+export const clientKeyHasPrefix = (stored: Uint8Array, prefix: Uint8Array): boolean =>
+  prefix.every((byte, i) => stored[keyHeadBytes + i] === byte)
 export const leafOfKey = (stored: Uint8Array): number => ((stored[2]! << 8) | stored[3]!) & (leafCount - 1)
 export const bucketOfKey = (stored: Uint8Array): number => (stored[0]! << 8) | stored[1]!
 
