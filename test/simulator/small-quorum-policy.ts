@@ -53,6 +53,8 @@ export function hadSmallQuorums(
   return newestTopologies.some(({ atMs, topology }, i) => {
     if (atMs > endedAtMs || (newestTopologies[i + 1]?.atMs ?? beganAtMs) < beganAtMs) return false
     const { n, r, w, change } = topology.buckets.find(({ name }) => name === bucket.name)!
-    return r + Math.min(w, change?.copiesMin ?? w) <= n
+    // Until a change has ended, a replica that has not heard of it reads with the earlier quorums.
+    const from = change?.from ?? { n, r, w }
+    return r + Math.min(w, change?.copiesMin ?? w) <= n || from.r + from.w <= from.n
   })
 }
