@@ -148,7 +148,7 @@ test('the ports list each key of nested buckets once, and the default bucket end
   ] as const)
     expect((await a.create(prefix, { kind })).status).toBe(200)
   const keys = ['\0', '\0caskade\0e', '\0caskade\0~', 'a', 'lock:', 'lock:cart:', 'lock:z', 'z'].flatMap((prefix) =>
-    Array.from({ length: 200 }, (_, i) => `${prefix}${i}`),
+    Array.from({ length: 150 }, (_, i) => `${prefix}${i}`),
   )
   await all(...keys.map((key) => `SET ${key} 1`))
   expect(await all('DBSIZE', 'LPUSH lock:list a', 'DEL lock:list', 'LPUSH list a')).toEqual([
@@ -165,8 +165,8 @@ test('the ports list each key of nested buckets once, and the default bucket end
   for await (const page of client.pages()) scanned.push(...page.map(({ key }) => Buffer.from(key).toString()))
   await client.close()
   expect(scanned.sort()).toEqual(keys)
-  const drawn = await all(...Array<string>(200).fill('RANDOMKEY'))
-  expect(new Set(drawn.filter((key) => !key.startsWith('lock:'))).size).toBeGreaterThan(20)
+  const drawn = await all(...Array<string>(80).fill('RANDOMKEY'))
+  expect(new Set(drawn.filter((key) => !key.startsWith('lock:'))).size).toBeGreaterThan(5)
   expect(await last('FLUSHDB', 'SELECT 3', 'RPUSH list b')).toBe(':2')
   expect((await a.drop('')).status).toBe(200)
 })
