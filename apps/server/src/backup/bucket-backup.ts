@@ -1,10 +1,10 @@
 import { rename, rm } from 'node:fs/promises'
 import { decodeRecords, syncDirectory } from '@caskade/backup/node-side'
 import { presentMembers } from '@caskade/cluster'
-import { changesStore } from '@caskade/cluster/internal'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
+import { storeLayoutOf } from '../keyspace/bucket-table.js'
 import type { Operation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Logger } from '../log.js'
@@ -33,20 +33,12 @@ export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuc
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
       yield* blocksOf(router.partitions!, Buffer.from(prefix), signal)
   }
-  const layout = layoutOf(router)
+  const layout = storeLayoutOf(router.partitions?.buckets?.stored)
   function checkUnchanged(): void {
-    if (layoutOf(router) !== layout)
+    if (storeLayoutOf(router.partitions?.buckets?.stored) !== layout)
       throw new RequestError('CASKADE_UNAVAILABLE', 'a bucket was created or deleted during the backup: try again')
   }
   return buckets.length === 0 ? undefined : Object.assign(blocks(), { checkUnchanged })
-}
-
-/** Describes which store has which keys. */
-function layoutOf({ partitions }: Router): string {
-  const buckets = partitions?.buckets?.stored.all ?? []
-  return JSON.stringify(
-    buckets.filter((each) => changesStore(buckets, each)).map((each) => [each.prefix, each.multiMaster]),
-  )
 }
 
 /**

@@ -1,4 +1,5 @@
 import { type Bucket, type BucketPrefix, hiddenKeys, type Topology } from '@caskade/cluster'
+import { changesStore } from '@caskade/cluster/internal'
 import { compareBytes, databaseKeys } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from './keys.js'
@@ -104,6 +105,12 @@ export class BucketTable {
   hasStrongKeysIn(range: KeyRange): boolean {
     return this.spansIn(range).some(({ bucket }) => !isMultiMaster(bucket))
   }
+}
+
+/** Describes which store has which keys. */
+export function storeLayoutOf(table: BucketTable | undefined): string {
+  const all = table?.all ?? []
+  return JSON.stringify(all.filter((each) => changesStore(all, each)).map((each) => [each.prefix, each.multiMaster]))
 }
 
 function spansOf(buckets: readonly KeyBucket[]): KeySpan[] {

@@ -1,7 +1,13 @@
 import type { BucketOptions, PrefixStep, TopologyChange } from '@caskade/cluster'
-import { areSmall, changesStore, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
+import { areSmall, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
 import { type Cancel, lazyImport } from '@caskade/engine/internal'
-import { bucketChangingError, bucketLabel, isMultiMaster, type KeyBucket } from '../../keyspace/bucket-table.js'
+import {
+  bucketChangingError,
+  bucketLabel,
+  isMultiMaster,
+  type KeyBucket,
+  storeLayoutOf,
+} from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
@@ -44,8 +50,7 @@ const abandonedMs = 2000
 export class BucketChanges {
   /** How often a new topology has assigned keys to another store. */
   storeChangeCount = 0
-  /** The prefixes that have another store than their parent, as JSON. */
-  #stores = '[]'
+  #storeLayout = storeLayoutOf(undefined)
   readonly #partitions: Partitions
   /**
    * The bucket creations and deletions that this node is currently completing, keyed by the topology epoch in which
@@ -98,13 +103,11 @@ export class BucketChanges {
   onTopology(): void {
     // `node` is still unset for the first topology, which is loaded from disk while the node opens.
     this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
-    const all = this.#partitions.buckets?.all ?? []
-    const stores = JSON.stringify(
-      all.filter((each) => changesStore(all, each)).map((each) => [each.prefix, each.multiMaster]),
-    )
-    if (stores !== this.#stores) this.storeChangeCount++
-    this.#stores = stores
-    const pending = all.filter(({ state }) => state !== 'active')
+    const { buckets } = this.#partitions
+    const layout = storeLayoutOf(buckets)
+    if (layout !== this.#storeLayout) this.storeChangeCount++
+    this.#storeLayout = layout
+    const pending = buckets?.all.filter(({ state }) => state !== 'active') ?? []
     if (pending.length === 0 || this.#isClosed) return
     this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
       await Promise.allSettled(pending.map((bucket) => this.#resume(bucket)))
