@@ -180,6 +180,25 @@ test('changes of buckets that overlap wait for each other', async () => {
   expect(deployment.world.topology!.prefixes!.map(({ state }) => state)).toEqual(['active', 'active'])
 })
 
+test.each(['strong', 'lww'] as const)(
+  'a creation succeeds if another has made the %s bucket during its search',
+  async (kind) => {
+    const deployment = await withBuckets({ '': 'lww' })
+    const { bucketKeys, runtime } = deployment.routers[1]!.partitions!
+    const find = bucketKeys.find.bind(bucketKeys)
+    vi.spyOn(bucketKeys, 'find').mockImplementationOnce((...all) => runtime.sleep(1000).then(() => find(...all)))
+    const ended = vi.fn()
+    deployment.world.nodes[1]!.process!.server!.use(
+      ({ partitions }) => partitions!.bucketChanges.put('{b', kinds[kind]),
+      ended,
+    )
+    await create(deployment, '{b', kind)
+    await write(deployment, ['{b}'])
+    await deployment.advance(1200)
+    expect(ended).toHaveBeenCalledWith(expect.objectContaining({ prefix: '{b', state: 'active' }), undefined)
+  },
+)
+
 test('a page that ends at a deleted key of another bucket does not derail the listing', async () => {
   const deployment = await withBuckets({ '': 'lww' })
   const { partitions } = deployment.routers[0]!

@@ -78,7 +78,8 @@ export class BucketChanges {
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {
         // Another client may have created the same bucket concurrently. In that case, alter the bucket.
-        const other = error.code === 'CASKADE_BUCKET_EXISTS' ? await this.#finishPendingChange(prefix) : undefined
+        const exists = error.code === 'CASKADE_BUCKET_EXISTS' || this.#bucketWithPrefix(prefix)?.state === 'active'
+        const other = exists ? await this.#finishPendingChange(prefix) : undefined
         if (other === undefined) throw error
         await this.#alter(other, settings)
       })

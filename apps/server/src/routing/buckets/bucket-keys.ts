@@ -1,7 +1,7 @@
 import { BucketRecords, clientKeyOf, type KeyPage, protocolOf, storedKey } from '@caskade/cluster'
 import { gates, overlappingQuorum } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
-import { bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../deferrable-request.js'
 import type { Partitions } from '../partitions.js'
@@ -118,6 +118,9 @@ export class BucketKeys {
       this.#partitions.runtime.nowMs() < deadlineMs;
       await this.#partitions.runtime.sleep(retryMs)
     ) {
+      // The nodes find the bucket by the prefix, which another one may have taken over.
+      if (partitions.buckets?.stored.of(keyOf(range.prefix))?.multiMaster !== bucket.multiMaster)
+        throw bucketChangingError(bucket)
       const records = this.localRecords(bucket)
       const request: BucketKeysRequest = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
       const others = partitions.livingOthers
