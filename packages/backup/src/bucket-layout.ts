@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer'
+import { databaseOfKey } from '@caskade/engine'
 import type { BucketSettings } from './repository.js'
 
 /* What backups and restores need to know about nested buckets. The longest prefix decides a key's bucket. */
@@ -27,8 +28,23 @@ export const noSiblings: SiblingFilter = [{ prefix: new Uint8Array(), isOmitted:
 
 const longestFirst = (a: string, b: string): number => b.length - a.length
 
-function bucketOf(buckets: Layout, key: string): Layout[number] | undefined {
+function bucketOf<Bucket extends Layout[number]>(buckets: readonly Bucket[], key: string): Bucket | undefined {
   return buckets.filter(({ prefix }) => key.startsWith(prefix)).sort((a, b) => longestFirst(a.prefix, b.prefix))[0]
+}
+
+export const isMultiMasterKey = (buckets: Layout, storedKey: Uint8Array): boolean =>
+  databaseOfKey(storedKey) === 0 && bucketOf(buckets, Buffer.from(storedKey).toString())?.kind === 'multi-master'
+
+/** Returns `buckets` with only those changes that give the key the bucket which it has in `later`. */
+export function withBucketOfKey(
+  buckets: readonly BucketSettings[],
+  later: readonly BucketSettings[],
+  key: Uint8Array,
+): readonly BucketSettings[] {
+  const text = Buffer.from(key).toString()
+  const owner = bucketOf(later, text)
+  const kept = buckets.filter(({ prefix }) => !text.startsWith(prefix) || prefix.length < (owner?.prefix.length ?? 0))
+  return owner === undefined ? kept : [...kept, owner]
 }
 
 /**

@@ -310,7 +310,7 @@ async function prove(
   const { problems, restored } = await proveStrong(repository, contents, workPath, options)
   const recoveryPoint = chooseRecoveryPoint(contents, undefined)
   const summary = await repository.summaryOf(recoveryPoint.base)
-  const settings = (await settingsAt(repository, recoveryPoint)) ?? summary
+  const settings = await settingsAt(repository, recoveryPoint, summary)
   const prefixes = multiMasterPrefixes(settings)
   if (problems.length > 0 || prefixes.length === 0) return { problems, restored }
   const { startNode, signal, onProgress } = options

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer'
 import { hkdfSync } from 'node:crypto'
 import { decodeRecords } from './backup-record-format.js'
-import { noSiblings, type SiblingFilter } from './bucket-layout.js'
-import { piecesBetween } from './chain-policy.js'
+import { isMultiMasterKey, noSiblings, type SiblingFilter, withBucketOfKey } from './bucket-layout.js'
+import { type Chain, piecesBetween } from './chain-policy.js'
 import { ChangeRunReader } from './change-run-reader.js'
 import { ChangeRuns } from './change-runs.js'
 import type { PieceChanges } from './change-sort.js'
@@ -10,7 +10,13 @@ import type { RecoveryPoint } from './coverage-policy.js'
 import type { JobPool } from './job-pool.js'
 import { readAhead } from './read-ahead.js'
 import type { MergeWindow } from './record-merge.js'
-import type { BasePart, BaseSummary, DatabaseSettings, Repository } from './repository.js'
+import {
+  type BasePart,
+  type BaseSummary,
+  type DatabaseSettings,
+  multiMasterPrefixes,
+  type Repository,
+} from './repository.js'
 
 /** Progress of a restore or verification, as passed to `onProgress`. */
 export interface RestoreProgress {
@@ -66,20 +72,43 @@ const jobBytes = 8 << 20
 const fanIn = 32
 const noKey = new Uint8Array()
 
+/** Returns the first database settings that one of the incremental backups stores, and that backup's end. */
+async function firstSettings(
+  repository: Repository,
+  pieces: Chain['pieces'],
+): Promise<{ settings: DatabaseSettings; to: number } | undefined> {
+  for (const { name, to, isTruncated } of pieces) {
+    if (isTruncated) continue
+    const first = decodeRecords((await repository.read(name)).subarray(1)).next().value
+    if (first?.kind === 'settings') return { settings: JSON.parse(Buffer.from(first.value).toString()), to }
+  }
+  return undefined
+}
+
 /**
- * Returns the last database settings stored in an incremental backup up to the recovery point, or `undefined` if none
- * were stored since the base backup began.
+ * Returns the last database settings stored up to the recovery point, or else those of the base backup.
+ *
+ * Only strong keys have changes. So if a multi-master key was written after these settings, its bucket had changed by
+ * then, and the next stored settings tell how.
  */
 export async function settingsAt(
   repository: Repository,
   { base, chain, time }: RecoveryPoint,
-): Promise<DatabaseSettings | undefined> {
-  for (const { name, to, isTruncated } of piecesBetween(chain, base.from, time).toReversed()) {
-    if (to > time || isTruncated) continue
-    const first = decodeRecords((await repository.read(name)).subarray(1)).next().value
-    if (first?.kind === 'settings') return JSON.parse(Buffer.from(first.value).toString())
-  }
-  return undefined
+  summary: DatabaseSettings,
+): Promise<DatabaseSettings> {
+  const ended = piecesBetween(chain, base.from, time).filter(({ to }) => to <= time)
+  const { settings = summary, to: from = base.from } = (await firstSettings(repository, ended.reverse())) ?? {}
+  if (multiMasterPrefixes(settings).length === 0) return settings
+  let { buckets } = settings
+  let next: DatabaseSettings | undefined
+  for (const { name, to } of piecesBetween(chain, from, time))
+    for (const { kind, key, time: writtenAt } of decodeRecords((await repository.read(name)).subarray(1))) {
+      if (kind !== 'put' || writtenAt <= from || writtenAt > Math.min(time, to) || !isMultiMasterKey(buckets, key))
+        continue
+      next ??= (await firstSettings(repository, piecesBetween(chain, time, chain.to)))?.settings ?? settings
+      if (!isMultiMasterKey(next.buckets, key)) buckets = withBucketOfKey(buckets, next.buckets, key)
+    }
+  return { ...settings, buckets }
 }
 
 /**

@@ -165,7 +165,7 @@ export async function restoreTo(
     ? recoveryPointOf(interrupted, databaseId, contents, at)
     : chooseRecoveryPoint(contents, at?.getTime(), inexact)
   const summary = await repository.summaryOf(recoveryPoint.base)
-  const settings = (await settingsAt(repository, recoveryPoint)) ?? summary
+  const settings = await settingsAt(repository, recoveryPoint, summary)
   const omittedBuckets =
     copyRules[destination.copyMethod].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)

@@ -183,6 +183,34 @@ test('keys of a base come back only if their bucket is the same at the restored 
   expect(await to.redis.last('CASKADE.LOAD c:alive x 8 0')).toContain('cannot have collections')
 })
 
+test('a moment between two records of the settings has the buckets that its strong keys needed', async () => {
+  const from = await nestedCluster()
+  const { http, redis } = from
+  await redis.all('SET a:1 base', 'SET queue:old base')
+  const target = await temporaryDirectory()
+  await backUp(from, target)
+  await redis.last('DEL queue:old')
+  const changes = [await http.create('queue:', { kind: 'strong' }), await http.drop('lock:cart:')]
+  await redis.all('RPUSH queue:1 job', 'SADD lock:cart:1 tea', 'SELECT 3', 'SET a:2 three', 'SELECT 0')
+  const at = new Date(Date.now() + 1)
+  await expect.poll(Date.now, pollOptions).toBeGreaterThan(+at)
+  await redis.last('DEL a:1')
+  changes.push(await http.drop('a:'), await http.create('a:', { kind: 'strong' }))
+  await redis.last('SET a:3 later')
+  expect(changes.map(({ status }) => status)).toEqual([200, 200, 200, 200])
+  await backUp(from, target)
+
+  const to = await emptyCluster()
+  await restore(target, await connectTo(to), { at, jobs: 1 })
+  expect((await to.http.ask('GET', '/api/v1/buckets')).body.buckets).toMatchObject([
+    { prefix: '' },
+    { prefix: 'a:', kind: 'multi-master' },
+    { prefix: 'lock:' },
+    { prefix: 'queue:', kind: 'strong' },
+  ])
+  expect((await to.http.keys('')).sort()).toEqual(['a:1', 'lock:cart:1', 'queue:1'])
+})
+
 test('a base starts again if a bucket is nested during its scan', async () => {
   const from = await emptyCluster({ defaultBucket: 'multi-master' })
   await from.redis.all('SET a 1', 'SET b 2')
