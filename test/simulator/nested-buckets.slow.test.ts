@@ -1,6 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import { partitionOf } from './caskade-cluster.js'
 import { cluster } from './deployments.js'
+import { leaderOf } from './faults/targeted.js'
+import { linkOf } from './network.js'
 import { count, type Deployment, keysOf, nobody, write } from './range-job-deployments.js'
 
 const kinds = { strong: { kind: 'strong' }, lww: { kind: 'multi-master' } } as const
@@ -221,6 +223,16 @@ test('a page that ends at a deleted key of another bucket does not derail the li
       return page.last === undefined && page.records.length > 0 ? { ...page, last: Buffer.from('{z-0}') } : page
     })
   expect((await listed(deployment)).sort()).toEqual([...keys, ...keysUnder('b', 5)].sort())
+})
+
+test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that only node %i has', async (node) => {
+  const { world, use, command } = await cluster()
+  await use(({ partitions }) => partitions!.bucketChanges.put('', { kind: 'multi-master', r: 1, w: 1 }))
+  const key = keysUnder('a', 50).find((each) => leaderOf(world, each)!.index === 1)!
+  const heal = world.network.cut(new Set([0, 1, 2].map((other) => linkOf(node, other))))
+  await use((router) => router.write({ ...put(key), value: Buffer.from('5') }, {}, nobody), node)
+  heal()
+  expect(await command('INCR', key)).toBe(':6\r\n')
 })
 
 test('a cluster that is multi-master as a whole lists and counts its keys without a leader', async () => {

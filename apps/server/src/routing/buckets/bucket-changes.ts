@@ -73,7 +73,7 @@ export class BucketChanges {
 
   /** Creates the bucket, or alters it if it exists. */
   async put(prefix: string, settings: BucketSettings): Promise<KeyBucket> {
-    const current = await this.#finishChangesAround(prefix)
+    const current = (await this.#finishPendingChange(prefix)) ?? (await this.#finishChangesAround(prefix))
     if (current !== undefined) await this.#alter(current, settings)
     else
       await this.#create(prefix, settings).catch(async (error: RequestError) => {

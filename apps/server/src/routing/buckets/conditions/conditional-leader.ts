@@ -139,8 +139,12 @@ export class ConditionalLeader {
 
   #read({ bucket, write, mintByMs }: LeaderWrite, timeoutReason: string): Promise<SuccessResult> {
     return new Promise((resolve, reject) => {
-      this.#partitions.multiMaster.submitRead(bucket, write.key, { isForUpdate: true }, mintByMs, (result) =>
-        result.status === 'error' ? reject(failureOf(result, timeoutReason)) : resolve(result),
+      this.#partitions.multiMaster.submitRead(
+        bucket,
+        write.key,
+        { isForUpdate: true, widensTo: 'responsive' },
+        mintByMs,
+        (result) => (result.status === 'error' ? reject(failureOf(result, timeoutReason)) : resolve(result)),
       )
     })
   }
