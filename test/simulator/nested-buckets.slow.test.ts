@@ -1,8 +1,8 @@
+import { storedKey } from '@caskade/cluster/testing'
 import { expect, test, vi } from 'vitest'
 import { partitionOf } from './caskade-cluster.js'
 import { cluster } from './deployments.js'
 import { leaderOf } from './faults/targeted.js'
-import { linkOf } from './network.js'
 import { count, type Deployment, keysOf, nobody, write } from './range-job-deployments.js'
 
 const kinds = { strong: { kind: 'strong' }, lww: { kind: 'multi-master' } } as const
@@ -229,9 +229,10 @@ test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that
   const { world, use, command } = await cluster()
   await use(({ partitions }) => partitions!.bucketChanges.put('', { kind: 'multi-master', r: 1, w: 1 }))
   const key = keysUnder('a', 50).find((each) => leaderOf(world, each)!.index === 1)!
-  const heal = world.network.cut(new Set([0, 1, 2].map((other) => linkOf(node, other))))
-  await use((router) => router.write({ ...put(key), value: Buffer.from('5') }, {}, nobody), node)
-  heal()
+  await use((router) => router.write({ ...put(key), value: Buffer.from('5') }, { consistency: 'all' }, nobody))
+  const stored = storedKey(world.topology!.buckets.at(-1)!.number, Buffer.from(key))
+  for (const { index, process } of world.nodes)
+    if (index !== node) process!.server!.member.replicaStore!.remove(partitionOf(key), stored)
   expect(await command('INCR', key)).toBe(':6\r\n')
 })
 
