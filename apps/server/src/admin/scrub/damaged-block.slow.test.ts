@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, statSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { hiddenPrefix, hiddenSpace, newEncryptionKey, type Store } from '@caskade/engine'
 import { ciCases } from '@caskade/engine/testing'
@@ -26,9 +26,13 @@ function recordsOf(store: Store): string[] {
   )
 }
 
-function flipInNewestTable({ directory }: Store, part: number): void {
-  const names = readdirSync(directory).filter((name) => name.endsWith('.sst'))
-  const path = join(directory, names.sort().at(-1)!)
+const tablesOf = ({ directory }: Store): string[] =>
+  readdirSync(directory).flatMap((name) => (name.endsWith('.sst') ? join(directory, name) : []))
+
+/** If the store has flushed by itself, the newest table has only the few records that came afterwards. */
+function flipInLargestTable(store: Store, except: readonly string[], part: number): void {
+  const paths = tablesOf(store).filter((path) => !except.includes(path))
+  const path = paths.sort((a, b) => statSync(a).size - statSync(b).size).at(-1)!
   const bytes = readFileSync(path)
   const at = Math.floor(bytes.length * part)
   const file = openSync(path, 'r+')
@@ -65,6 +69,7 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
     await run(numbers.flatMap((i) => writesOf(i, 'old')))
     await expect.poll(differences, pollOptions).toEqual([])
     await store.compactRange()
+    const compacted = tablesOf(store)
     // Overwrite or delete every record, so that each block of the next flushed SSTable shadows older records.
     await run(
       numbers.flatMap((i) => (i % 3 === 0 ? [`DEL order:${i}`, `HDEL hash:${i % 4} ${i}`] : writesOf(i, 'new'))),
@@ -76,7 +81,7 @@ test.each(ciCases(['encrypted', 'plain'], 0))(
     const records = recordsOf(store).length
     for (const part of [0.02, 0.14, 0.6, 0.96]) {
       const { sequence } = store.stats()
-      flipInNewestTable(store, part)
+      flipInLargestTable(store, compacted, part)
       for await (const { damage } of store.healing!.checkFiles()) if (damage !== undefined) break
       await run(numbers.slice(0, 10).flatMap((i) => writesOf(i, `${part}`)))
       await expect.poll(() => partitions!.node.files!.damage.partitions, pollOptions).toBe(0)
