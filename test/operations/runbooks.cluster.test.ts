@@ -150,7 +150,10 @@ describe.skipIf(!canRunMachines)('with one replica (needs root and loop devices)
     await Machine.cutPower([machines.at(3)])
     await statusHas('because node 3 is dead')
     expect(await type(cluster, 'caskade node remove 3')).toContain('has the only copy of its partitions')
-    await follow('lost-disk')
+    const withBucket =
+      'conditional writes and requests for strong keys wait.\n' +
+      'In the bucket "{15}", reads and writes fail in … partitions: node 3 is dead, and the quorums are n=1 r=1 w=1.'
+    await follow('lost-disk', { adapt: (text) => text.replace('requests for their keys wait.', withBucket) })
     expect(await writer.lost(machines.at(4))).toEqual(writer.acknowledged.filter(({ group }) => replicas[group] === 3))
     const again = new Writer(machines.at(4), 'again')
     await again.more(50)
