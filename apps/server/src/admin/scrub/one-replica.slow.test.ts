@@ -38,6 +38,8 @@ test('with one replica, a kill loses nothing, and a corrupt journal and table co
   await cluster.ready()
   expect(await wrongReplies()).toEqual([])
 
+  // If a flush came before the kill, the replay has written its keys again, and an older table would survive the damage.
+  expect(await run('compact', '--only-node', '2')).toMatchObject({ code: 0 })
   await cluster.stop(2)
   flipValue(directory, '.sst')
   flipValue(join(directory, 'cluster/journal'), '.log')
@@ -48,6 +50,7 @@ test('with one replica, a kill loses nothing, and a corrupt journal and table co
     out: expect.stringContaining('Still damaged: node 2'),
   })
   const failed = await wrongReplies()
+  expect(failed.length).toBeGreaterThan(0)
   expect(failed.length).toBeLessThan(100)
   for (const reply of failed) expect(reply).toContain('CASKADE_CORRUPTION')
   const { out } = await run('status')
