@@ -101,3 +101,10 @@ export const withoutDatabasePrefix = (database: number, key: Uint8Array): Uint8A
  */
 export const continuation = (database: number, key: Uint8Array): Uint8Array =>
   database === 0 && (databaseOfKey(key) > 0 || isHiddenKey(key)) ? afterDatabases : key
+
+/** Returns 30 bits of a key's FNV-1a hash, which are a cheaper key of a `Map` than its `keyName`. */
+export function keyHash(source: Uint8Array, start: number, end: number): number {
+  let hash = 0x811c9dc5
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ source[at]!, 0x01000193)
+  return hash >> 2
+}

@@ -1,10 +1,10 @@
 import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
 import { gates, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
-import { type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
+import { isMultiMaster, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { decodeOutcome } from '../keyspace/forwarded-command-format.js'
-import type { KeyList } from '../keyspace/keys.js'
+import { type KeyList, keyHash, keyName } from '../keyspace/keys.js'
 import {
   applyWrites,
   type FailedCondition,
@@ -17,7 +17,7 @@ import type { ListedKey } from './buckets/bucket-pages.js'
 import { conditionalWriteOf, needsLeader, onlyMustExist } from './buckets/conditions/conditional-operations.js'
 import { type ConditionalRequest, ConditionalRun } from './buckets/conditions/conditional-run.js'
 import type { ConditionalWrite } from './buckets/conditions/conditional-write-format.js'
-import { FetchedStore } from './buckets/fetched-store.js'
+import { FetchedKey, FetchedStore } from './buckets/fetched-store.js'
 import {
   type BucketEntry,
   checkValueBytes,
@@ -27,6 +27,7 @@ import {
   restoredValues,
   type SuccessResult,
   siblingsOf,
+  valueBytesOf,
 } from './buckets/multi-master.js'
 import type { OrderedRun } from './buckets/ordered-run.js'
 import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
@@ -37,6 +38,7 @@ import { requireGate } from './protocol-gate.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './ranges/key-selection.js'
 import type { ClearQuorum } from './ranges/range-job-format.js'
 import type { RangeJob, RangeJobs } from './ranges/range-jobs.js'
+import { responseBytesMax, responseTooLarge } from './response-limits.js'
 import type { KeyObserver, Requester } from './route.js'
 
 /** The consistency level or explicit quorum sizes that a client has requested. */
@@ -93,6 +95,10 @@ interface KeyOutcome {
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
+/**
+ * Maximum number of concurrent reads in a batch. It bounds memory, because value sizes are unknown in advance.
+ */
+const concurrentReadsMax = 64
 const noValue = Buffer.alloc(0)
 /** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
 const concurrentConditionsMax = 256
@@ -123,12 +129,21 @@ export class MultiMasterRoute {
   prepare(keys: KeyList, request: QuorumRequest | ConditionalRequest): OrderedRun {
     if ('modifies' in request)
       return new ConditionalRun(this.#partitions, keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request)
-    const store = new FetchedStore(keys.keyCount > 1)
-    for (let i = 0; i < keys.keyCount; i++) {
-      const key = keys.keyBytes(i).subarray(keys.keyStart(i), keys.keyEnd(i))
-      store.add(this.#partitions.buckets!.multiMasterOf(key)!, key)
+    const first = this.#fetchedKey(keys, 0)
+    if (keys.keyCount > 1) {
+      const names = new Set([keyName(first.key)])
+      for (let i = 1, last = first; i < keys.keyCount; i++) {
+        const name = keyName(keys.keyBytes(i), keys.keyStart(i), keys.keyEnd(i))
+        if (!names.has(name)) last = last.next = this.#fetchedKey(keys, i)
+        names.add(name)
+      }
     }
-    return new QuorumRun(this.#partitions, this.#observer(), store, request)
+    return new QuorumRun(this.#partitions, this.#observer(), first, request)
+  }
+
+  #fetchedKey(keys: KeyList, index: number): FetchedKey {
+    const key = keys.keyBytes(index).subarray(keys.keyStart(index), keys.keyEnd(index))
+    return new FetchedKey(this.#partitions.buckets!.multiMasterOf(key)!, key)
   }
 
   async read(
@@ -148,32 +163,53 @@ export class MultiMasterRoute {
   }
 
   /**
-   * Reads a batch's multi-master keys concurrently, skipping keys whose entry in `buckets` is `undefined`. Calls
-   * `onEntry` with each key's index and record.
+   * Reads a batch's multi-master keys into `found`, skipping keys whose entry in `buckets` is `undefined`. A repeated key
+   * is read once. Rejects if the values exceed the limit of a response.
    */
   readEach(
     keys: readonly Buffer[],
     buckets: readonly (MultiMasterBucket | undefined)[],
     quorum: Quorum,
-    onEntry: (index: number, entry: BucketEntry | undefined) => void,
+    found: (BucketEntry | undefined)[],
   ): Promise<void> {
     const { multiMaster } = this.#partitions
-    const { deadlineMs } = multiMaster
+    // A batch carries no causal context, so a session read becomes a quorum read, which sees everything that the
+    // session has written.
+    const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, buckets.find(isMultiMaster)!)
+    const options = { level, r: quorum.r }
+    const firstByHash = new Map<number, number>()
+    /** For each key, the index at which it first occurs. */
+    const firsts = keys.map((key, index) => {
+      const hash = keyHash(key, 0, key.length)
+      const first = firstByHash.get(hash)
+      if (first === undefined) firstByHash.set(hash, index)
+      return first !== undefined && keys[first]!.equals(key) ? first : index
+    })
     return new Promise((resolve, reject) => {
-      let pendingCount = 0
-      buckets.forEach((bucket, index) => {
-        if (bucket === undefined) return
-        // A batch carries no causal context, so a session read becomes a quorum read, which sees everything that the
-        // session has written.
-        const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, bucket)
-        pendingCount++
-        multiMaster.submitRead(bucket, keys[index]!, { level, r: quorum.r }, deadlineMs, (result) => {
-          if (result.status === 'error') return reject(errorOf(result))
-          onEntry(index, entryOf(keys[index]!, result))
-          if (--pendingCount === 0) resolve()
-        })
-      })
-      if (pendingCount === 0) resolve()
+      let [start, end, pendingCount, bytes] = [0, 0, 0, 0]
+      const readMore = (): void => {
+        for (; start < end; start++) {
+          const entry = buckets[start] && found[firsts[start]!]
+          if (entry === undefined) continue
+          found[start] = entry
+          bytes += valueBytesOf(entry)
+        }
+        if (bytes > responseBytesMax) return void reject(responseTooLarge())
+        if (end === keys.length) return void resolve()
+        const { deadlineMs } = multiMaster
+        while (end < keys.length && pendingCount < concurrentReadsMax) {
+          const index = end++
+          if (buckets[index] === undefined || firsts[index] !== index) continue
+          pendingCount++
+          multiMaster.submitRead(buckets[index], keys[index]!, options, deadlineMs, (result) => {
+            if (result.status === 'error') return reject(errorOf(result))
+            found[index] = entryOf(keys[index]!, result)
+            if (--pendingCount === 0) readMore()
+          })
+        }
+        if (pendingCount === 0) readMore()
+      }
+      readMore()
     })
   }
 
@@ -244,8 +280,8 @@ export class MultiMasterRoute {
   }
 
   /**
-   * Validates a key's operations, and returns the function that writes them. Without conditions they are written one by
-   * one, and otherwise all or none.
+   * Validates a key's operations, and returns the function that writes them. Without conditions they are written in
+   * order, and otherwise all or none.
    */
   #writerOf(key: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
     const { bucket, operations } = key
@@ -254,7 +290,12 @@ export class MultiMasterRoute {
       const write = this.#conditionalWrite(bucket, operations, quorum)
       return async () => (await this.#writeAtLeader(write)).failed
     }
-    const writes = operations.flatMap((each) => this.#batchWrites(each, bucket, quorum, mode))
+    let writes = operations.flatMap((each) => this.#batchWrites(each, bucket, quorum, mode))
+    // Under `lww`, the last write replaces the others. Those matter only for their events, conditions and contexts.
+    if (writes.length > 1 && bucket.replication.resolution.rule === 'lww' && !this.#observer().isOn)
+      writes = writes.filter(
+        (each, i, { length }) => i === length - 1 || each.context !== undefined || onlyMustExist(each.operation),
+      )
     return async () => {
       for (const write of writes) {
         const mustExist = onlyMustExist(write.operation)
@@ -306,10 +347,8 @@ export class MultiMasterRoute {
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
     const observer = this.#observer()
     const { clock } = this.#partitions.node.records
-    const store = new FetchedStore(false)
-    store.add(bucket, key)
     return new Promise((resolve, reject) => {
-      new QuorumRun(this.#partitions, observer, store, {
+      new QuorumRun(this.#partitions, observer, new FetchedKey(bucket, key), {
         access: readsBeforeDelete ? 'replace' : 'overwrite',
         read: readBefore(bucket, level, w),
         write: { level, w, context, restoredRecord },
@@ -318,7 +357,7 @@ export class MultiMasterRoute {
           observer.observe(fetched, (view) => applyWrites(view, operations, clock.now(), readsBeforeDelete))
           return true
         },
-        succeeded: ([fetched]) => resolve(fetched!.result!),
+        succeeded: (fetched) => resolve(fetched.result!),
         failed: reject,
       }).startAfter(undefined)
     })
@@ -378,10 +417,9 @@ export class MultiMasterRoute {
     }
     const observer = this.#observer()
     if (observer.isOn) {
-      const store = new FetchedStore(false)
-      store.add(bucket, key)
-      store.keys[0]!.found = result
-      observer.observe(store, (view) =>
+      const fetched = new FetchedKey(bucket, key)
+      fetched.reset(result)
+      observer.observe(new FetchedStore(fetched), (view) =>
         applyWrites(view, new OperationList([operation]), node.records.clock.now(), true),
       )
     }

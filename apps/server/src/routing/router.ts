@@ -17,7 +17,7 @@ import { type FailedCondition, type Operation, unobserved, withoutValue } from '
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { conditionsOf } from './buckets/conditions/conditional-operations.js'
-import { type BucketEntry, valueBytesOf } from './buckets/multi-master.js'
+import type { BucketEntry } from './buckets/multi-master.js'
 import { contextFrom } from './context-text.js'
 import {
   checkedWrites,
@@ -36,7 +36,7 @@ import { requireGate } from './protocol-gate.js'
 import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
 import { bucketAt, refusalOf } from './request-refusal.js'
-import { responseBytesMax, responseTooLarge } from './response-limits.js'
+import { responseTooLarge } from './response-limits.js'
 import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
 import { SessionToken } from './session-token.js'
 import { StandaloneRoute } from './standalone-route.js'
@@ -65,11 +65,6 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
   one: 'eventual',
   eventual: 'eventual',
 }
-/**
- * Maximum number of concurrent multi-master reads in a batch. It bounds memory, because value sizes are unknown in
- * advance.
- */
-const concurrentReadsMax = 64
 
 /**
  * Validates the requests of all ports, and dispatches each one to a route, which executes it: on the local store
@@ -244,14 +239,7 @@ export class Router {
     const found: (BucketEntry | undefined)[] = buckets.map((bucket) =>
       bucket === undefined ? strong.shift() : undefined,
     )
-    for (let start = 0, bytes = 0; start < keys.length; start += concurrentReadsMax) {
-      const end = Math.min(start + concurrentReadsMax, keys.length)
-      await this.multiMaster!.readEach(keys.slice(start, end), buckets.slice(start, end), quorum, (i, entry) => {
-        found[start + i] = entry
-      })
-      for (const entry of found.slice(start, end)) bytes += entry === undefined ? 0 : valueBytesOf(entry)
-      if (bytes > responseBytesMax) throw responseTooLarge()
-    }
+    await this.multiMaster!.readEach(keys, buckets, quorum, found)
     return found
   }
 

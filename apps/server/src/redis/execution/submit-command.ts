@@ -1,6 +1,7 @@
 import type { Asker, CommandStore, Now } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeArguments, encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
+import { keyHash } from '../../keyspace/keys.js'
 import { transactionKeysMax } from '../../routing/partitions.js'
 import { messageBytes } from '../../routing/published-message-format.js'
 import { atQuorum, severalPartitions } from '../../routing/request.js'
@@ -343,16 +344,9 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   const bytes = encodeForLeader(session, request)
   const run = prepareAtQuorum(session, command, bytes, replies, replies.add(bytes.length, isSilent))
   if (run === undefined) return true
-  const hash = hashOf(args, command.firstKey)
+  // A collision only makes commands on different keys wait for each other.
+  const hash = keyHash(args.bytes, args.start(command.firstKey), args.end(command.firstKey))
   run.startAfter(replies.lastByKey.get(hash))
   replies.lastByKey.set(hash, run)
   return true
-}
-
-/** Returns the FNV-1a hash of an argument. A collision is harmless: it only serialises commands on different keys. */
-function hashOf(args: CommandArguments, index: number): number {
-  let hash = 0x811c9dc5
-  for (let at = args.start(index), end = args.end(index); at < end; at++)
-    hash = Math.imul(hash ^ args.bytes[at]!, 0x01000193)
-  return hash >> 2
 }

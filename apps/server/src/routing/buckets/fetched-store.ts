@@ -5,19 +5,33 @@ import { keyName } from '../../keyspace/keys.js'
 import { entryOf, type SuccessResult, taggedValue } from './multi-master.js'
 
 /** One key of a multi-master command, with the result of its read and its buffered write. */
-export interface FetchedKey {
+export class FetchedKey {
   readonly bucket: MultiMasterBucket
   readonly key: Uint8Array
+  /** The command's next key. The keys are distinct. */
+  next: FetchedKey | undefined
   /** The values read, or `undefined` if the key has no value or was not read. */
   found: ValueResult | undefined
   /** The result of the key's write or, if it was not written, of its read. */
   result: SuccessResult | undefined
-  isWritten: boolean
+  isWritten = false
   /**
    * The value that the command has written, or `undefined` for a deletion. It is encoded like `MultiMasterWrite.value`.
    */
   value: Uint8Array | undefined
-  expiresAt: number
+  expiresAt = 0
+
+  constructor(bucket: MultiMasterBucket, key: Uint8Array) {
+    this.bucket = bucket
+    this.key = key
+  }
+
+  /** Sets the result of the key's read, or none, and discards the buffered write. */
+  reset(result: SuccessResult | undefined): void {
+    this.result = result
+    this.found = result?.status === 'ok' ? result : undefined
+    this.isWritten = false
+  }
 }
 
 /**
@@ -25,34 +39,22 @@ export interface FetchedKey {
  * latest sibling of each key from the preceding quorum read, and buffers the command's writes.
  */
 export class FetchedStore implements CommandStore {
-  /** The command's keys, without duplicates. */
-  readonly keys: FetchedKey[] = []
+  readonly #first: FetchedKey
   readonly #byName: Map<string, FetchedKey> | undefined
   readonly #hasVersions: boolean
 
   /** Without `hasVersions`, borrowed records have no version, which saves computing it. */
-  constructor(hasSeveralKeys: boolean, hasVersions = false) {
+  constructor(first: FetchedKey, hasVersions = false) {
+    this.#first = first
     this.#hasVersions = hasVersions
-    this.#byName = hasSeveralKeys ? new Map() : undefined
-  }
-
-  add(bucket: MultiMasterBucket, key: Uint8Array): void {
-    if (this.#byName?.has(keyName(key))) return
-    const fetched = {
-      bucket,
-      key,
-      found: undefined,
-      result: undefined,
-      isWritten: false,
-      value: undefined,
-      expiresAt: 0,
-    }
-    this.#byName?.set(keyName(key), fetched)
-    this.keys.push(fetched)
+    if (first.next === undefined) return
+    this.#byName = new Map()
+    for (let each: FetchedKey | undefined = first; each !== undefined; each = each.next)
+      this.#byName.set(keyName(each.key), each)
   }
 
   #find(source: Uint8Array, start: number, end: number): FetchedKey {
-    return this.#byName === undefined ? this.keys[0]! : this.#byName.get(keyName(source, start, end))!
+    return this.#byName === undefined ? this.#first : this.#byName.get(keyName(source, start, end))!
   }
 
   borrow(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {

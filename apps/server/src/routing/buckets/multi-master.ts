@@ -64,6 +64,8 @@ export type SuccessResult = Exclude<KeyResult, ErrorResult>
  * peer message, even after merging the siblings that several replicas have accepted independently.
  */
 const valuesBytesMax = 4 << 20
+/** The latest expiry time that a record can hold. */
+const expiresAtMax = 2 ** 48 - 1
 
 /**
  * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and
@@ -98,7 +100,7 @@ export class MultiMaster {
     const id = requests.nextId()
     requests.submit(
       { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, isForUpdate, widensTo, deadlineMs },
-      (result) => done(withoutExpired(result, records.clock)),
+      (result) => done(result.status === 'error' ? result : withoutExpired(result, records.clock)),
     )
   }
 
@@ -167,8 +169,9 @@ function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done:
   return false
 }
 
-function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
-  const expiresAt = requested || (ttlMs && clock.now() + ttlMs)
+/** Returns the expiry time that a value gets, for which a command has `requested` one or none. */
+export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
+  const expiresAt = Math.min(requested || (ttlMs && clock.now() + ttlMs), expiresAtMax)
   // The result is unused. The call registers the expiry time with the store's clock, which then persists the current
   // time when needed, so that a restart cannot revive the expired record.
   if (expiresAt) clock.hasExpired(expiresAt)
@@ -179,7 +182,7 @@ function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, c
  * Removes expired siblings from a read result, using the store's expiry clock, which never goes backwards. The replicas
  * have already checked expiry, but against the system clock, which may have been set back.
  */
-function withoutExpired(result: KeyResult, clock: StoreClock): KeyResult {
+export function withoutExpired(result: SuccessResult, clock: StoreClock): SuccessResult {
   // The key may be missing because it has just expired. `clock.now()` makes the store's expiry clock remember the
   // current time. That clock never goes backwards, so the key stays expired even if the system clock is set back.
   if (result.status === 'notFound') clock.now()

@@ -2,8 +2,9 @@ import type { Partitions } from '../partitions.js'
 
 /** A request to multi-master keys that can wait for another, so that a connection's commands on a key run in order. */
 export abstract class OrderedRun {
-  protected readonly deadlineMs: number
-  #next: OrderedRun | undefined
+  readonly deadlineMs: number
+  /** The request that waits for this one. */
+  next: OrderedRun | undefined
   #hasEnded = false
 
   /** `key` is the request's first key. */
@@ -12,17 +13,20 @@ export abstract class OrderedRun {
     this.deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
   }
 
-  /** Starts this request once the request `earlier` has ended, or immediately if `earlier` is `undefined`. */
+  /**
+   * Starts this request once the request `earlier` has ended, or immediately if `earlier` is `undefined`. It may share
+   * the result of `earlier`, so it must have arrived before that one began.
+   */
   startAfter(earlier: OrderedRun | undefined): void {
     if (earlier === undefined || earlier.#hasEnded) this.start()
-    else earlier.#next = this
+    else earlier.next = this
   }
 
-  protected abstract start(): void
+  abstract start(): void
 
   /** Must be called when this request has ended. */
-  protected startNext(): void {
+  startNext(): void {
     this.#hasEnded = true
-    this.#next?.start()
+    this.next?.start()
   }
 }

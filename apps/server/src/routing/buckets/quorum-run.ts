@@ -1,10 +1,12 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
 import { mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
+import { sameSlices } from '@caskade/engine'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
+import { runFollowers } from './combined-run.js'
 import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
-import type { FetchedKey, FetchedStore } from './fetched-store.js'
-import { errorOf, type ReadOptions } from './multi-master.js'
+import { type FetchedKey, FetchedStore } from './fetched-store.js'
+import { errorOf, expiryIn, type ReadOptions, type SuccessResult } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
 
 /**
@@ -34,6 +36,8 @@ export interface QuorumRequest {
   }
   /** Whether a write without a causal context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
+  /** Whether the client gets the causal context of this read. */
+  readonly returnsContext?: boolean
   /**
    * Runs the command against `store`, which holds each key's newest value (the latest of its siblings). It is called
    * again if the request is retried. Returning false discards the command's writes.
@@ -41,8 +45,8 @@ export interface QuorumRequest {
   body(store: CommandStore): boolean
   /** For a `rewrite` of one key: returns the same command as a conditional write. */
   asConditional?(): ConditionalRequest
-  /** Called when the request has succeeded. Exactly one of `succeeded` and `failed` is called, once. */
-  succeeded(keys: readonly FetchedKey[]): void
+  /** Called with the first key when the request has succeeded. Either this or `failed` is called, once. */
+  succeeded(fetched: FetchedKey): void
   failed(error: unknown): void
 }
 
@@ -74,10 +78,13 @@ const hasSiblings = failure(
  * are not written atomically, so a failure after some keys were written is reported as `CASKADE_UNCERTAIN`.
  */
 export class QuorumRun extends OrderedRun {
+  readonly request: QuorumRequest
+  /** The first key. */
+  readonly fetched: FetchedKey
+  /** Whether the request must make its own reads and writes, because a combined write was refused. */
+  runsAlone = false
   readonly #partitions: Partitions
   readonly #observer: KeyObserver
-  readonly #request: QuorumRequest
-  readonly #store: FetchedStore
   /** Number of reads or writes in flight. */
   #pendingCount = 0
   #readBytes = 0
@@ -87,54 +94,83 @@ export class QuorumRun extends OrderedRun {
   #refused: FetchedKey[] | undefined
   #hasWritten = false
   #error: ErrorResult | undefined
+  /** The error that the command has thrown. */
+  #thrown: unknown
   #effect: (() => void) | undefined
 
-  constructor(partitions: Partitions, observer: KeyObserver, store: FetchedStore, request: QuorumRequest) {
-    super(partitions, store.keys[0]!.key)
+  constructor(partitions: Partitions, observer: KeyObserver, fetched: FetchedKey, request: QuorumRequest) {
+    super(partitions, fetched.key)
     // Multi-master requests must work without peers. So if this node has not yet learned the cluster's time from its
     // peers, make it use the system clock. This must happen before any expiry time is computed.
     partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
-    this.#request = request
-    this.#store = store
+    this.request = request
+    this.fetched = fetched
   }
 
-  protected start(): void {
-    this.#read(this.#request.read ?? quorum)
+  start(): void {
+    this.fetched.reset(undefined)
+    this.#read(this.request.read ?? quorum)
   }
 
-  #read(options: ReadOptions, keys: readonly FetchedKey[] = this.#store.keys): void {
-    const { access } = this.#request
-    const needsContext = this.#replacesOwnRead
+  /** The next request, if it may run on the record that this one leaves. Keyspace events need every write and read. */
+  get follower(): QuorumRun | undefined {
+    const { next, fetched } = this
+    if (!(next instanceof QuorumRun) || next.runsAlone || this.#observer.isOn) return undefined
+    const { key } = next.fetched
+    const isSingle = fetched.next === undefined && next.fetched.next === undefined
+    return isSingle && sameSlices(key, 0, key.length, fetched.key, 0, fetched.key.length) ? next : undefined
+  }
+
+  /** Runs the command on this record instead of reading one. Returns whether it has buffered a write. */
+  runOn(record: SuccessResult): boolean {
+    this.fetched.reset(record)
+    this.#runBody()
+    return this.fetched.isWritten
+  }
+
+  /** Reports the outcome of a command whose writes, if any, have succeeded. */
+  finish(): void {
+    if (this.#thrown === undefined) {
+      this.#effect?.()
+      this.request.succeeded(this.fetched)
+    } else this.request.failed(this.#thrown)
+  }
+
+  /** Reads these keys, or else all. */
+  #read(options: ReadOptions, keys?: readonly FetchedKey[]): void {
     this.#readBytes = 0
-    for (const fetched of keys) {
-      const { bucket, key } = fetched
-      // Skip the read for a plain overwrite, unless the write must replace the key's siblings (concurrent values). In
-      // that case, the read supplies the causal context that covers them. With keyspace events on, even an overwrite must
-      // read, because the events `new` and `del` depend on the previous record.
-      const ignoresRecord = access === 'overwrite' && (!needsContext || bucket.replication.resolution.rule === 'lww')
-      if (ignoresRecord && !this.#observer.isOn) continue
-      // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
-      const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
-      const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
-      this.#pendingCount++
-      this.#partitions.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) =>
-        this.#onRead(fetched, result),
-      )
-    }
+    if (keys !== undefined) for (const fetched of keys) this.#readKey(fetched, options)
+    else for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) this.#readKey(each, options)
     if (this.#pendingCount === 0) this.#run()
+  }
+
+  #readKey(fetched: FetchedKey, options: ReadOptions): void {
+    const { access } = this.request
+    const { bucket, key } = fetched
+    // Skip the read for a plain overwrite, unless the write must replace the key's siblings (concurrent values). In
+    // that case, the read supplies the causal context that covers them. With keyspace events on, even an overwrite must
+    // read, because the events `new` and `del` depend on the previous record.
+    const ignoresRecord =
+      access === 'overwrite' && (!this.#replacesOwnRead || bucket.replication.resolution.rule === 'lww')
+    if (ignoresRecord && !this.#observer.isOn) return
+    // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
+    const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
+    const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
+    this.#pendingCount++
+    this.#partitions.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) =>
+      this.#onRead(fetched, result),
+    )
   }
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
     if (result.status === 'error') this.#error = result
-    else fetched.result = result
     if (result.status === 'ok') for (const { value } of result.values) this.#readBytes += value.length
     // The read size limit exempts single-key commands, so that a key can be read and replaced however many siblings it
     // has accumulated.
-    if (this.#readBytes > readBytesMax && this.#store.keys.length > 1) this.#error = tooLong
-    fetched.found = result.status === 'ok' && this.#error === undefined ? result : undefined
-    fetched.isWritten = false
+    if (this.#readBytes > readBytesMax && this.fetched.next !== undefined) this.#error = tooLong
+    fetched.reset(result.status === 'error' || this.#error !== undefined ? undefined : result)
     if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()
     // This read was for a retry. If some of the command's keys are already written, the command must not run again, so
@@ -144,25 +180,33 @@ export class QuorumRun extends OrderedRun {
   }
 
   #run(): void {
-    const { effects } = this.#partitions
-    let writes: boolean
     this.#refused = undefined
+    this.#runBody()
+    for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) if (each.isWritten) this.#write(each)
+    if (this.#pendingCount === 0) this.#end()
+  }
+
+  #runBody(): void {
+    const { effects, node } = this.#partitions
+    let writes = false
+    this.#thrown = undefined
     effects.hold()
     try {
-      writes = this.#request.body(this.#store)
+      writes = this.request.body(new FetchedStore(this.fetched))
     } catch (error) {
-      effects.release()
-      this.#end(error)
-      return
+      this.#thrown = error
     }
     this.#effect = effects.release()
-    if (writes) for (const fetched of this.#store.keys) if (fetched.isWritten) this.#write(fetched)
-    if (this.#pendingCount === 0) this.#end()
+    for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) {
+      each.isWritten &&= writes
+      if (each.isWritten && each.value !== undefined)
+        each.expiresAt = expiryIn(each.bucket, each.expiresAt, node.records.clock)
+    }
   }
 
   #write(fetched: FetchedKey): void {
     const { bucket, key, found, value, expiresAt } = fetched
-    const { access, write: options, addsSibling } = this.#request
+    const { access, write: options, addsSibling } = this.request
     const isRewrite = access === 'rewrite' && value !== undefined
     if (isRewrite && found!.values.length > 1) {
       this.#error = hasSiblings
@@ -202,7 +246,7 @@ export class QuorumRun extends OrderedRun {
   }
 
   get #replacesOwnRead(): boolean {
-    return this.#request.write?.context === undefined && this.#request.addsSibling !== true
+    return this.request.write?.context === undefined && this.request.addsSibling !== true
   }
 
   /**
@@ -215,7 +259,7 @@ export class QuorumRun extends OrderedRun {
     // Retry only if enough time remains. A write that starts just before the deadline would time out with an unknown
     // outcome (`CASKADE_UNCERTAIN`).
     if (runtime.nowMs() + pauseMs + retryPauseMsMax < this.deadlineMs) {
-      runtime.after(pauseMs, () => this.#read(this.#request.read ?? quorum, this.#hasWritten ? refused : undefined))
+      runtime.after(pauseMs, () => this.#read(this.request.read ?? quorum, this.#hasWritten ? refused : undefined))
       return
     }
     this.#error = contended
@@ -232,10 +276,10 @@ export class QuorumRun extends OrderedRun {
    */
   #rewrite(): void {
     const partitions = this.#partitions
-    const { bucket, key } = this.#store.keys[0]!
+    const { bucket, key } = this.fetched
     const isContended =
       ++this.#rewrites >= rewritesBeforeLeader && partitions.conditionalWrites.seemAvailable(bucket, key)
-    const conditional = isContended ? this.#request.asConditional?.() : undefined
+    const conditional = isContended ? this.request.asConditional?.() : undefined
     if (conditional !== undefined) {
       void runConditional(partitions, key, conditional, this.deadlineMs).then(() => this.startNext())
       return
@@ -246,12 +290,10 @@ export class QuorumRun extends OrderedRun {
     else this.#end()
   }
 
-  #end(error: unknown = this.#error && errorOf(this.#hasWritten ? partialFailure : this.#error)): void {
-    if (error === undefined) {
-      this.#effect?.()
-      this.#request.succeeded(this.#store.keys)
-    } else this.#request.failed(error)
-    this.#store.keys.length = 0
-    this.startNext()
+  #end(): void {
+    if (this.#error === undefined) this.finish()
+    else this.request.failed(errorOf(this.#hasWritten ? partialFailure : this.#error))
+    if (this.#error === undefined && this.follower !== undefined) runFollowers(this.#partitions, this)
+    else this.startNext()
   }
 }

@@ -104,6 +104,7 @@ function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBuck
 function read({ node, command, args, bucket, respond, failed }: BucketCommand): QuorumRequest {
   return {
     access: 'read',
+    returnsContext: true,
     read: quorumAt(args, 2 + tail.level, bucket),
     body(store) {
       // Read the key only to emit the `keymiss` event if it is missing.
@@ -113,8 +114,8 @@ function read({ node, command, args, bucket, respond, failed }: BucketCommand): 
       })
       return false
     },
-    succeeded([fetched]) {
-      const entry = entryOf(fetched!.key, fetched!.result!)
+    succeeded(fetched) {
+      const entry = entryOf(fetched.key, fetched.result!)
       respond((out) => {
         out.array(1)
         if (entry === undefined) out.array(0)
@@ -151,10 +152,10 @@ function write(request: BucketCommand): QuorumRequest | ConditionalRequest {
       node.notifications.observe(store, (view) => applyWrites(view, operations, node.clock(), true))
       return true
     },
-    succeeded([fetched]) {
+    succeeded(fetched) {
       // Report a successful deletion as 1. A deleted key has version 0, but a reply of 0 means that there was nothing
       // to delete.
-      const version = fetched!.isWritten ? fetched!.result!.version || 1 : 0
+      const version = fetched.isWritten ? fetched.result!.version || 1 : 0
       respond((out) => out.integer(version))
     },
     failed,

@@ -4,7 +4,7 @@ import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { Partitions } from '../../partitions.js'
-import { type FetchedKey, FetchedStore } from '../fetched-store.js'
+import { FetchedKey, FetchedStore } from '../fetched-store.js'
 import { errorOf, type SuccessResult } from '../multi-master.js'
 import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
 import type { Reservations } from './reservations.js'
@@ -151,10 +151,8 @@ export class ConditionalLeader {
 
   #execute({ bucket, write }: LeaderWrite, read: SuccessResult): Execution {
     const { effects } = this.#partitions
-    const store = new FetchedStore(false, true)
-    store.add(bucket, write.key)
-    const fetched = store.keys[0]!
-    fetched.found = read.status === 'ok' ? read : undefined
+    const fetched = new FetchedKey(bucket, write.key)
+    fetched.reset(read)
     if (write.modifies && read.status === 'ok' && read.values.length > 1)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
@@ -164,7 +162,7 @@ export class ConditionalLeader {
     let effect: (() => void) | undefined
     effects.hold()
     try {
-      reply = this.#partitions.runOnFetched(store, write.command)
+      reply = this.#partitions.runOnFetched(new FetchedStore(fetched, true), write.command)
     } finally {
       effect = effects.release()
     }

@@ -31,7 +31,7 @@ export class ConditionalRun extends OrderedRun {
     this.#request = request
   }
 
-  protected start(): void {
+  start(): void {
     void runConditional(this.#partitions, this.#key, this.#request, this.deadlineMs).then(() => this.startNext())
   }
 }
