@@ -18,6 +18,7 @@ export type {
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
 export { decodeContext } from './multi-master/record/context-format.js'
 export {
+  canReplaceAll,
   conditionalQuorum,
   majority,
   mayMissWrites,

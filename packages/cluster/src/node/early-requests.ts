@@ -12,6 +12,8 @@ const requestTypes: ReadonlySet<number> = new Set([
   messageType.get,
   messageType.replicate,
   messageType.forward,
+  messageType.readBlock,
+  messageType.writeBlock,
   strongType.commands,
   strongType.nodeRequest,
   strongType.pageRequest,

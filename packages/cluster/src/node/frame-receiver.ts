@@ -1,5 +1,7 @@
 import { ownedCopy } from '@caskade/engine'
 import type { Repair } from '../multi-master/convergence/repair.js'
+import type { PackedReads } from '../multi-master/packed/packed-reads.js'
+import type { PackedReplica } from '../multi-master/packed/packed-replica.js'
 import { RecordError } from '../multi-master/record/record-error.js'
 import { checkRecord } from '../multi-master/record/record-format.js'
 import type { Forwarder } from '../multi-master/replication/forwarder.js'
@@ -13,6 +15,7 @@ import { replyStatus } from '../multi-master/replication/reply-status.js'
 import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import { type BlockReply, emptyBlockReplyBytes, readBlockReply } from '../wire/block-messages.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
@@ -31,6 +34,8 @@ import { hasKey, prefetchKeys } from './key-prefetch.js'
 /** The state machines that handle the messages of multi-master requests. */
 export interface Receivers {
   readonly gets: GetCoordinator
+  readonly packedReads: PackedReads
+  readonly packedReplica: PackedReplica
   readonly forwarder: Forwarder
   readonly minter: Minter
   readonly messenger: Messenger
@@ -143,7 +148,12 @@ export class FrameReceiver {
         this.#early.add({ from, header, type, body: frame.subarray(start, reader.end) }, now)
       // These messages are copied, because a pending request retains its key and value, and the records that replicas
       // return.
-      if (type === messageType.forward || type === messageType.reply) reader.reset(ownedCopy(frame, start, reader.end))
+      if (
+        type === messageType.forward ||
+        type === messageType.reply ||
+        (type === messageType.blockReply && length > emptyBlockReplyBytes)
+      )
+        reader.reset(ownedCopy(frame, start, reader.end))
       if (!isHeld) this.#dispatch(from, member, type, now)
       reader.reset(frame, start + length, end)
     }
@@ -158,7 +168,7 @@ export class FrameReceiver {
   }
 
   #isHeld(type: number, now: Now): boolean {
-    if (type === messageType.get) return this.isCheckingDisk(now)
+    if (type === messageType.get || type === messageType.readBlock) return this.isCheckingDisk(now)
     return type === messageType.forward && (this.isAwaitingTime(now) || this.isCheckingDisk(now))
   }
 
@@ -183,9 +193,14 @@ export class FrameReceiver {
   /** Decodes and handles a multi-master request or reply. Unknown types come from a newer version, and are skipped. */
   #dispatchHot(type: number, from: MemberNumber, now: Now): void {
     const reader = this.#reader
-    const { replica, minter, messenger } = this.#receivers
+    const { replica, packedReplica, minter, messenger } = this.#receivers
     if (type === messageType.get || type === messageType.replicate) this.requests++
     if (type === messageType.reply) this.#onReply(from, this.#checkRecordAndEnd(readReply(reader)), now)
+    else if (type === messageType.blockReply) this.#onBlockReply(from, readBlockReply(reader), now)
+    else if (type === messageType.readBlock)
+      this.requests += packedReplica.onBlock(from, requesterKind.reads, reader, now)
+    else if (type === messageType.writeBlock)
+      this.requests += packedReplica.onBlock(from, requesterKind.minter, reader, now)
     else if (type === messageType.get) replica.onGet(from, this.#expectEnd(readKeyMessage(reader)))
     else if (type === messageType.replicate)
       replica.onReplicate(from, readKeyMessage(reader), this.#checkRecordAndEnd(readReplicatedRecord(reader)), now)
@@ -207,6 +222,13 @@ export class FrameReceiver {
   #checkRecordAndEnd<Part extends Pick<Reply, 'record'>>(part: Part): Part {
     if (part.record !== undefined) checkRecord(part.record)
     return this.#expectEnd(part)
+  }
+
+  #onBlockReply(from: MemberNumber, reply: BlockReply, now: Now): void {
+    for (const { record } of reply.exceptions) if (record !== undefined) checkRecord(record)
+    this.#deps.peers.of(from)?.onReply(now.monotonicMs)
+    if (reply.requester === requesterKind.reads) this.#receivers.packedReads.onReply(from, reply, now)
+    else if (reply.requester === requesterKind.minter) this.#receivers.minter.onBlockReply(from, reply, now)
   }
 
   #onReply(from: MemberNumber, reply: Reply, now: Now): void {

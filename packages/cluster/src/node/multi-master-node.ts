@@ -1,6 +1,9 @@
 import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
 import { BucketScans } from '../multi-master/listing/bucket-scans.js'
+import type { PathCounts } from '../multi-master/packed/block-sender.js'
+import { PackedReads } from '../multi-master/packed/packed-reads.js'
+import { PackedReplica } from '../multi-master/packed/packed-replica.js'
 import { Forwarder } from '../multi-master/replication/forwarder.js'
 import { GetCoordinator } from '../multi-master/replication/get-coordinator.js'
 import { HintReplay } from '../multi-master/replication/hint-replay.js'
@@ -63,7 +66,10 @@ export interface MultiMasterNodeOptions {
  * which syncs the store and sends the queued messages: at most one frame to each peer.
  */
 export class MultiMasterNode {
+  readonly paths: PathCounts = { packed: 0, general: 0 }
   readonly gets: GetCoordinator
+  readonly packedReads: PackedReads
+  readonly packedReplica: PackedReplica
   readonly forwarder: Forwarder
   readonly minter: Minter
   readonly messenger: Messenger
@@ -130,9 +136,11 @@ export class MultiMasterNode {
     this.hints = new HintStore(this.#deps)
     this.messenger = new Messenger(this.#deps, this.epoch)
     this.gets = new GetCoordinator(this.#deps, this.messenger)
-    this.minter = new Minter(this.#deps, this.messenger, this.hints, this.gets)
+    this.minter = new Minter(this.#deps, this.messenger, this.hints, this.gets, this.paths)
+    this.packedReads = new PackedReads(this.#deps, this.messenger, this.gets, this.paths)
     this.forwarder = new Forwarder(this.#deps, this.messenger, this.minter)
     this.replica = new Replica(this.#deps, this.messenger, this.hints)
+    this.packedReplica = new PackedReplica(this.#deps, this.messenger, this.replica)
     this.hintReplay = new HintReplay(this.#deps, this.messenger, this.hints)
     this.#frames = new FrameReceiver(this.#deps, this.#header, this)
     this.repair = new Repair(this.#deps, this.hints, this.epoch, this.messenger, this.send)
@@ -142,7 +150,7 @@ export class MultiMasterNode {
     this.scans = new BucketScans(this.#deps)
     this.absences = new AbsenceMonitor(this.#deps)
     this.register(Object.values(moveType), this.rebalance)
-    this.#intake = new RequestIntake(this.#deps, this.gets, this.forwarder)
+    this.#intake = new RequestIntake(this.#deps, this.gets, this.packedReads, this.forwarder)
   }
 
   get repairState(): { isRefetching: boolean; isCollectionStopped: boolean } {
@@ -179,6 +187,7 @@ export class MultiMasterNode {
     this.#deps.peers.adopt(this.#deps.routes)
     this.repair.adopt(before)
     this.gets.onTopology(now)
+    this.packedReads.onTopology(inWholeMs(now))
     this.minter.onTopology(inWholeMs(now))
     this.rebalance.adopt()
   }
@@ -253,6 +262,7 @@ export class MultiMasterNode {
     if (!peer.isUnresponsive) {
       peer.isUnresponsive = true
       this.gets.onDisconnected(peer.member, now)
+      this.packedReads.onDisconnected(peer.member, inWholeMs(now))
       this.minter.onDisconnected(peer.member, now)
     }
     this.forwarder.onDisconnected(peer, mayHaveArrived, inWholeMs(now))
@@ -264,6 +274,7 @@ export class MultiMasterNode {
     if (durableLsn === this.#seenDurable) return
     this.#seenDurable = durableLsn
     this.gets.onDurable(now)
+    this.packedReads.onDurable(inWholeMs(now))
     this.minter.onDurable(inWholeMs(now))
   }
 
@@ -273,6 +284,7 @@ export class MultiMasterNode {
   tick(exactNow: Now): void {
     const now = inWholeMs(exactNow)
     if (now.monotonicMs >= this.#deps.loads.wakeAtMs) this.#deps.loads.onTimer(now)
+    if (now.monotonicMs >= this.packedReads.wakeAtMs) this.packedReads.onTimer(now)
     if (now.monotonicMs >= this.gets.table.wakeAtMs) this.gets.onTimer(now)
     if (now.monotonicMs >= this.minter.table.wakeAtMs) this.minter.onTimer(now)
     if (now.monotonicMs >= this.forwarder.table.wakeAtMs) this.forwarder.onTimer(now)
@@ -287,6 +299,8 @@ export class MultiMasterNode {
       this.#store.sync()
     }
     this.onDurable(now)
+    this.packedReads.flush(now)
+    this.minter.blocks.flush(now.monotonicMs)
     this.outbox.mark(this.#store.ticket)
     this.outbox.flush(this.#store.durableTicket, this.#deps.sink)
   }
@@ -295,6 +309,7 @@ export class MultiMasterNode {
   get wakeAtMs(): number {
     return Math.min(
       this.#deps.loads.wakeAtMs,
+      this.packedReads.wakeAtMs,
       this.gets.table.wakeAtMs,
       this.minter.table.wakeAtMs,
       this.forwarder.table.wakeAtMs,

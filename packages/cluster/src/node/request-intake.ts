@@ -1,3 +1,4 @@
+import type { PackedReads } from '../multi-master/packed/packed-reads.js'
 import { checkContextKey, decodeContext, decodeSession } from '../multi-master/record/context-format.js'
 import { restoredSiblingsMax } from '../multi-master/record/mint-restored.js'
 import { RecordError } from '../multi-master/record/record-error.js'
@@ -35,14 +36,16 @@ const writeQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 0, session:
 
 /**
  * Validates the multi-master requests of this node's clients for `MultiMasterNode`. It starts valid reads in
- * `GetCoordinator` and valid writes in `Forwarder`, and answers invalid requests with `CASKADE_BAD_REQUEST`.
+ * `PackedReads` and valid writes in `Forwarder`, and answers invalid requests with `CASKADE_BAD_REQUEST`.
  */
 export class RequestIntake {
   readonly #deps: MultiMasterDeps
   readonly #gets: GetCoordinator
+  readonly #reads: PackedReads
   readonly #forwarder: Forwarder
 
-  constructor(deps: MultiMasterDeps, gets: GetCoordinator, forwarder: Forwarder) {
+  constructor(deps: MultiMasterDeps, gets: GetCoordinator, reads: PackedReads, forwarder: Forwarder) {
+    this.#reads = reads
     this.#deps = deps
     this.#gets = gets
     this.#forwarder = forwarder
@@ -65,10 +68,12 @@ export class RequestIntake {
           throw new BadRequest(`a copy of a record needs protocol ${gates.recordCopies.protocol}`)
         if (request.conditional !== undefined && protocolOf(routes.topology) < gates.bucketConditions.protocol)
           throw new BadRequest(`a conditional write needs protocol ${gates.bucketConditions.protocol}`)
+        if (request.replacesAll && protocolOf(routes.topology) < gates.packedRequests.protocol)
+          throw new BadRequest(`replacesAll needs protocol ${gates.packedRequests.protocol}`)
         const key = keyOf(bucket, request.key)
         this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
       } else if (this.#admitsReads(id, 1))
-        this.#gets.start(readOf(request, bucket, request.key, request.sessionContext, sink, id), now)
+        this.#reads.start(readOf(request, bucket, request.key, request.sessionContext, sink, id), now)
     } catch (error) {
       if (!(error instanceof BadRequest || error instanceof RecordError)) throw error
       sink.reply(id, errorResult('CASKADE_BAD_REQUEST', error.message))
@@ -111,14 +116,14 @@ export class RequestIntake {
     }
     const reads = keys.map((key, index) => readOf(request, bucket, key, contexts?.[index], batch, index))
     if (remaining === 0) sink.reply(id, { status: 'many', results })
-    else if (this.#admitsReads(id, remaining)) for (const read of reads) this.#gets.start(read, now)
+    else if (this.#admitsReads(id, remaining)) for (const read of reads) this.#reads.start(read, now)
   }
 
   /**
    * Whether `count` more reads fit within the in-flight limit. If not, answers the request with `CASKADE_OVERLOADED`.
    */
   #admitsReads(id: number, count: number): boolean {
-    if (this.#gets.table.pending.size + count <= this.#deps.config.requestsInFlightMax) return true
+    if (this.#gets.table.pending.size + this.#reads.size + count <= this.#deps.config.requestsInFlightMax) return true
     this.#deps.sink.reply(id, errorResult('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
     return false
   }
@@ -139,7 +144,8 @@ function readOf(
   const r = request.r === undefined ? readQuorums[level] : checkedInteger('r', request.r, 1, bucket.n)
   const isForUpdate = request.type === 'get' && request.isForUpdate
   const widensTo = request.type === 'get' ? request.widensTo : undefined
-  return { client, id, bucket, key, r, session, isForUpdate, widensTo, deadlineMs }
+  const isPlain = request.type === 'get' && request.isPlain === true
+  return { client, id, bucket, key, r, session, isForUpdate, widensTo, isPlain, deadlineMs }
 }
 
 function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): ClientWrite {
@@ -150,6 +156,10 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
   const value = put?.value ?? noValue
   if (value.length > recordBytesMax)
     throw new BadRequest(`a value has at most ${recordBytesMax} bytes, not ${value.length}`)
+  if (request.replacesAll && (context || condition || conditional || put?.restoredRecord || level === 'eventual'))
+    throw new BadRequest(
+      'replacesAll needs a plain write: without a context or condition, and not at the level eventual',
+    )
   const ifVersion = condition && ('ifVersion' in condition ? condition.ifVersion : 0)
   return {
     endsAtMs: Math.min(now.wallMs + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
@@ -164,6 +174,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     value,
     restoredRecord: put?.restoredRecord && checkedRestoredRecord(put.restoredRecord, bucket),
     conditional,
+    replacesAll: request.replacesAll === true && bucket.resolution.rule !== 'lww',
   }
 }
 

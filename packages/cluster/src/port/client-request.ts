@@ -68,6 +68,8 @@ export interface GetRequest extends Request {
    * as they can answer. It waits up to `resendIntervalMs` for `responsive` ones, and until its deadline for `reachable` ones.
    */
   readonly widensTo?: 'responsive' | 'reachable' | undefined
+  /** Whether the value goes only to a client and is never stored again. Its checksum is then verified only once. */
+  readonly isPlain?: boolean | undefined
 }
 
 export interface GetManyRequest extends Request {
@@ -90,6 +92,11 @@ interface Write extends Request {
   readonly condition?: Condition
   /** Not allowed if the cluster's protocol version is below that of `gates.bucketConditions`. */
   readonly conditional?: ConditionalMint | undefined
+  /**
+   * Makes a write without a context replace every sibling that an acknowledged quorum write has left, as if a quorum
+   * read had supplied its context. Use it only if `canReplaceAll` is true.
+   */
+  readonly replacesAll?: boolean | undefined
 }
 
 /** All sibling values of a key from a backup or export. The `siblingsMax` limit does not apply to them. */

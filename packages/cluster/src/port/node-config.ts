@@ -7,6 +7,8 @@ export interface NodeConfig {
   readonly requestsInFlightMax: number
   /** Maximum bytes of messages queued for one peer. Further messages are dropped, as if the network had lost them. */
   readonly peerBytesMax: number
+  /** Whether requests whose replicas agree take the packed path. Tests turn it off, to compare both paths. */
+  readonly packsRequests: boolean
   /** Maximum number of keys in one `getMany`. */
   readonly batchKeysMax: number
   /**
@@ -68,6 +70,7 @@ export interface NodeConfig {
 export const defaultNodeConfig: NodeConfig = {
   requestsInFlightMax: 8192,
   peerBytesMax: 16 << 20,
+  packsRequests: true,
   batchKeysMax: 1024,
   hedgeDelayMinMs: 2,
   hedgeDelayMaxMs: 200,

@@ -195,6 +195,11 @@ export const gates = {
   /** The longest prefix decides a key's bucket, a prefix may be empty, and a strong bucket may be inactive. */
   nestedBuckets: { protocol: 10, text: 'Bucket prefixes may nest, and the default bucket can be multi-master.' },
   smallQuorums: { protocol: 10, text: 'A multi-master bucket may have quorums with R + W <= N.' },
+  /** Enables the messages `readBlock`, `writeBlock` and `blockReply`, and writes with `replacesAll`. */
+  packedRequests: {
+    protocol: 10,
+    text: 'Requests to multi-master buckets travel in blocks, which takes less CPU time.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

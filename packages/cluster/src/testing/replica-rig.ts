@@ -208,7 +208,13 @@ export class ReplicaRig {
 
   #describe(reader: ByteReader): string {
     const type = reader.u8()
-    reader.u32()
+    const length = reader.u32()
+    const body = new ByteReader()
+    body.reset(reader.bytes(length))
+    return this.#describeBody(type, body)
+  }
+
+  #describeBody(type: number, reader: ByteReader): string {
     if (type === messageType.ping) return 'ping'
     if (type === messageType.reply) {
       const { id, status, repairedMs, record } = readReply(reader)

@@ -53,16 +53,20 @@ export interface ReplicatedRecord {
   /** The replica for which the receiver must keep the record as a hint, or 0 if the receiver itself is the replica. */
   readonly hintFor: MemberNumber
   readonly record: Uint8Array
+  /** See `ClientWrite.replacesAll`. */
+  readonly replacesAll?: boolean | undefined
 }
 
 export function writeReplicatedRecord(writer: ByteWriter, replicated: ReplicatedRecord): void {
   writer.varint(replicated.hintFor)
   writer.longBytes(replicated.record)
+  if (replicated.replacesAll) writer.u8(1)
 }
 
 export const readReplicatedRecord = (reader: ByteReader): ReplicatedRecord => ({
   hintFor: reader.varint(),
   record: reader.longBytes(),
+  replacesAll: reader.remaining > 0 && reader.u8() === 1,
 })
 
 /** A validated client write. It is also the last part of a `forward` message. */
@@ -84,11 +88,14 @@ export interface ClientWrite {
   /** The siblings of a restored or imported record, which are written instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
   readonly conditional?: ConditionalMint | undefined
+  /** Whether the write replaces all siblings, so that replicas must report those that the minter has not seen. */
+  readonly replacesAll?: boolean | undefined
 }
 
 const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as const
 /** Added to the kind of a write if a `ConditionalMint` follows its value. */
 const conditionalFlag = 0x80
+const replacesAllFlag = 0x40
 /** Maximum encoded size of a `ConditionalMint` without its context. */
 const conditionalFixedBytesMax = 22
 /** Maximum encoded size of the expiry and length of one sibling value in a `RestoredRecord`. */
@@ -106,7 +113,7 @@ export const variableBytesOf = ({ context, value, restoredRecord, conditional }:
 
 export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
   const { restoredRecord, conditional } = write
-  const flag = conditional === undefined ? 0 : conditionalFlag
+  const flag = (conditional === undefined ? 0 : conditionalFlag) | (write.replacesAll ? replacesAllFlag : 0)
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
   writer.u8(Number(write.sloppy))
@@ -132,7 +139,7 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
   const w = reader.u8()
   const sloppy = reader.u8() === 1
   const flaggedKind = reader.u8()
-  const kind = flaggedKind & ~conditionalFlag
+  const kind = flaggedKind & ~(conditionalFlag | replacesAllFlag)
   const write = {
     endsAtMs,
     w,
@@ -144,7 +151,9 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
     ifVersion: reader.varint() - 1,
     context: readOptional(reader),
     value: reader.longBytes(),
-    conditional: flaggedKind === kind ? undefined : readConditionalMint(reader),
+    restoredRecord: undefined,
+    conditional: flaggedKind & conditionalFlag ? readConditionalMint(reader) : undefined,
+    replacesAll: (flaggedKind & replacesAllFlag) !== 0,
   }
   if (kind !== writeKind.addingCopy && kind !== writeKind.replacingCopy) return write
   const values = Array.from({ length: reader.u16() + 1 }, () => ({
@@ -179,7 +188,7 @@ export interface Reply extends RequestRef {
    * The returned record, which depends on the request:
    * - `get`: the replica's record.
    * - `forward`: the new record, after the replica has assigned the write its dot and timestamp.
-   * - `replicate`: for a new write to an `lww` bucket, the replica's record if it has a later timestamp and so is kept.
+   * - `replicate`: for a new write, the replica's record if it keeps a value that the write should have replaced.
    */
   readonly record: Uint8Array | undefined
 }
@@ -200,12 +209,12 @@ export const readReply = (reader: ByteReader): Reply => ({
   record: readOptional(reader),
 })
 
-function writeOptional(writer: ByteWriter, bytes: Uint8Array | undefined): void {
+export function writeOptional(writer: ByteWriter, bytes: Uint8Array | undefined): void {
   if (bytes === undefined) writer.u32(0)
   else writer.longBytes(bytes)
 }
 
-function readOptional(reader: ByteReader): Uint8Array | undefined {
+export function readOptional(reader: ByteReader): Uint8Array | undefined {
   const size = reader.u32()
   return size === 0 ? undefined : reader.bytes(size)
 }

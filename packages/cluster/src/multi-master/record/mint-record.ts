@@ -38,6 +38,8 @@ export interface NewWrite {
   expiresAt: number
   requestHigh: number
   requestLow: number
+  /** Whether a write without a context overwrites all siblings, as it does under `lww`. */
+  replacesAll?: boolean | undefined
 }
 
 /** Issues the timestamps of new writes. */
@@ -74,7 +76,8 @@ export function mintRecord(
   wallMs: number,
 ): Uint8Array {
   const isBlind = context === undefined
-  if (existing !== undefined && (isBlind ? params.resolution.rule === 'lww' : hasSeenRecord(context, existing)))
+  const blindReplaces = params.resolution.rule === 'lww' || write.replacesAll === true
+  if (existing !== undefined && (isBlind ? blindReplaces : hasSeenRecord(context, existing)))
     return overwrite(existing, write, params, wallMs)
   const before: RecordState = existing === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(existing)
   if (existing !== undefined && containsRequest(before, write)) return existing

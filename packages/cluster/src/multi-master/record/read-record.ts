@@ -1,3 +1,4 @@
+import { sameSlices } from '@caskade/engine'
 import {
   decodeRecord,
   encodeRecord,
@@ -7,11 +8,12 @@ import {
   readSiblingEnd,
   readStampLogical,
   readStampMs,
+  readValueStart,
   siblingCountOf,
   siblingsAt,
   tombstoneFlag,
 } from './record-format.js'
-import { compareWinners, type Sibling, sameRequest } from './record-state.js'
+import { compareDots, compareWinners, type Sibling, sameRequest } from './record-state.js'
 
 /**
  * Returns the siblings that are neither deleted nor expired, the latest first. If there are none, the key counts as
@@ -84,6 +86,23 @@ export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
   const aAt = latestSiblingAt(a)
   const bAt = latestSiblingAt(b)
   return Buffer.compare(a.subarray(aAt, aAt + flagsAt), b.subarray(bAt, bAt + flagsAt)) === 0
+}
+
+/**
+ * Returns the size of a record's head, or 0 if it has several siblings. The head is all but the value, and identifies
+ * the record, because no two writes have the same dot.
+ */
+export const headBytesOf = (record: Uint8Array): number =>
+  siblingCountOf(record) === 1 ? readValueStart(record, siblingsAt(record)) : 0
+
+/** Whether the record has exactly this head, which may be any bytes. */
+export const hasHead = (record: Uint8Array, head: Uint8Array): boolean =>
+  headBytesOf(record) === head.length && sameSlices(record, 0, head.length, head, 0, head.length)
+
+/** Returns the number of siblings that both records have. */
+export function countSharedSiblings(a: Uint8Array, b: Uint8Array): number {
+  const others = decodeRecord(b).siblings
+  return decodeRecord(a).siblings.filter((each) => others.some((other) => compareDots(each, other) === 0)).length
 }
 
 /**

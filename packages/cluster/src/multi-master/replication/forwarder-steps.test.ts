@@ -13,7 +13,10 @@ class Rig extends ReplicaRig {
   readonly forwarder = new Forwarder(
     this.deps,
     this.messenger,
-    new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger)),
+    new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger), {
+      packed: 0,
+      general: 0,
+    }),
   )
 
   queue(write: Partial<ClientWrite> = {}): void {

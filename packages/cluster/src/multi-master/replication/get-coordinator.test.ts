@@ -34,8 +34,8 @@ test('a read is answered only when the record that it found is durable on enough
   cluster.verdicts.set(2, 'dead')
   cluster.stores[1]!.slow = true
   const id = cluster.request(1, { type: 'get', key: text('k') })
-  cluster.run(3)
-  expect(cluster.stored(1, 'k')).toEqual(record)
+  cluster.run(5)
+  expect([cluster.stored(1, 'k'), cluster.results.has(id)]).toEqual([record, false])
   cluster.stores[1]!.becomeDurable()
   cluster.run(1)
   expect(valuesOf(cluster.results.get(id))).toEqual(['v'])

@@ -41,8 +41,11 @@ export interface ClientRead {
   /** See `GetRequest.isForUpdate`. */
   readonly isForUpdate?: boolean | undefined
   readonly widensTo?: GetRequest['widensTo']
+  readonly isPlain?: boolean
   readonly deadlineMs: number
 }
+
+export const readQuorum = ({ r }: ClientRead, bucket: Bucket): number => Math.min(r || bucket.r, bucket.n)
 
 /** The state of a read in flight. Bit i of each mask stands for `route.members[i]`. */
 interface PendingRead extends PendingRequest {
@@ -106,11 +109,11 @@ export class GetCoordinator {
   repairs = 0
   /** Number of times that a read sent extra requests because replicas were slow. */
   hedges = 0
+  /** Moving average of the response latency of all replicas. */
+  meanLatencyMs = 0
   readonly table: RequestTable<PendingRead>
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
-  /** Moving average of the response latency of all replicas. */
-  #meanLatencyMs = 0
 
   constructor(deps: MultiMasterDeps, messenger: Messenger) {
     this.table = new RequestTable(deps.random())
@@ -128,7 +131,7 @@ export class GetCoordinator {
     const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
     const rMin = read.isForUpdate ? conditionalQuorum(bucket) : 1
-    const r = Math.max(rMin, Math.min(read.r || bucket.r, bucket.n))
+    const r = Math.max(rMin, readQuorum(read, bucket))
     const request: PendingRead = {
       requester: requesterKind.reads,
       id: -1,
@@ -171,14 +174,22 @@ export class GetCoordinator {
     this.#check(request, now)
   }
 
-  /**
-   * Schedules the next hedge after three times the mean latency, within the configured bounds. If all replicas have
-   * been queried, it uses the resend interval.
-   */
+  /** The time after which a read queries one more replica: three times the mean latency, within the configured bounds. */
+  get hedgeDelayMs(): number {
+    const { hedgeDelayMinMs, hedgeDelayMaxMs } = this.#deps.config
+    return Math.min(hedgeDelayMaxMs, Math.max(hedgeDelayMinMs, 3 * this.meanLatencyMs))
+  }
+
+  /** Records how long a replica took to respond, if it was among the first that a read queried. */
+  recordLatency(member: MemberNumber, ms: number): void {
+    this.meanLatencyMs += (ms - this.meanLatencyMs) / 16
+    this.#deps.peers.of(member)?.recordLatency(ms)
+  }
+
+  /** Schedules the next hedge or, if all replicas have been queried, the next resend. */
   #scheduleHedge(request: PendingRead, now: Now): void {
-    const { hedgeDelayMinMs, hedgeDelayMaxMs, resendIntervalMs } = this.#deps.config
-    const hedgeMs = Math.min(hedgeDelayMaxMs, Math.max(hedgeDelayMinMs, 3 * this.#meanLatencyMs))
-    this.table.wakeAt(request, now.monotonicMs + (unqueried(request) === 0 ? resendIntervalMs : hedgeMs))
+    const delayMs = unqueried(request) === 0 ? this.#deps.config.resendIntervalMs : this.hedgeDelayMs
+    this.table.wakeAt(request, now.monotonicMs + delayMs)
   }
 
   #queryEnough(request: PendingRead): void {
@@ -186,24 +197,13 @@ export class GetCoordinator {
       this.#queryBest(request)
   }
 
-  /**
-   * Queries the best remaining replica: this node first, then the others by latency. Replicas considered dead come last
-   * but are not skipped, because the failure detector may be wrong.
-   */
+  /** Queries the best remaining replica: this node first, then the others by latency. */
   #queryBest(request: PendingRead): void {
     const { peers, self } = this.#deps
-    const { members } = request.route
-    let best = unqueried(request) & bitOf(request.route, self)
-    const candidates = best === 0 ? unqueried(request) : 0
-    let bestRank = Number.POSITIVE_INFINITY
-    for (let i = 0; i < members.length; i++) {
-      if (!(candidates & (1 << i))) continue
-      const rank = peers.suspicionOf(members[i]!) * 1e6 + (peers.of(members[i]!)?.latencyMs ?? 0)
-      if (rank >= bestRank) continue
-      best = 1 << i
-      bestRank = rank
-    }
-    this.#sendTo(request, best)
+    const { route } = request
+    const candidates = unqueried(request)
+    if (candidates === 0) return
+    this.#sendTo(request, candidates & bitOf(route, self) || 1 << peers.bestOf(route.members, candidates))
   }
 
   /** Requests the record from the replicas in the mask. During read repair, sends them the merged record instead. */
@@ -321,8 +321,7 @@ export class GetCoordinator {
     const bit = bitOf(request.route, from)
     if (request.queriedFirst & bit) {
       request.queriedFirst &= ~bit
-      this.#meanLatencyMs += (now.monotonicMs - request.beganAtMs - this.#meanLatencyMs) / 16
-      this.#deps.peers.of(from)?.recordLatency(now.monotonicMs - request.beganAtMs)
+      this.recordLatency(from, now.monotonicMs - request.beganAtMs)
     }
     if (isTopologyMismatch(status)) {
       request.mismatched |= bit
@@ -463,7 +462,7 @@ export class GetCoordinator {
     const waitedMs = now.monotonicMs - request.beganAtMs
     for (const [i, member] of route.members.entries()) {
       const peer = request.queriedFirst & (1 << i) ? this.#deps.peers.of(member) : undefined
-      peer?.recordLatency(4 * waitedMs)
+      peer?.onLate(waitedMs)
       // Otherwise each widened read would wait for it again, until the failure detector notices.
       if (request.widensTo !== undefined && waitedMs >= this.#deps.config.resendIntervalMs)
         peer?.onTimeout(request.beganAtMs)

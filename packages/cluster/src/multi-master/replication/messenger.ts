@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { type BlockReply, blockReplyBytes, writeBlockReply } from '../../wire/block-messages.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import { messageType } from '../../wire/message-type.js'
 import {
@@ -61,11 +62,26 @@ export class Messenger {
    * A replayed hint also waits until the hint itself is durable. Receivers reject new writes with timestamps up to
    * `fencedMs`, but do not apply that check to hints.
    */
-  replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0): boolean {
+  replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0, replacesAll = false): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch
     const writer = this.#beginRequest(to, messageType.replicate, message, record.length, lsn)
-    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record })
+    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record, replacesAll })
     return this.#end(writer)
+  }
+
+  /** Sends a block of the packed path. Writes wait for this node's epoch, as in `replicate`. */
+  block(to: MemberNumber, type: number, id: number, entries: ByteWriter): boolean {
+    const writer = this.#begin(to, type, entries.length, type === messageType.writeBlock ? this.#epoch.ticket : 0)
+    writer?.u32(id)
+    writer?.slice(entries.buffer, 0, entries.length)
+    return this.#end(writer)
+  }
+
+  /** Sends the reply to a block, once the store is durable up to `lsn`. */
+  blockReply(to: MemberNumber, reply: BlockReply, lsn: number): void {
+    const writer = this.#begin(to, messageType.blockReply, blockReplyBytes(reply), lsn)
+    if (writer !== undefined) writeBlockReply(writer, reply)
+    this.#end(writer)
   }
 
   /** Sends a reply without waiting for an fsync. The reply must not depend on the durability of this node's store. */

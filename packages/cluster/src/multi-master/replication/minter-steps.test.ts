@@ -20,7 +20,10 @@ const sloppy = { sloppy: true }
 
 /** Writes have the id 7 and the deadline 2000. */
 class Rig extends ReplicaRig {
-  readonly minter = new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger))
+  readonly minter = new Minter(this.deps, this.messenger, this.hints, new GetCoordinator(this.deps, this.messenger), {
+    packed: 0,
+    general: 0,
+  })
 
   start(write: Partial<ClientWrite> = {}, bucket: Bucket = siblingsBucket, origin = 1, name = 'k'): string {
     const route = this.deps.routes.writeRoute(0, bucket)

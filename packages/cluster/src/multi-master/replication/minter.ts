@@ -2,6 +2,8 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import type { BlockReply } from '../../wire/block-messages.js'
+import { messageType } from '../../wire/message-type.js'
 import {
   type ClientWrite,
   type KeyMessage,
@@ -10,14 +12,17 @@ import {
   variableBytesOf,
 } from '../../wire/replication-messages.js'
 import { stampMsMax } from '../causality/hybrid-clock.js'
-import { withoutLargeValue } from '../record/read-record.js'
+import { BlockSender, blockBytesMax, type PathCounts, packsRequests } from '../packed/block-sender.js'
+import { contextOf } from '../record/context-format.js'
+import { countSharedSiblings, withoutLargeValue } from '../record/read-record.js'
+import { siblingCountOf } from '../record/record-format.js'
 import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
 import { resultOfWrite, writeError } from './key-result.js'
 import type { Messenger } from './messenger.js'
 import { isResponsive, type MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
-import { canReachQuorum, conditionalQuorum, isQuorum } from './quorum.js'
+import { canReachQuorum, conditionalQuorum, isQuorum, overlappingQuorum } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
@@ -36,13 +41,17 @@ interface MintedWrite extends PendingRequest {
   replicaEpoch: number
   bucket: Bucket
   route: Route
+  /** The record that is being replicated, and the one from which the client's response is made. */
   record: Uint8Array
+  minted: Uint8Array
+  /** Whether the write has needed nothing but its entries in blocks so far. */
+  isPacked: boolean
   /**
    * Progress of the write. `again` means that it was reissued with a later timestamp. `answered` means that the client
    * has its response, and only the remaining replicas are awaited.
    */
   phase: 'first' | 'again' | 'answered'
-  /** The merge of the records that replicas kept instead of `record`, because their timestamps are later. */
+  /** The merge of the records in which replicas kept values that the write should have replaced. */
   laterRecord: Uint8Array | undefined
   sentAtMs: number
   /** When all peers were pinged because this sloppy write is overdue, or Infinity if they were not. */
@@ -63,8 +72,10 @@ interface MintedWrite extends PendingRequest {
 
 const noClient = { reply(): void {} }
 
-const writeQuorum = ({ w, conditional }: ClientWrite, bucket: Bucket): number =>
-  conditional === undefined ? w || bucket.w : Math.max(w, bucket.w, conditionalQuorum(bucket))
+function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucket): number {
+  if (conditional !== undefined) return Math.max(w, bucket.w, conditionalQuorum(bucket))
+  return replacesAll ? Math.max(w || bucket.w, overlappingQuorum(bucket)) : w || bucket.w
+}
 
 /**
  * The write coordinator of a replica (docs/cluster/multi-master.md). It mints each write, which assigns a dot and
@@ -74,16 +85,25 @@ const writeQuorum = ({ w, conditional }: ClientWrite, bucket: Bucket): number =>
  * It responds when w replicas have the record durably, in both the old and the new replica set during a move. A sloppy
  * write also counts fallbacks, and needs only one replica if fewer than w nodes respond. Replicas that do not
  * acknowledge get a hint. Once a write is minted, its result is either success or UNCERTAIN.
+ *
+ * A record first travels in a block with the other writes of its turn. If it must be sent again, it travels alone.
  */
 export class Minter {
   readonly table: RequestTable<MintedWrite>
+  /** The blocks, with the id in `table` of each entry's write. */
+  readonly blocks: BlockSender<number>
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
   readonly #gets: GetCoordinator
+  readonly #counts: PathCounts
 
-  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator) {
+  constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator, counts: PathCounts) {
     this.table = new RequestTable(deps.random())
+    this.blocks = new BlockSender(deps, this.table.firstId, (to, id, entries) =>
+      messenger.block(to, messageType.writeBlock, id, entries),
+    )
+    this.#counts = counts
     this.#deps = deps
     this.#messenger = messenger
     this.#hints = hints
@@ -162,6 +182,8 @@ export class Minter {
       bucket,
       route,
       record: local.record!,
+      minted: local.record!,
+      isPacked: local.record!.length <= blockBytesMax && packsRequests(this.#deps),
       phase: 'first',
       laterRecord: undefined,
       sentAtMs: now.monotonicMs,
@@ -242,9 +264,20 @@ export class Minter {
       const member = members[index]!
       if (member === self || request.acks & (1 << index)) continue
       const level = peers.suspicionOf(member)
-      const isSent = level !== suspicion.dead && this.#messenger.replicate(member, request, request.record)
+      const isSent = level !== suspicion.dead && this.#sendTo(member, request)
       if (!isSent || isOverdue || (level !== suspicion.none && request.write.sloppy)) this.#handOff(request, index)
     }
+  }
+
+  #sendTo(member: MemberNumber, request: MintedWrite): boolean {
+    const { record, id, sentAtMs } = request
+    const replacesAll = request.write.replacesAll === true && request.phase === 'first'
+    if (request.isPacked) {
+      this.blocks.add(member, id, request, record, record.length, replacesAll, sentAtMs)
+      return true
+    }
+    this.blocks.close(member)
+    return this.#messenger.replicate(member, request, record, 0, replacesAll)
   }
 
   /**
@@ -271,7 +304,20 @@ export class Minter {
       request.hinted |= 1 << index
   }
 
+  onBlockReply(from: MemberNumber, reply: BlockReply, now: Now): void {
+    const ids = this.blocks.take(from, reply)?.items ?? []
+    const { exceptions } = reply
+    for (let i = 0, next = 0; i < ids.length; i++) {
+      const exception = next < exceptions.length && exceptions[next]!.index === i ? exceptions[next++] : undefined
+      this.#onAnswer(from, ids[i]!, exception?.status ?? replyStatus.ok, exception?.record, now)
+    }
+  }
+
   onReply(from: MemberNumber, { id, status, record }: Reply, now: Now): void {
+    this.#onAnswer(from, id, status, record, now)
+  }
+
+  #onAnswer(from: MemberNumber, id: number, status: number, record: Uint8Array | undefined, now: Now): void {
     const request = this.table.pending.get(id)
     if (request === undefined) return
     const index = request.fallbacks?.get(from) ?? request.route.members.indexOf(from)
@@ -280,6 +326,9 @@ export class Minter {
       request.acks |= 1 << index
       if (record !== undefined)
         request.laterRecord = this.#deps.local.merge(request.laterRecord ?? record, record, request.bucket)
+    } else if (status === replyStatus.unpacked) {
+      request.isPacked = false
+      this.#sendTo(from, request)
     } else if (isTopologyMismatch(status)) {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     } else {
@@ -345,36 +394,65 @@ export class Minter {
   }
 
   /**
-   * Reissues a last-write-wins write with a later timestamp, because it lost to a competing write at some replica. The
-   * competing write may have been acknowledged before this write began, in which case this write must win.
+   * Reissues a write with a later timestamp, because some replica has kept a competing value. That value may have been
+   * acknowledged before this write began, in which case this write must replace it.
    *
    * One retry is enough. If write quorums overlap, every write acknowledged before this one began is on one of the w
    * replicas that have responded. Any other write is concurrent, and may win or lose.
    */
   #remint(request: MintedWrite, now: Now): void {
-    const { local } = this.#deps
-    const { partition, key, bucket, route, laterRecord } = request
-    const write = { ...request.write, ifVersion: -1, context: undefined }
+    const { write } = request
+    request.isPacked = false
     // Do not reissue a write that a leader has ordered, or a deletion of one version. Its condition was not checked
     // against the competing value, which the reissued write would remove.
-    const isConditional = write.conditional !== undefined || (write.tombstone && request.write.ifVersion >= 0)
-    if (
-      isConditional ||
-      !this.#mayMint(route) ||
-      local.mint(partition, key, write, bucket, now.wallMs, laterRecord) !== replyStatus.ok
-    ) {
+    const isConditional = write.conditional !== undefined || (write.tombstone && write.ifVersion >= 0)
+    const isReady =
+      !isConditional &&
+      this.#mayMint(request.route) &&
+      (write.replacesAll
+        ? this.#replaceSiblings(request, now)
+        : this.#mintAgain(request, { ...write, ifVersion: -1, context: undefined }, now))
+    if (!isReady) {
       this.#end(request)
       return
     }
     request.phase = 'again'
-    request.record = local.record!
+    request.record = this.#deps.local.record!
     this.#replicate(request, true, now)
+  }
+
+  #mintAgain(request: MintedWrite, write: ClientWrite, now: Now): boolean {
+    const { local } = this.#deps
+    const { partition, key, bucket, laterRecord } = request
+    if (local.mint(partition, key, write, bucket, now.wallMs, laterRecord) !== replyStatus.ok) return false
+    request.minted = local.record!
+    return true
+  }
+
+  /**
+   * Makes the local record replace the siblings that the replicas have reported, and no others. A write that has
+   * replaced the first attempt may depend on its value, and so must not be replaced in turn.
+   */
+  #replaceSiblings(request: MintedWrite, now: Now): boolean {
+    const { local } = this.#deps
+    const { partition, key, bucket, record } = request
+    const reported = request.laterRecord!
+    if (local.readOwned(partition, key) !== replyStatus.ok) return false
+    const stored = local.record!
+    // Another write to a hot key has often replaced them already.
+    if (local.merge(stored, reported, bucket) === stored && countSharedSiblings(stored, reported) === 0) return true
+    if (countSharedSiblings(record, reported) < siblingCountOf(record)) return false
+    // With its request id, the write would count as a retry of the first attempt.
+    const write = { ...request.write, context: contextOf(key, reported), requestHigh: 0, requestLow: 0 }
+    return this.#mintAgain(request, write, now)
   }
 
   #acknowledge(request: MintedWrite, now: Now): void {
     const { sink, self, merges, config } = this.#deps
-    const { origin, originId: id, record } = request
+    const { origin, originId: id, minted: record } = request
     request.phase = 'answered'
+    if (request.isPacked) this.#counts.packed++
+    else this.#counts.general++
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
     if (origin === self) sink.reply(id, resultOfWrite(request, record, merges, now.wallMs))
     else
@@ -397,6 +475,7 @@ export class Minter {
     for (const [index, member] of route.members.entries())
       if (member !== self && !(request.acks & (1 << index))) this.#storeHint(request, index)
     if (request.phase === 'answered') return
+    this.#counts.general++
     if (origin === self) sink.reply(id, writeError(replyStatus.uncertain, request.partition))
     else this.#messenger.reply(origin, { requester: requesterKind.forwarder, id }, replyStatus.uncertain)
   }
@@ -409,7 +488,7 @@ export class Minter {
       const bucket = routes.bucketByNumber(request.bucket.number) ?? request.bucket
       const route = routes.writeRoute(partition, bucket)
       if (route.replicaEpoch === request.replicaEpoch || request.phase === 'answered') continue
-      Object.assign(request, { bucket, route, replicaEpoch: route.replicaEpoch })
+      Object.assign(request, { bucket, route, replicaEpoch: route.replicaEpoch, isPacked: false })
       const isReplica = route.members.includes(self)
       this.#replicate(request, isReplica && local.applyRepair(partition, key, record, bucket) === replyStatus.ok, now)
     }
@@ -430,6 +509,7 @@ export class Minter {
       if (request.phase === 'answered' || now.monotonicMs >= request.deadlineMs) this.#end(request)
       else {
         this.table.wakeAt(request, now.monotonicMs + Math.max(waitedMs, config.resendIntervalMs))
+        request.isPacked = false
         if (request.write.sloppy) this.#probe(request, now)
         this.#send(request, true)
         if (request.write.sloppy) this.#check(request, now)

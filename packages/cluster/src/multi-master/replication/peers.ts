@@ -37,6 +37,11 @@ export class Peer {
   recordLatency(ms: number): void {
     this.latencyMs += (ms - this.latencyMs) / 8
   }
+
+  /** Records that a read has been hedged after waiting this long for the peer, so that later reads prefer others. */
+  onLate(waitedMs: number): void {
+    this.recordLatency(4 * waitedMs)
+  }
 }
 
 /**
@@ -88,6 +93,23 @@ export class Peers {
   isUnreachable(peer: Peer): boolean {
     const verdict = this.verdict(peer)
     return verdict === 'dead' || (verdict !== 'left' && this.#liveness.isUnreachable?.(peer.member) === true)
+  }
+
+  /**
+   * Returns the index of the best member to read from, among those in the mask: the one with the lowest latency. Members
+   * considered dead come last but are not skipped, because the failure detector may be wrong.
+   */
+  bestOf(members: readonly MemberNumber[], mask: number): number {
+    let best = -1
+    let bestRank = Number.POSITIVE_INFINITY
+    for (let i = 0; i < members.length; i++) {
+      if (!(mask & (1 << i))) continue
+      const rank = this.suspicionOf(members[i]!) * 1e6 + (this.of(members[i]!)?.latencyMs ?? 0)
+      if (rank >= bestRank) continue
+      best = i
+      bestRank = rank
+    }
+    return best
   }
 
   /** Returns the member's `suspicion` level. The higher the level, the less likely a reply. */

@@ -5,7 +5,8 @@
  * partition moves, there are two replica sets, and a quorum must be reached in each.
  */
 
-import { areSmall, type Bucket, type Quorums } from '../../port/topology.js'
+import { gates, protocolOf } from '../../port/protocol.js'
+import { areSmall, type Bucket, type Quorums, type Topology } from '../../port/topology.js'
 
 /** Maximum number of replicas in one request, counting both sets during a move. */
 export const membersMax = 30
@@ -68,6 +69,13 @@ export const overlappingQuorum = ({ n, w, change }: Bucket): number => n - Math.
 
 /** Whether a quorum read may miss an acknowledged quorum write. */
 export const mayMissWrites = (bucket: Bucket): boolean => overlappingQuorum(bucket) > bucket.r
+
+/**
+ * Whether a write at the bucket's `w` may use `replacesAll` instead of reading first. Its replicas must include one
+ * with each acknowledged write.
+ */
+export const canReplaceAll = (topology: Pick<Topology, 'protocol'>, bucket: Bucket): boolean =>
+  protocolOf(topology) >= gates.packedRequests.protocol && overlappingQuorum(bucket) <= bucket.w
 
 /**
  * Whether every read quorum of `r` replicas includes one of the `holders`, because fewer than `r` replicas in each set

@@ -4,7 +4,7 @@ import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
 import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
-import { readStampLogical, readStampMs } from '../record/record-format.js'
+import { readStampLogical, readStampMs, siblingCountOf } from '../record/record-format.js'
 import type { HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
 import type { MultiMasterDeps } from './multi-master-deps.js'
@@ -13,7 +13,7 @@ import { bucketOfKey } from './stored-key.js'
 
 /**
  * Serves the get and replicate requests of other nodes, as a replica or as a fallback that stores hints.
- * `MultiMasterNode` owns it.
+ * `MultiMasterNode` owns it, and `PackedReplica` calls it for the entries of blocks.
  *
  * A request is rejected unless both nodes agree on the partition's replica set. A successful reply is sent only once
  * the record or hint is durable. New writes that arrive too late, with a timestamp up to `RepairWatermarks.fencedMs`,
@@ -31,60 +31,67 @@ export class Replica {
   }
 
   onGet(from: MemberNumber, message: KeyMessage): void {
-    const { local, loads, routes } = this.#deps
+    const { local, routes } = this.#deps
+    const status = this.read(message)
+    if (status === undefined) this.#postpone(from, message)
+    else if (status !== replyStatus.ok && status !== replyStatus.absent) this.#messenger.reply(from, message, status)
+    else {
+      const bucket = routes.bucketByNumber(bucketOfKey(message.key))!
+      const repairedMs = local.watermarks.repairedMsFor(message.partition, bucket)
+      this.#messenger.replyWhenDurable(from, message, local.record, repairedMs)
+    }
+  }
+
+  /** Reads a record into `LocalReplica.record`. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. */
+  read(message: KeyMessage): ReplyStatus | undefined {
+    const { local, loads } = this.#deps
     const { partition, key } = message
-    let status = checkTopology(this.#deps, message, true)
-    if (status === replyStatus.ok && loads.mustWait(partition, key)) {
-      this.#postpone(from, message)
-      return
-    }
-    if (status === replyStatus.ok) status = local.read(partition, key)
-    if (status !== replyStatus.ok && status !== replyStatus.absent) {
-      this.#messenger.reply(from, message, status)
-      return
-    }
-    const repairedMs = local.watermarks.repairedMsFor(partition, routes.bucketByNumber(bucketOfKey(key))!)
-    this.#messenger.replyWhenDurable(from, message, local.record, repairedMs)
+    const status = checkTopology(this.#deps, message, true)
+    if (status !== replyStatus.ok) return status
+    return loads.mustWait(partition, key) ? undefined : local.read(partition, key)
   }
 
   onReplicate(from: MemberNumber, message: KeyMessage, replicated: ReplicatedRecord, now: Now): void {
-    const { local, loads, routes } = this.#deps
-    const bucket = routes.bucketByNumber(bucketOfKey(message.key))
-    let status = checkTopology(this.#deps, message, replicated.hintFor === 0)
-    // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
-    if (status === replyStatus.ok && message.requester === requesterKind.minter && loads.isOverloaded)
-      status = replyStatus.overloaded
-    if (
-      status === replyStatus.ok &&
-      replicated.hintFor === 0 &&
-      loads.mustWaitToWrite(message.partition, message.key)
-    ) {
-      this.#postpone(from, message, new Uint8Array(replicated.record))
-      return
-    }
-    if (status === replyStatus.ok) status = this.#store(message, replicated, bucket!, now)
-    // Under `lww`, return the local record if it won, so that `Minter` can retry its write with a later timestamp.
-    const localRecord =
-      message.requester === requesterKind.minter && bucket?.resolution.rule === 'lww' ? local.record : undefined
-    if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
+    const status = this.write(message, replicated, now)
+    if (status === undefined)
+      this.#postpone(from, message, { ...replicated, record: new Uint8Array(replicated.record) })
+    else if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
     else if (replicated.hintFor !== 0) this.#messenger.ackHintWhenDurable(from, message)
-    else
-      this.#messenger.replyWhenDurable(
-        from,
-        message,
-        localRecord && !hasSameWinner(localRecord, replicated.record) ? localRecord : undefined,
-      )
+    else this.#messenger.replyWhenDurable(from, message, this.competingRecord(message, replicated))
+  }
+
+  /** Stores a record or hint. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. */
+  write(message: KeyMessage, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
+    const { loads, routes } = this.#deps
+    const status = checkTopology(this.#deps, message, replicated.hintFor === 0)
+    if (status !== replyStatus.ok) return status
+    // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
+    if (message.requester === requesterKind.minter && loads.isOverloaded) return replyStatus.overloaded
+    if (replicated.hintFor === 0 && loads.mustWaitToWrite(message.partition, message.key)) return undefined
+    return this.#store(message, replicated, routes.bucketByNumber(bucketOfKey(message.key))!, now)
+  }
+
+  /**
+   * After a successful `write`: returns the local record if it keeps a value that the new write should have replaced, so
+   * that `Minter` can mint again. That is the winner under `lww`, and any other sibling after a write with `replacesAll`.
+   */
+  competingRecord({ requester, key }: KeyMessage, { record, replacesAll }: ReplicatedRecord): Uint8Array | undefined {
+    const stored = this.#deps.local.record
+    if (requester !== requesterKind.minter || stored === undefined) return undefined
+    if (replacesAll) return siblingCountOf(stored) > 1 ? stored : undefined
+    if (hasSameWinner(stored, record)) return undefined
+    return this.#deps.routes.bucketByNumber(bucketOfKey(key))!.resolution.rule === 'lww' ? stored : undefined
   }
 
   /**
    * Defers the message until its record has been loaded from disk, or the store's pause has ended. The key is copied,
    * because it points into the network receive buffer.
    */
-  #postpone(from: MemberNumber, received: KeyMessage, record?: Uint8Array): void {
+  #postpone(from: MemberNumber, received: KeyMessage, replicated?: ReplicatedRecord): void {
     const message = { ...received, key: new Uint8Array(received.key) }
-    this.#deps.loads.postpone(message.key, record?.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
-      if (record === undefined) this.onGet(from, message)
-      else this.onReplicate(from, message, { hintFor: 0, record }, now)
+    this.#deps.loads.postpone(message.key, replicated?.record.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
+      if (replicated === undefined) this.onGet(from, message)
+      else this.onReplicate(from, message, replicated, now)
     })
   }
 

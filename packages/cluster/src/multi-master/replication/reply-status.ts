@@ -1,8 +1,8 @@
 import { type Treatment, treatmentOf } from '../../store/store-error-policy.js'
 
 /**
- * The outcome of a request to another node, as one byte. Data can have been written only if the status is `ok` or
- * `uncertain`.
+ * The outcome of a request to another node, as one byte. Data can have been written only if the status is `ok`,
+ * `uncertain` or `unpacked`.
  */
 export const replyStatus = {
   ok: 0,
@@ -26,6 +26,8 @@ export const replyStatus = {
   tooManySiblings: 13,
   /** The receiver is out of file descriptors or threads. Older releases handle an unknown status like `unavailable`. */
   exhausted: 14,
+  /** The answer does not fit into the reply to a block. The sender must repeat the request in a message of its own. */
+  unpacked: 15,
 } as const
 
 export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]

@@ -10,7 +10,7 @@ export interface PendingRequest extends KeyMessage {
 }
 
 /** Ids have 30 bits, so that V8 keeps them as small integers. */
-const idMask = 0x3fff_ffff
+export const idMask = 0x3fff_ffff
 
 /** Retry delay after a topology mismatch, during which the outdated node fetches the newer topology. */
 export const retryMs = 20
@@ -24,11 +24,12 @@ export class RequestTable<Request extends PendingRequest> {
   readonly pending = new Map<number, Request>()
   /** A lower bound on the time at which the next request is due. `due` recomputes it. */
   wakeAtMs = Number.POSITIVE_INFINITY
+  readonly firstId: number
   #lastId: number
 
   /** `random` is a number in [0, 1) that seeds the request ids. */
   constructor(random: number) {
-    this.#lastId = (random * idMask) | 0
+    this.#lastId = this.firstId = (random * idMask) | 0
   }
 
   /** Adds the request under a new id. Replies to any previous id of the request are then ignored. */

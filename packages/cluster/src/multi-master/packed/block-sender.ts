@@ -1,0 +1,129 @@
+import type { MemberNumber } from '../../port/identity.js'
+import { gates } from '../../port/protocol.js'
+import {
+  type BlockException,
+  type BlockReply,
+  blockEntriesMax,
+  type EntryKey,
+  writeEntry,
+} from '../../wire/block-messages.js'
+import { ByteWriter } from '../../wire/byte-writer.js'
+import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { idMask } from '../replication/request-table.js'
+
+/** A block is closed at this size. It is also the size of the largest record that is worth copying into one. */
+export const blockBytesMax: number = 64 << 10
+
+/** How many requests have ended on each path. */
+export interface PathCounts {
+  packed: number
+  general: number
+}
+
+export interface Block<Item> {
+  readonly member: MemberNumber
+  /** What the sender wants to know about each entry. */
+  readonly items: Item[]
+  readonly openedAtMs: number
+  /** The latest deadline of the entries. */
+  deadlineMs: number
+}
+
+/** Whether this node may send blocks. */
+export const packsRequests = ({ config, outbox }: MultiMasterDeps): boolean =>
+  config.packsRequests && outbox.protocol >= gates.packedRequests.protocol
+
+/**
+ * Collects the entries of an event loop turn into one block for each peer, and remembers the blocks until they are
+ * answered. `PackedReads` and `Minter` each own one, and keep the timers of their requests themselves.
+ *
+ * A block that does not fit into the peer's queue is dropped, as if the network had lost it.
+ */
+export class BlockSender<Item> {
+  readonly #deps: MultiMasterDeps
+  readonly #send: (to: MemberNumber, id: number, entries: ByteWriter) => boolean
+  /** The open block and its entries, by member number. */
+  readonly #open: (Block<Item> | undefined)[] = []
+  readonly #writers: ByteWriter[] = []
+  readonly #openMembers: MemberNumber[] = []
+  /** The unanswered blocks by id, the oldest first. */
+  readonly #sent = new Map<number, Block<Item>>()
+  #lastId: number
+
+  /** `firstId` must be random, so that a late reply matches no other block, even after a restart. */
+  constructor(
+    deps: MultiMasterDeps,
+    firstId: number,
+    send: (to: MemberNumber, id: number, entries: ByteWriter) => boolean,
+  ) {
+    this.#deps = deps
+    this.#lastId = firstId
+    this.#send = send
+  }
+
+  /** Adds an entry with the first `bytes` bytes of the record. */
+  add(
+    member: MemberNumber,
+    item: Item,
+    request: EntryKey & { readonly deadlineMs: number },
+    record: Uint8Array | undefined,
+    bytes: number,
+    replacesAll: boolean,
+    nowMs: number,
+  ): void {
+    const block = this.#open[member] ?? this.#begin(member, nowMs)
+    const writer = this.#writers[member]!
+    writeEntry(writer, request, record, bytes, replacesAll)
+    if (request.deadlineMs > block.deadlineMs) block.deadlineMs = request.deadlineMs
+    if (block.items.push(item) === blockEntriesMax || writer.length >= this.#bytesMax) this.close(member)
+  }
+
+  get #bytesMax(): number {
+    return Math.min(blockBytesMax, this.#deps.config.peerBytesMax / 8)
+  }
+
+  #begin(member: MemberNumber, nowMs: number): Block<Item> {
+    const block = { member, items: [], openedAtMs: nowMs, deadlineMs: nowMs }
+    this.#open[member] = block
+    this.#writers[member] ??= new ByteWriter()
+    this.#openMembers.push(member)
+    return block
+  }
+
+  /** Queues the member's open block, if there is one, so that no later message overtakes it. */
+  close(member: MemberNumber): void {
+    const block = this.#open[member]
+    if (block === undefined) return
+    const writer = this.#writers[member]!
+    this.#open[member] = undefined
+    this.#lastId = (this.#lastId + 1) & idMask
+    if (this.#send(member, this.#lastId, writer)) this.#sent.set(this.#lastId, block)
+    writer.clear()
+  }
+
+  /** Queues all open blocks, and forgets those that no request waits for any more. */
+  flush(nowMs: number): void {
+    if (this.#openMembers.length === 0) return
+    for (const [id, { deadlineMs }] of this.#sent) {
+      if (deadlineMs > nowMs) break
+      this.#sent.delete(id)
+    }
+    while (this.#openMembers.length > 0) this.close(this.#openMembers.pop()!)
+  }
+
+  /**
+   * Returns and forgets the block that a reply answers, or returns `undefined` if it is unknown.
+   *
+   * @throws MalformedFrameError if the reply names an entry that the block does not have
+   */
+  take(from: MemberNumber, { id, exceptions }: BlockReply): Block<Item> | undefined {
+    const block = this.#sent.get(id)
+    if (block?.member !== from) return undefined
+    const last: BlockException | undefined = exceptions.at(-1)
+    if (last !== undefined && last.index >= block.items.length)
+      throw new MalformedFrameError(0, `an answer to entry ${last.index} of a block of ${block.items.length}`)
+    this.#sent.delete(id)
+    return block
+  }
+}
