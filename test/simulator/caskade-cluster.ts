@@ -21,6 +21,7 @@ import { SimulatedServer } from '@caskade/server/simulated'
 import type { MakeCluster } from './cluster-under-test.js'
 import { inPlace } from './command-paths.js'
 import { firstCatalog } from './history-load.js'
+import { readSharing } from './hot-key-load.js'
 import { isIndexCommand, runIndexCommand } from './index-commands.js'
 import { locationOf, type Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
@@ -155,6 +156,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
                 backlog: plan.hasHealth === true ? strongDisk.storage.backlog : undefined,
                 store: Object.assign(strongDisk.store, { partitions }),
                 ...server?.strong,
+                readSharing: plan.strong.hasHotKey ? readSharing : undefined,
                 runInPlace: (view, command, partition) => {
                   const bytes = command.bytes.subarray(command.start, command.end)
                   if (isIndexCommand(bytes)) return undefined

@@ -32,6 +32,7 @@ export function runOrForward(strong: StrongPartitions, command: Command, run: Ru
     if (storeErrorCode(error) === undefined) throw error
   }
   const holder: Asker = {
+    client: command.client,
     answered: (_, outcome, reply) =>
       outcome === 'ok'
         ? asker.answered(replySlot, outcome, held!, strong.status(partition)!.appliedTime)

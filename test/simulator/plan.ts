@@ -44,6 +44,8 @@ export interface StrongPlan {
   readonly collections?: boolean
   /** Of these, only the commands that use the cache of pages most. */
   readonly hasOnlyCached?: boolean
+  /** Nodes share identical reads, and clients send pipelines for one key. */
+  readonly hasHotKey?: boolean
 }
 
 /** Conditional writes through the server's router. They take the place of all other loads. */

@@ -9,6 +9,7 @@ import { engineDisk } from './engine-disk.js'
 import { checksEventualWrites, eventualPlan } from './eventual-plans.js'
 import { faultKinds } from './faults/all-faults.js'
 import { grayPlan } from './gray-plans.js'
+import { hasHotKey, withHotKey } from './hot-key-load.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import { nestingPlan } from './nesting-plans.js'
@@ -101,7 +102,8 @@ export const checksStatus = (seed: number): boolean => hasStrong(seed) && seed %
 function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): Plan {
   const possible = (faults ?? [...faultKinds.keys()]).filter((name) => !withoutFaults[fidelity].includes(name))
   const drawn = withShapes(drawPlan({ seed, nodes: nodes ?? drawNodes(seed), faults: possible }), faults === undefined)
-  const indexed = hasIndexes(drawn) ? withIndexes(drawn) : drawn
+  const heated = hasHotKey(drawn) ? withHotKey(drawn) : drawn
+  const indexed = hasIndexes(heated) ? withIndexes(heated) : heated
   const plan = hasCollections(indexed) ? withCollections(indexed) : indexed
   if (faults !== undefined) return plan
   const altered = seed % 8 === 0 ? withAlteredBuckets(plan) : plan

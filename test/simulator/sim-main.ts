@@ -16,8 +16,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
 
   --seeds A..B     seeds to run, default 1..100
   --seed S         one seed
-  --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), gray failures
-                   (gray), zones (zones), a check of status (status), changes of quorums and lost machines (quorums),
+  --only KIND      only those of the seeds that have strong partitions (strong), collections (collections), a hot key (hot-key),
+                   gray failures (gray), zones (zones), a check of status (status), changes of quorums and lost machines (quorums),
                    quorums that do not overlap (small) or a check of eventual writes (eventual), or only
                    those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead,
                    and "nesting" one in which nested buckets are also created and deleted
@@ -88,6 +88,7 @@ const hasStrong = (seed: number) => planOf(seed, options).strong !== undefined
 const kinds = new Map<string, (seed: number) => boolean>([
   ['strong', hasStrong],
   ['collections', (seed) => planOf(seed, options).strong?.collections === true],
+  ['hot-key', (seed) => planOf(seed, options).strong?.hasHotKey === true],
   ['gray', isGray],
   ['zones', (seed) => planOf(seed, options).locations !== undefined],
   ['status', checksStatus],

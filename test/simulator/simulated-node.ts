@@ -283,7 +283,7 @@ export class SimulatedNode {
     return true
   }
 
-  /** As `request`, for a command on a strong partition. `here`: it may run where it arrives. */
+  /** As `request`, for a command on a strong partition. `here`: it may run where it arrives. See `Asker.client`. */
   command(
     partition: number,
     command: Uint8Array,
@@ -291,13 +291,14 @@ export class SimulatedNode {
     timeoutMs: number,
     answered: CommandAnswered,
     here?: { readonly key: Uint8Array; readonly run: RunCommand },
+    client = 0,
   ): boolean {
     return this.#submit(timeoutMs, answered, (strong, asker, id, deadlineMs) => {
       // As the server does for a command that reads one key.
       const read = writes ? undefined : here
       const store = read && strong.readNow(partition, read.key, 0, read.key.length, this.#now())
       const reply = store && unlessDamaged(() => read!.run(store, command, partition))
-      const request = new Command(asker, id, partition, command, writes, deadlineMs)
+      const request = new Command({ ...asker, client }, id, partition, command, writes, deadlineMs)
       if (reply !== undefined) asker.answered(id, 'ok', reply, strong.status(partition)!.appliedTime)
       else if (here === undefined || id % 4 === 0) strong.submit(request, this.#now())
       else runOrForward(strong, request, here.run, this.#now())

@@ -11,6 +11,7 @@ import { ConditionLoad } from './condition-load.js'
 import { hadResponsiveQuorum } from './eventual-plans.js'
 import { diskLost } from './faults/disk.js'
 import { HistoryLoad } from './history-load.js'
+import { HotKeyLoad } from './hot-key-load.js'
 import { IndexLoad } from './index-load.js'
 import { ListingLoad } from './listing-load.js'
 import { Nemesis } from './nemesis.js'
@@ -84,6 +85,7 @@ class SimulationRun {
   /** Those of the planned operations. */
   #requestMessages = 0
   #strong: StrongLoad | undefined
+  #hotKey: HotKeyLoad | undefined
   #transactions: TransactionLoad | undefined
   #history: HistoryLoad | undefined
   #listings: ListingLoad | undefined
@@ -179,6 +181,7 @@ class SimulationRun {
     strong?.start(isQuick)
     const transactions = hasStrongLoad ? new TransactionLoad(world, partitions) : undefined
     this.#transactions = transactions
+    this.#hotKey = plan.strong?.hasHotKey ? new HotKeyLoad(world, partitions) : undefined
     this.#history = plan.strong?.history ? new HistoryLoad(world, partitions) : undefined
     this.#indexes = plan.strong?.indexes ? new IndexLoad(world, partitions) : undefined
     this.#collections = plan.strong?.collections
@@ -193,6 +196,7 @@ class SimulationRun {
     this.#listings?.stop()
     strong?.stop()
     transactions?.stop()
+    this.#hotKey?.stop()
     this.#history?.stop()
     this.#indexes?.stop()
     this.#collections?.stop()
@@ -212,6 +216,7 @@ class SimulationRun {
     if (strong !== undefined && (durability === 'process' || messageBytes > 100)) world.failures.push(...strong.refused)
     if (strong !== undefined) world.failures.push(...(await strong.check(world.nowMs + phaseMs)), ...this.#longTurns())
     if (transactions !== undefined) world.failures.push(...(await transactions.check(world.nowMs + phaseMs)))
+    if (this.#hotKey !== undefined) world.failures.push(...this.#hotKey.check())
     if (this.#indexes !== undefined) world.failures.push(...(await this.#indexes.check()))
     if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
     if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
@@ -400,6 +405,7 @@ class SimulationRun {
         epochs: world.topology?.epoch ?? 0,
         contested: history.operations.filter(({ kind, contested }) => kind !== 'get' && contested).length,
         ...(this.#strong && prefixed('strong', this.#strong.counts)),
+        ...(this.#hotKey && { 'strong.sharedReads': this.#hotKey.sharedReads }),
         ...(this.#transactions && { 'strong.transactions': this.#transactions.answered }),
         ...(this.#history && prefixed('history', this.#history.counts)),
         ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),

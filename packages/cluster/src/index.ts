@@ -50,6 +50,7 @@ export type {
   RunCommand,
   RunInPlace,
 } from './strong/commands/command.js'
+export type { ReadSharing } from './strong/commands/shared-reads.js'
 export {
   type CommandStore,
   handBack,

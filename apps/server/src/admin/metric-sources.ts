@@ -28,6 +28,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     certificateExpiresAt: () => certificate?.expiresAt ?? 0,
     brokenLinks: () => partitions?.node.brokenLinks.length ?? 0,
     backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,
+    sharedReads: () => partitions?.node.strong?.sharedReads ?? 0,
     stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
     damage: () => partitions?.node.files?.damage,
     history: () => router.history.stats(clusterClock.now()),

@@ -20,6 +20,7 @@ import { listensToSentinel } from '../redis/commands/pubsub/sentinel-subscriptio
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
 import { leaderServices } from '../redis/execution/leader-commands.js'
+import { readSharing } from '../redis/execution/read-sharing.js'
 import type { PartitionNotes } from '../redis/partition-notes/partition-notes.js'
 import { KeyspaceNotifications, type NotificationSetting } from '../redis/pubsub/keyspace/keyspace-notifications.js'
 import { PubSub } from '../redis/pubsub/pubsub.js'
@@ -229,6 +230,7 @@ export class RespServer {
     this.#largeRunner = new ThreadRunner(this.#node)
     router.serve({
       ...leaderServices(this.#node),
+      readSharing: readSharing(this.#node),
       largeRunner: this.#largeRunner,
       compilePattern,
       observer: notifications,

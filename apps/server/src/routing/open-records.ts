@@ -270,6 +270,7 @@ async function openPartitions(
     },
     run: partitions.runLocally,
     runInPlace: partitions.runInPlace,
+    readSharing: partitions.readSharing,
     largeRunner: partitions.largeRunner,
     prefetch: partitions.prefetch,
     compilePattern: partitions.compilePattern,

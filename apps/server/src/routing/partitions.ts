@@ -11,6 +11,7 @@ import {
   type PrefetchCommands,
   partitionOfSlot,
   protocolOf,
+  type ReadSharing,
   type RunCommand,
   type RunInPlace,
   type RunningNode,
@@ -70,6 +71,7 @@ export interface CommandServices {
   readonly runOnFetched: (store: CommandStore, command: Uint8Array) => Uint8Array
   /** Prefetches the keys of all Redis commands in a peer message. */
   readonly prefetch: PrefetchCommands
+  readonly readSharing: Required<ReadSharing>
   readonly largeRunner: LargeRunner
   readonly compilePattern: CompilePattern
   readonly observer: KeyObserver
@@ -576,6 +578,12 @@ export class Partitions {
   readonly largeRunner: LargeRunner = {
     keysOf: (command) => this.#services?.largeRunner.keysOf(command),
     begin: (job, notify) => this.#services!.largeRunner.begin(job, notify),
+  }
+
+  /** Lets the cluster node answer identical reads with one forwarded command. */
+  readonly readSharing: ReadSharing = {
+    accepts: (command) => this.#services?.readSharing.accepts(command) === true,
+    onShared: (command, reply, count) => this.#services!.readSharing.onShared(command, reply, count),
   }
 
   /** Called by the cluster node to prefetch the keys of the commands in a peer message. */

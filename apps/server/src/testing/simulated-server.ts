@@ -24,6 +24,7 @@ import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { forwardedKeys } from '../redis/execution/forwarded-request.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
 import { prepareAtQuorum } from '../redis/execution/quorum-command.js'
+import { readSharing } from '../redis/execution/read-sharing.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits } from '../redis/resp-limits.js'
 import { noConnection, type RespNode, Session } from '../redis/sessions/session.js'
@@ -131,6 +132,7 @@ export class SimulatedServer {
     const observer = { isOn: false, observe: unobserved, flushed() {} }
     partitions.serve({
       ...leaderServices(node),
+      readSharing: readSharing(node),
       observer,
       compilePattern,
       largeRunner: this.#largeRunner(options),

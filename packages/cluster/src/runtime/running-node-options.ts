@@ -5,6 +5,7 @@ import type { NodeId } from '../port/identity.js'
 import type { NodeConfig } from '../port/node-config.js'
 import type { Topology } from '../port/topology.js'
 import type { PrefetchCommands, RunCommand, RunInPlace } from '../strong/commands/command.js'
+import type { ReadSharing } from '../strong/commands/shared-reads.js'
 import type { CompilePattern } from '../strong/listing/page-reader.js'
 import type { LargeRunner } from '../strong/transactions/large-run.js'
 import type { Address } from './address.js'
@@ -191,6 +192,8 @@ export interface RunningNodeOptions {
    * returns `undefined`, `run` executes the command.
    */
   readonly runInPlace?: RunInPlace
+  /** Lets identical reads share one forwarded command. See `StrongOptions.readSharing`. */
+  readonly readSharing?: ReadSharing
   /**
    * Executes commands on a worker thread if they are too large to run on the leader's event loop. Without this option,
    * a command whose writes, request or reply exceed 12 MiB fails with the outcome `too long`.

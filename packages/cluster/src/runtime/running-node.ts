@@ -668,6 +668,7 @@ export class RunningNode extends NodeRequests {
         backlog: this.#stores.backlog,
         run,
         runInPlace: this.#options.runInPlace,
+        readSharing: this.#options.readSharing,
         prefetch: this.#options.prefetch,
         compilePattern: this.#options.compilePattern,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),

@@ -52,6 +52,7 @@ export interface MetricSources {
   stalledPartitions: () => number
   brokenLinks: () => number
   backlogBytes: () => number
+  sharedReads: () => number
   /** Returns the state of corruption in this member's files, or `undefined` on a standalone node. */
   damage: () => MemberDamage | undefined
   /** Returns the end time of the last scrub in milliseconds since the epoch, or 0 if none has ended. */
@@ -238,6 +239,11 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_backlog_bytes',
     'Disk space of the writes that are kept for absent nodes.',
     sources.backlogBytes,
+  )
+  counter(
+    'caskade_cluster_shared_reads_total',
+    'Reads that have got the reply of an identical one, instead of being forwarded to their leader.',
+    sources.sharedReads,
   )
   for (const [name, help, read] of damageGauges)
     gauge(`caskade_cluster_${name}`, help, () => {

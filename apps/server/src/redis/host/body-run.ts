@@ -187,7 +187,8 @@ export function addRunTime(node: CommandHost, command: Command, started: number,
   }
 }
 
-function sampleKey({ traffic, random }: CommandHost, command: Command, args: CommandArguments): void {
+/** Records one of the command's keys for the admin page. */
+export function sampleKey({ traffic, random }: CommandHost, command: Command, args: CommandArguments): void {
   const indexes = keyIndexes(command, args)
   const index = indexes[Math.floor(random() * indexes.length)]
   traffic!.sample(

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { ByteReader } from '../../wire/byte-reader.js'
 import type { CommitOutcome } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
@@ -58,6 +58,9 @@ function pair() {
     asker,
     submit(command: string | Uint8Array, writes = true, isStep = false, from = asker) {
       client.submit(new Command(from, 0, 5, Buffer.from(command), writes, now.monotonicMs + 1000, isStep), now)
+    },
+    get router() {
+      return client
     },
     send(command: string, writes = true) {
       this.submit(command, writes)
@@ -352,4 +355,139 @@ test('a read is not answered at once while earlier commands wait, or are at anot
   of.arrive()
   of.answer()
   expect(of.readsNow()).toBe(true)
+})
+
+/** A `pair` that shares the reads which begin with `get`. Replies are recorded with their client. */
+function sharingPair() {
+  const of = pair()
+  const shared: number[] = []
+  of.router.sharedReads.policy = {
+    accepts: ({ bytes }) => Buffer.from(bytes).includes('get'),
+    onShared: (_command, _reply, count) => shared.push(count),
+  }
+  return Object.assign(of, {
+    shared,
+    /** Submits the commands of one client. Those that begin with `set` write. */
+    from(client: number, ...commands: string[]) {
+      const answered: Asker['answered'] = (_, outcome, reply) =>
+        of.replied.push(`${client} ${outcome} ${Buffer.from(reply)}`.trimEnd())
+      for (const command of commands) of.submit(command, command.startsWith('set'), false, { client, answered })
+    },
+    /** Makes one round trip, in which the leader replies `reply`, and returns the commands that it has run. */
+    roundTrip(reply: string) {
+      of.leader.reply = reply
+      of.turn()
+      while (of.isSending) of.arrive()
+      of.answer()
+      return of.ran.splice(0)
+    },
+  })
+}
+
+describe('shared reads', () => {
+  test('identical reads share a command that has not left, and later ones share the next', () => {
+    const of = sharingPair()
+    of.from(1, 'get a', 'get a')
+    of.from(2, 'get a')
+    of.turn()
+    for (const client of [2, 3, 0, 0]) of.from(client, 'get a')
+    expect(of.roundTrip('old')).toEqual(['get a'])
+    expect(of.replied.splice(0)).toEqual(['1 ok old', '1 ok old', '2 ok old'])
+    of.from(4, 'get a')
+    expect(of.roundTrip('new')).toEqual(['get a'])
+    expect(of.replied).toEqual(['2 ok new', '3 ok new', '0 ok new', '0 ok new', '4 ok new'])
+    expect([of.shared, of.router.sharedReads.count, of.router.held.commandBytes]).toEqual([[2, 4], 6, 0])
+  })
+
+  test.each([
+    ['another key', ['get a'], ['get b']],
+    ['a read that the policy rejects', ['random a'], ['random a']],
+    ['a write', ['set get'], ['set get']],
+    ['a read after a write of its client', ['get a'], ['set a', 'get a']],
+    ['a read after another read of its client', ['get a'], ['get b', 'get a']],
+    ['reads before a write of their client', ['get a'], ['get a', 'get a', 'set a']],
+    ['a read that may wait behind a write of the other client', ['set b', 'get a'], ['get a']],
+    ['a read after a write, both behind a read of their client', ['get a', 'set a', 'get a'], []],
+  ])('not shared, and in order: %s', (_, first, second) => {
+    const of = sharingPair()
+    of.from(1, ...first)
+    of.from(2, ...second)
+    expect(of.roundTrip('x')).toEqual([...first, ...second])
+    expect([of.replied.length, of.shared]).toEqual([first.length + second.length, []])
+  })
+
+  test('a write of one client leaves the reads of others shared, and no longer matters once it is answered', () => {
+    const of = sharingPair()
+    for (const client of [1, 2, 3]) of.from(client, 'get a')
+    of.from(2, 'set a')
+    expect(of.roundTrip('x')).toEqual(['get a', 'get a', 'set a'])
+    for (const client of [1, 2, 3]) of.from(client, 'get a')
+    expect(of.roundTrip('x')).toEqual(['get a'])
+  })
+
+  test('a read that is sent again is still too old for those that came after its first departure', () => {
+    const of = sharingPair()
+    of.from(1, 'get a')
+    of.turn()
+    of.from(2, 'get a')
+    of.disconnect()
+    of.roundTrip('old')
+    of.roundTrip('new')
+    expect(of.replied).toEqual(['1 ok old', '2 ok new'])
+  })
+
+  test('each read has its own deadline, and a failure is not shared', () => {
+    const of = sharingPair()
+    of.from(1, 'get a')
+    const answered: Asker['answered'] = (_, outcome) => of.replied.push(`hasty ${outcome}`)
+    of.router.submit(new Command({ answered }, 0, 5, Buffer.from('get a'), false, of.now.monotonicMs + 100), of.now)
+    of.now.monotonicMs += 500
+    of.from(2, 'get a')
+    of.turn()
+    expect(of.replied.splice(0)).toEqual(['hasty unavailable'])
+    of.now.monotonicMs += 500
+    of.roundTrip('x')
+    expect(of.replied).toEqual(['1 unavailable', '2 ok x'])
+  })
+
+  test('a long transaction extends the deadlines of waiting reads too', () => {
+    const of = sharingPair()
+    for (const client of [1, 2]) of.from(client, 'get a')
+    of.router.extend(new Set([5]), 1000)
+    of.now.monotonicMs += 1500
+    of.roundTrip('x')
+    expect(of.replied).toEqual(['1 ok x', '2 ok x'])
+  })
+
+  test('when this node becomes the leader, waiting reads run before later commands', () => {
+    const of = sharingPair()
+    of.from(1, 'get a')
+    of.turn()
+    of.from(2, 'get a')
+    of.adopt(1)
+    of.disconnect()
+    of.turn()
+    expect(of.runHere('set a')).toBe(true)
+    expect(of.ran).toEqual(['get a', 'get a'])
+  })
+
+  test('reads do not wait for one that runs in a worker thread', () => {
+    const of = sharingPair()
+    const started: unknown[] = []
+    Object.assign(of.router, { hasLargeCommands: true, submitLarge: (command: unknown) => started.push(command) })
+    for (const client of [1, 2]) of.from(client, `get ${'x'.repeat(13 << 20)}`)
+    for (let i = 0; i < 4; i++) {
+      of.turn()
+      of.now.monotonicMs += 20
+    }
+    expect(started.length).toBe(2)
+  })
+
+  test('waiting reads count towards the memory limit', () => {
+    const of = sharingPair()
+    const write = Buffer.alloc(1 << 20)
+    for (let i = 0; i < 511; i++) of.router.submit(new Command(of.asker, 0, 5, write, true, 5000), of.now)
+    for (let i = 0; i < 4; i++) of.submit(`get ${'x'.repeat(1 << 18)}`, false)
+    expect(of.replied).toEqual(['unavailable '])
+  })
 })

@@ -37,6 +37,7 @@ import {
 import { type PendingCommandHost, PendingCommands } from './pending-commands.js'
 import { ResponseOutbox } from './response-outbox.js'
 import { SentCommands } from './sent-commands.js'
+import { SharedReads } from './shared-reads.js'
 import type { StallWatch } from './stall-watch.js'
 
 /**
@@ -109,7 +110,7 @@ const clientInPartition = ({ client, partition }: Command): string => `${client}
  *
  * A partition's commands run in submission order: while some are in flight at one leader, none is sent to its
  * successor. Transaction steps are queued separately, outside this order. A write whose outcome is unknown is never
- * resent (rule 28 of docs/cluster/strong.md).
+ * resent (rule 28 of docs/cluster/strong.md). Identical reads may wait in `SharedReads` instead of a queue.
  */
 export class CommandRouter implements PendingCommandHost {
   /** The clock readings for the message, command or tick that is being handled. */
@@ -127,6 +128,7 @@ export class CommandRouter implements PendingCommandHost {
    * Executes this leader's part (a step) of a cross-partition transaction. Must be set before the first step arrives.
    */
   runStep: RunStep | undefined
+  readonly sharedReads: SharedReads = new SharedReads((read) => this.#requeue(this.#routeOf(read), read))
   readonly #self: MemberNumber
   /**
    * Offset added to the ids of forwarded commands, so that a response to an earlier process of this node matches no
@@ -180,6 +182,8 @@ export class CommandRouter implements PendingCommandHost {
   /** Adopts the leaders of a new topology. `leaderOf` returns a partition's leader, or 0 if there is none. */
   adopt(leaderOf: (partition: number) => MemberNumber): void {
     this.#leaderOf = leaderOf
+    // The fast paths of a leader keep the order only with queued commands.
+    this.sharedReads.releaseWhere((partition) => leaderOf(partition) === this.#self)
     for (const route of this.#waiting) route.retryAtMs = 0
   }
 
@@ -222,19 +226,27 @@ export class CommandRouter implements PendingCommandHost {
     const { partition, isStep } = command
     this.now = now
     const route = this.#routeAt(partition, isStep)
-    command.id = ++this.#lastId
-    this.#bytes += command.memory
+    this.#admit(command)
     if (this.#heldBack.size > 0 && this.#holdsBack(command)) return
-    if (route.isFreeFor(this.#self) && this.#leaderOf(partition) === this.#self && this.#runLocal(route, command))
-      return
+    const isLeader = this.#leaderOf(partition) === this.#self
+    if (isLeader && route.isFreeFor(this.#self) && this.#runLocal(route, command)) return
     if (this.#bytes > waitingBytesMax) {
       // Over the memory limit, reject the command instead of queueing it. Queued commands stay until their deadline
       // even if their client disconnects, so successive clients could otherwise pile up ever more memory.
       this.#reply(command, 'unavailable')
       return
     }
+    if (!isLeader && this.sharedReads.tryJoin(command)) return
     route.waiting.push(command)
     this.#enqueue(route)
+  }
+
+  /** Numbers a new command, and counts it until `#reply`. */
+  #admit(command: Command): void {
+    command.id = ++this.#lastId
+    command.sentAfterId = Number.POSITIVE_INFINITY
+    this.#bytes += command.memory
+    this.sharedReads.add(command)
   }
 
   /** Submits a command using a pooled `Command` object. See `StrongPartitions.pass`. */
@@ -329,9 +341,8 @@ export class CommandRouter implements PendingCommandHost {
       if (mustWait || !this.hasLargeCommands) return mustWait ? 'submit' : 'too long'
     }
     const run = this.#commandOf(asker, replySlot, view.partition, command, writes, timeoutMs)
-    run.id = ++this.#lastId
     if (isTooLong) {
-      this.#bytes += run.memory
+      this.#admit(run)
       this.#requeue(this.#routeOf(run), run)
       this.#markLarge(run)
       return 'ran'
@@ -339,7 +350,7 @@ export class CommandRouter implements PendingCommandHost {
     run.effect = view.effect
     const refusal = this.#pendingCommands.end(run, 0)
     if (refusal !== undefined) return refusal
-    this.#bytes += run.memory
+    this.#admit(run)
     const route = this.#routeAt(run.partition, false)
     route.leader = this.#self
     route.isRefused = false
@@ -434,6 +445,8 @@ export class CommandRouter implements PendingCommandHost {
   #markLarge(command: Command): void {
     const route = this.#routeOf(command)
     command.isLarge = route.hasLarge = true
+    // A worker thread may take longer than the deadline of a read that waits for this command's reply.
+    this.sharedReads.releaseWhere((partition) => partition === command.partition)
     this.#refuse(route)
   }
 
@@ -469,7 +482,8 @@ export class CommandRouter implements PendingCommandHost {
   /** Extends the deadlines of all commands for these partitions by `ms` (rule 16 of docs/cluster/transactions.md). */
   extend(partitions: ReadonlySet<number>, ms: number): void {
     this.#pendingCommands.extend(partitions, ms)
-    for (const command of [...this.#sent.all(), ...this.#waiting.flatMap(({ waiting }) => waiting)])
+    const queued = this.#waiting.flatMap(({ waiting }) => waiting)
+    for (const command of [...this.#sent.all(), ...queued, ...this.sharedReads.waiting])
       if (partitions.has(command.partition)) command.deadlineMs += ms
   }
 
@@ -530,12 +544,14 @@ export class CommandRouter implements PendingCommandHost {
     this.#bytes -= command.memory
     if (command.writes)
       this.stalls?.recordWrite(command.partition, outcome !== 'unavailable' && outcome !== 'uncertain')
+    const sharers = this.sharedReads.end(command, outcome === 'ok' ? reply : undefined)
     this.#answering = command
     const { asker, place: replySlot, isPooled } = command
     if (isPooled && outcome === 'ok' && reply !== noReply && asker.answeredIn !== undefined)
       asker.answeredIn(replySlot, reply, version)
     else asker.answered(replySlot, outcome, reply.view(), version)
     this.#answering = undefined
+    for (let i = 0; i < sharers.length; i++) this.#reply(sharers[i]!, outcome, reply, version)
     if (!command.isPooled || this.#pool.length >= poolSizeMax) return
     command.asker = noAsker
     command.bytes = noBytes
@@ -630,6 +646,7 @@ export class CommandRouter implements PendingCommandHost {
       forwarded.start = command.start
       forwarded.end = command.end
       writeCommand(writer, forwarded)
+      command.sentAfterId = Math.min(command.sentAfterId, this.#lastId)
       this.#sent.add(command)
       route.sent++
       isFirst = false
@@ -678,6 +695,7 @@ export class CommandRouter implements PendingCommandHost {
    */
   #expire(): void {
     const isExpired = ({ deadlineMs }: Command) => deadlineMs <= this.now.monotonicMs
+    for (const read of this.sharedReads.takeExpired(this.now.monotonicMs)) this.#reply(read, 'unavailable')
     for (const route of [...this.#waiting]) {
       if (!route.waiting.some(isExpired)) continue
       const expired = route.waiting.filter(isExpired)

@@ -92,6 +92,8 @@ export interface CommandSink {
 export class Command implements EncodedCommand {
   /** Sequence number, assigned by the router in submission order. */
   id = 0
+  /** The id of the router's newest command when this one was first sent. It is infinite until then. */
+  sentAfterId = Number.POSITIVE_INFINITY
   asker: Asker
   place: number
   partition: number

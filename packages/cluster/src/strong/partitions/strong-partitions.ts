@@ -29,6 +29,7 @@ import type {
   RunInPlace,
 } from '../commands/command.js'
 import { CommandRouter } from '../commands/command-router.js'
+import type { ReadSharing } from '../commands/shared-reads.js'
 import { StallWatch } from '../commands/stall-watch.js'
 import type { BacklogStorage } from '../journal/backlog-storage.js'
 import type { PartitionStore, RecordView } from '../journal/command-view.js'
@@ -64,6 +65,10 @@ export interface StrongOptions {
   readonly run: RunCommand
   readonly runInPlace?: RunInPlace | undefined
   readonly prefetch?: PrefetchCommands | undefined
+  /**
+   * Lets identical reads share one forwarded command. A read without a client id may then run out of submission order.
+   */
+  readonly readSharing?: ReadSharing | undefined
   /**
    * Runs commands that are too large for a leader's event loop in a worker thread. Without it, such commands are
    * rejected.
@@ -210,6 +215,7 @@ export class StrongPartitions implements ColdReceiver {
     })
     this.#router.runInPlace = options.runInPlace
     this.#router.prefetch = options.prefetch
+    this.#router.sharedReads.policy = options.readSharing
     this.#router.runStep = (view, step, partition) => runStep(view, step, partition, run, config.messageBytes)
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
@@ -666,6 +672,11 @@ export class StrongPartitions implements ColdReceiver {
       (partitionConfig.settled ||
         partitionConfig.owners.every((replica) => this.#view.deadForMs(replica) === undefined))
     return rows.filter((each, partition) => canFetch(each.at(-1)!) && this.#node.isBehind(partition)).length
+  }
+
+  /** Number of reads that have got the reply of an identical one, instead of being forwarded. */
+  get sharedReads(): number {
+    return this.#router.sharedReads.count
   }
 
   /** Disk space of the entries that are kept for absent replicas. */

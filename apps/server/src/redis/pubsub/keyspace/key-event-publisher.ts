@@ -72,7 +72,8 @@ export class KeyEventPublisher {
     return result
   }
 
-  protected wants(letter: string): boolean {
+  /** Whether the event class with this letter is enabled. */
+  wants(letter: string): boolean {
     return this.isOn && this.#classes.includes(letter)
   }
 
