@@ -473,6 +473,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
       'caskade size --keys 1000000000 --ops 1000000',
       'caskade size --keys 50000000 --ops 80000 --machine-count 3',
       'caskade size --keys 50000000 --ops 80000 --protocol http --batch 100',
+      'caskade size --keys 50000000 --ops 80000 --hottest-share 0.05',
     ],
     load: async () => (await import('./size.js')).size,
   },

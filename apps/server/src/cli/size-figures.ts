@@ -64,4 +64,10 @@ export const measured = {
   bucketRestoreNodesUs: 128.8,
   bucketRestoreCommandUs: 6.11,
   bucketCopyUs: 44.72,
+  /**
+   * The leader's CPU time for an operation on a hot key, relative to the whole cluster's for an operation on a random
+   * key of the same kind of bucket. Estimated from runs on five nodes, and not written by a benchmark.
+   */
+  hotKeyTimes: 0.4,
+  bucketHotKeyTimes: 1.3,
 }

@@ -2,13 +2,16 @@ import { takeoverFactor } from '@caskade/cluster/internal'
 import { expect, test } from 'vitest'
 import { measured } from './size-figures.js'
 import {
+  busiestLoadOf,
   cpuUsPerOp,
   diskOfNode,
   type MachineRequirements,
   machineRequirements,
   machinesFor,
+  rateOfHotKey,
   rateOfNode,
   rewritesOf,
+  scatterOf,
   simulated,
   simulatedRecordBytes,
   type Workload,
@@ -121,14 +124,62 @@ test('a multi-master bucket needs more cores, memory and network, and keeps hint
   expect(bucket.backlogDiskBytes).toBe(bucket.cores * 2 ** 29)
 })
 
-const anyOfThree = { forwardedShare: 2 / 3 }
+const anyOfThree = { entryNodes: 3 }
 
 test('requests to any of three nodes cost what was measured, and more where more are forwarded', () => {
   const addedUs = (clients: object) => cpuUsPerOp(16, 0, 3, 'strong', clients) - cpuUsPerOp(16, 0)
   expect(addedUs(anyOfThree)).toBeCloseTo(measured.pipeline16Us * (measured.anyNodePipeline16Times - 1), 0)
-  expect(addedUs({ forwardedShare: 1 })).toBeCloseTo(1.5 * addedUs(anyOfThree), 0)
+  expect(addedUs({ entryNodes: 2 })).toBeCloseTo(0.75 * addedUs(anyOfThree), 0)
   const unreplicated = { ...small, replicas: 1 }
   expect(machineRequirements({ ...unreplicated, routing: 'any' }, 1)).toEqual(machineRequirements(unreplicated, 1))
+})
+
+test('on very many nodes, a forwarded key also costs as much as a command without a pipeline', () => {
+  const us = (pipeline: number, entryNodes: number) => cpuUsPerOp(pipeline, 0, 3, 'strong', { entryNodes })
+  for (const pipeline of [1, 16, 64])
+    expect(us(pipeline, 1e6), `${pipeline}`).toBeCloseTo(us(1, 1) + 1.5 * (us(pipeline, 3) - us(pipeline, 1)), 0)
+})
+
+test.each([
+  [1, 60, 0],
+  [16, 2, 0],
+  [16, 3, 0],
+  [2, 6, 0.5],
+  [16, 60, 0.86],
+  [100, 60, 0.47],
+])('batches of %i keys at any of %i nodes lose %d of their benefit', (batch, nodes, scatter) => {
+  expect(scatterOf(batch, nodes)).toBeCloseTo(scatter)
+})
+
+test.for([false, true])('each further node makes forwarded batches more expensive, HTTP: %s', (isHttp) => {
+  const us = (entryNodes: number) => cpuUsPerOp(100, 0, 3, 'strong', { isHttp, entryNodes })
+  // The share of forwarded keys hardly grows here, so this is the cost of their messages.
+  for (const nodes of [30, 60, 120]) expect(us(2 * nodes)).toBeGreaterThan(us(nodes) + 1)
+})
+
+test.each([
+  ['strong', measured.hotKeyTimes],
+  ['multi-master', measured.bucketHotKeyTimes],
+] as const)('the leader of a hot key has 1 − p + N p k times the uniform load: %s', (kind, k) => {
+  const loadOf = (hottestShare: number, takeover?: number) =>
+    busiestLoadOf({ ...small, kind, hottestShare }, 10, 6, takeover)
+  for (const p of [0, 0.042, 0.3, 1]) expect(loadOf(p)).toBeCloseTo(1 - p + 60 * p * k)
+  expect(loadOf(0.1, 1.2)).toBeCloseTo(0.9 * 1.2 + 6 * k)
+})
+
+test('a hot key never lowers the estimate, and its own rate does not depend on the replicas', () => {
+  expect(busiestLoadOf({ ...small, replicas: 1, hottestShare: 0.5 }, 1, 1)).toBe(1)
+  expect(rateOfHotKey({ ...small, replicas: 5 }, 10, 1)).toBe(rateOfHotKey({ ...small, replicas: 1 }, 10, 1))
+})
+
+test('a hot key needs the fewest cores that leave its leader enough time, and no cluster serves a hotter one', () => {
+  const workload = { ...small, opsPerSecond: 1e6, hottestShare: 0.02 }
+  const { cores } = machineRequirements(workload, 10)
+  const busiestOf = (count: number) =>
+    1e6 * ((0.98 * takeoverFactor(10, count).balanced) / (10 * count) + 0.02 * measured.hotKeyTimes)
+  expect(busiestOf(cores)).toBeLessThanOrEqual(rateOfNode(16, 0))
+  expect(busiestOf(cores - 1)).toBeGreaterThan(rateOfNode(16, 0))
+  expect(machinesFor({ ...workload, hottestShare: rateOfHotKey(workload, 10, 1) / 1e6 }, machine)).toBeUndefined()
 })
 
 test('single keys over HTTP add the measured share to the Redis port', () => {

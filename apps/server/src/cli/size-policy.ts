@@ -36,8 +36,8 @@ export const measuredReplicas = 3
  * benchmarks.
  */
 const followerShare = 0.18
-/** Fraction of requests that miss the leader when they are sent to any of three nodes. */
-const measuredForwardedShare = 2 / 3
+/** Number of nodes in the benchmarks of requests that are sent to any node. */
+const measuredEntryNodes = 3
 /** Keys per batch request in the HTTP benchmark. */
 const measuredBatch = 100
 /** Overhead per record beyond its key and value: `storedBytes` on disk, and `sentBytes` on the network. */
@@ -79,6 +79,8 @@ export interface Workload {
   readonly protocol?: 'redis' | 'http'
   /** Where clients send their requests. Defaults to `leaders`. */
   readonly routing?: 'leaders' | 'any'
+  /** Fraction of all operations that go to the busiest key. Defaults to 0. */
+  readonly hottestShare?: number
   /** The replication factor. */
   readonly replicas: number
   /**
@@ -118,8 +120,23 @@ export function rewritesOf(nodeDataBytes: number): number {
 
 interface Clients {
   readonly isHttp?: boolean
-  /** Fraction of requests that the receiving node forwards to another node. */
-  readonly forwardedShare?: number
+  /** Number of nodes over which clients spread their requests, whatever the keys. 1 means that none is forwarded. */
+  readonly entryNodes?: number
+}
+
+const forwardedShareOf = (entryNodes: number): number => 1 - 1 / entryNodes
+
+/** Returns the number of messages per forwarded key, if a node sends one to each leader of a batch of random keys. */
+const messagesPerKey = (batch: number, nodes: number): number => (nodes * (1 - (1 - 1 / nodes) ** batch)) / batch
+
+/**
+ * Returns how far forwarded keys have lost the benefit of their batch: from 0, if messages are as full as in the
+ * benchmark, to 1, if each key travels alone.
+ */
+export function scatterOf(batch: number, entryNodes: number): number {
+  if (batch === 1 || entryNodes <= measuredEntryNodes) return 0
+  const inBenchmark = messagesPerKey(batch, measuredEntryNodes)
+  return (messagesPerKey(batch, entryNodes) - inBenchmark) / (1 - inBenchmark)
 }
 
 /**
@@ -127,7 +144,8 @@ interface Clients {
  * benchmark (`measured.nodeRecords`).
  */
 function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], clients: Clients): number {
-  const { isHttp = false, forwardedShare = 0 } = clients
+  const { isHttp = false, entryNodes = 1 } = clients
+  const forwardedShare = forwardedShareOf(entryNodes)
   const isBucket = kind === 'multi-master'
   /**
    * Returns the CPU time per key at one of the benchmarked pipeline depths. `httpTimes` is the measured ratio of HTTP
@@ -137,19 +155,26 @@ function mainUsOf(pipeline: number, replicas: number, kind: Workload['kind'], cl
     const kindTimes = isBucket ? measured[`bucketPipeline${measuredPipeline}Times`] : 1
     const anyNodeTimes = measured[`anyNodePipeline${measuredPipeline}Times`]
     const replication = kindTimes * (1 + (replicas - measuredReplicas) * followerShare)
-    const forwarding = ((anyNodeTimes - 1) * forwardedShare) / measuredForwardedShare
+    const forwarding = ((anyNodeTimes - 1) * forwardedShare) / forwardedShareOf(measuredEntryNodes)
     // HTTP's extra cost was measured relative to Redis requests sent to any node, so multiply it by the cost of those
     // requests. That includes forwarding (`anyNodeTimes`), except in a multi-master bucket. There, each of the
     // benchmark's three nodes held all keys, and so forwarded little.
     const http = Math.max(0, httpTimes - 1) * (isBucket ? kindTimes : anyNodeTimes)
     return measured[`pipeline${measuredPipeline}Us`] * (replication + forwarding + http)
   }
-  if (!isHttp) return usAt(pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64)
+  /** A key that travels alone costs its leader as much as a command without a pipeline. */
+  const scatterUsAt = (measuredPipeline: 1 | 16 | 64, batch: number): number =>
+    forwardedShare * scatterOf(batch, entryNodes) * (measured.pipeline1Us - measured[`pipeline${measuredPipeline}Us`])
+  if (!isHttp) {
+    const depth = pipeline < 16 ? 1 : pipeline < 64 ? 16 : 64
+    return usAt(depth) + scatterUsAt(depth, pipeline)
+  }
   const singleUs = usAt(1, isBucket ? measured.bucketHttpSingleTimes : measured.httpSingleTimes)
   const batchUs = usAt(16, isBucket ? measured.bucketHttpBatchTimes : measured.httpBatchTimes)
   // Fit a per-request cost and a per-key cost to the benchmarks of single keys and of batches.
-  const requestUs = (singleUs - batchUs) / (1 - 1 / measuredBatch)
-  return singleUs - requestUs + requestUs / Math.min(pipeline, measuredBatch)
+  const batch = Math.min(pipeline, measuredBatch)
+  const batchWeight = (1 - 1 / batch) / (1 - 1 / measuredBatch)
+  return singleUs + batchWeight * (batchUs + scatterUsAt(16, batch) - singleUs)
 }
 
 /**
@@ -207,12 +232,31 @@ function dataBytesOf(workload: Workload, machines: number): number {
 /** Returns the arguments to pass to `cpuUsPerOp` for a cluster of `machines` machines with `cores` nodes each. */
 function loadAt(workload: Workload, machines: number, cores: number): Parameters<typeof cpuUsPerOp> {
   const { pipeline, replicas, kind, protocol, routing } = workload
-  const clients = { isHttp: protocol === 'http', forwardedShare: routing === 'any' ? 1 - 1 / (machines * cores) : 0 }
+  const clients = { isHttp: protocol === 'http', entryNodes: routing === 'any' ? machines * cores : 1 }
   return [pipeline, dataBytesOf(workload, machines) / cores, replicas, kind, clients]
 }
 
 export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number): number =>
   cpuUsPerOp(...loadAt(workload, machines, cores))
+
+/** Returns the operations per second on one hot key that its leader can serve with p99 below 10 ms and no other load. */
+export function rateOfHotKey(workload: Workload, machines: number, cores: number): number {
+  // The leader's time was compared with that of a cluster with three replicas.
+  const [pipeline, nodeDataBytes, , kind, clients] = loadAt(workload, machines, cores)
+  const times = kind === 'multi-master' ? measured.bucketHotKeyTimes : measured.hotKeyTimes
+  return rateOfNode(pipeline, nodeDataBytes, measuredReplicas, kind, clients) / times
+}
+
+/**
+ * Returns the load of the hottest key's leader, relative to that of a node under uniform load. `takeover` is the factor
+ * by which its share of the other keys has grown. With a takeover of 1, this is 1 − p + N p k. It is never less than
+ * `takeover`, because the hot key may cool down.
+ */
+export function busiestLoadOf(workload: Workload, machines: number, cores: number, takeover = 1): number {
+  const { hottestShare = 0 } = workload
+  const hotKeyTimes = rateOfNode(...loadAt(workload, machines, cores)) / rateOfHotKey(workload, machines, cores)
+  return Math.max(takeover, (1 - hottestShare) * takeover + machines * cores * hottestShare * hotKeyTimes)
+}
 
 /**
  * Returns the disk space that a machine needs to retain writes for another machine that is down. Only partitions that
@@ -242,7 +286,8 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
     // `takeoverFactor` (the busiest surviving node's load relative to the average) is slow to compute, so first check a
     // cheap lower bound: some survivor must lead at least its even share of the partitions, rounded up.
     const least = (Math.ceil(nodesMax / ((machines - failuresOf(workload)) * cores)) * machines * cores) / nodesMax
-    if (headroom >= least && headroom >= takeoverFactor(machines, cores, nodesMax, replicas).balanced) break
+    const isEnough = (takeover: number): boolean => headroom >= busiestLoadOf(workload, machines, cores, takeover)
+    if (isEnough(least) && isEnough(takeoverFactor(machines, cores, nodesMax, replicas).balanced)) break
   }
   return cores
 }

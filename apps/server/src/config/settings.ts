@@ -1256,6 +1256,13 @@ export const settings = [
     help: 'where clients send requests: to the leader of each key, or to any node, as through a load balancer',
     commands: ['size'],
   },
+  {
+    name: 'hottest-share',
+    type: 'number',
+    default: 0,
+    help: 'fraction of all operations that go to the busiest key, from 0 to 1',
+    commands: ['size'],
+  },
   { name: 'cores', type: 'integer', min: 1, default: 8, help: 'cores per machine', commands: ['size'] },
   {
     name: 'memory-bytes',
