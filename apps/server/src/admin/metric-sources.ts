@@ -22,6 +22,7 @@ export function metricSources(node: ReportedNode): MetricSources {
     ready: () => health.isReady,
     backups,
     isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
+    requestPaths: () => partitions?.node.requestPaths ?? { packed: 0, general: 0 },
     cluster: () => cluster.overview,
     clockOffsetMs: () => partitions?.node.clockOffsetMs ?? 0,
     timeAheadMs: () => Math.max(0, ...Object.values(partitions?.node.futureTimes ?? {})),

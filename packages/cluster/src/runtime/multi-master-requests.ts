@@ -1,5 +1,6 @@
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { ClientRequest } from '../port/client-request.js'
+import { IdMap, idMask } from '../port/id-map.js'
 import type { Now } from '../port/now.js'
 import type { KeyResult, Result } from '../port/result.js'
 
@@ -38,7 +39,7 @@ const tooLate: KeyResult = {
  */
 export class MultiMasterRequests {
   readonly #wake: () => void
-  readonly #running = new Map<number, PendingRequest>()
+  readonly #running = new IdMap<PendingRequest>()
   #runningBytes = 0
   #first: PendingRequest | undefined
   #last: PendingRequest | undefined
@@ -51,7 +52,7 @@ export class MultiMasterRequests {
   }
 
   nextId(): number {
-    this.#id = (this.#id + 1) & 0x3fff_ffff
+    this.#id = (this.#id + 1) & idMask
     return this.#id
   }
 
@@ -93,7 +94,7 @@ export class MultiMasterRequests {
       const { request } = pending
       this.#first = pending.next
       pending.next = undefined
-      this.#running.set(request.id, pending)
+      this.#running.add(request.id, pending)
       this.#runningBytes += bytesOf(request)
       if (request.deadlineMs <= now.monotonicMs) this.reply(request.id, tooLate)
       else node.request(request, now)

@@ -278,6 +278,11 @@ export class RunningNode extends NodeRequests {
     return this.core?.node?.repairState
   }
 
+  /** How many of the multi-master requests that this node has coordinated took each path. */
+  get requestPaths(): MultiMasterNode['paths'] {
+    return this.core?.node?.paths ?? { packed: 0, general: 0 }
+  }
+
   /** Sets the listener for each write to `records`. It is not called while the node is standalone. */
   set onRecord(listener: RecordListener | undefined) {
     this.#onRecord = listener

@@ -49,6 +49,7 @@ export interface MetricSources {
   backups: Pick<Backups, 'completedAt' | 'target'>
   /** Returns the membership and replication status, or `undefined` if the node has not joined its cluster yet. */
   cluster: () => ClusterOverview | undefined
+  requestPaths: () => { packed: number; general: number }
   stalledPartitions: () => number
   brokenLinks: () => number
   backlogBytes: () => number
@@ -271,6 +272,16 @@ export function createMetrics(sources: MetricSources): Metrics {
     'caskade_cluster_collection_stopped',
     '1 while deleted records of multi-master buckets are kept because a node is away.',
     () => Number(sources.isCollectionStopped()),
+  )
+  counter(
+    'caskade_cluster_bucket_requests_total',
+    'Reads and writes of multi-master buckets that this node has coordinated.',
+    () => sources.requestPaths().packed + sources.requestPaths().general,
+  )
+  counter(
+    'caskade_cluster_bucket_requests_general_total',
+    'Reads and writes of multi-master buckets that have left the packed path.',
+    () => sources.requestPaths().general,
   )
 
   for (const [name, help, field, perUnit] of [

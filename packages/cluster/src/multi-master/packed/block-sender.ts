@@ -1,3 +1,4 @@
+import { IdMap, idMask } from '../../port/id-map.js'
 import type { MemberNumber } from '../../port/identity.js'
 import { gates } from '../../port/protocol.js'
 import {
@@ -10,7 +11,6 @@ import {
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
-import { idMask } from '../replication/request-table.js'
 
 /** A block is closed at this size. It is also the size of the largest record that is worth copying into one. */
 export const blockBytesMax: number = 64 << 10
@@ -23,6 +23,7 @@ export interface PathCounts {
 
 export interface Block<Item> {
   readonly member: MemberNumber
+  id: number
   /** What the sender wants to know about each entry. */
   readonly items: Item[]
   readonly openedAtMs: number
@@ -48,8 +49,9 @@ export class BlockSender<Item> {
   readonly #writers: ByteWriter[] = []
   readonly #openMembers: MemberNumber[] = []
   /** The unanswered blocks by id, the oldest first. */
-  readonly #sent = new Map<number, Block<Item>>()
+  readonly #sent = new IdMap<Block<Item>>()
   #lastId: number
+  #sweepAtMs = 0
 
   /** `firstId` must be random, so that a late reply matches no other block, even after a restart. */
   constructor(
@@ -84,7 +86,7 @@ export class BlockSender<Item> {
   }
 
   #begin(member: MemberNumber, nowMs: number): Block<Item> {
-    const block = { member, items: [], openedAtMs: nowMs, deadlineMs: nowMs }
+    const block = { member, id: -1, items: [], openedAtMs: nowMs, deadlineMs: nowMs }
     this.#open[member] = block
     this.#writers[member] ??= new ByteWriter()
     this.#openMembers.push(member)
@@ -97,19 +99,18 @@ export class BlockSender<Item> {
     if (block === undefined) return
     const writer = this.#writers[member]!
     this.#open[member] = undefined
-    this.#lastId = (this.#lastId + 1) & idMask
-    if (this.#send(member, this.#lastId, writer)) this.#sent.set(this.#lastId, block)
+    block.id = this.#lastId = (this.#lastId + 1) & idMask
+    if (this.#send(member, block.id, writer)) this.#sent.add(block.id, block)
     writer.clear()
   }
 
   /** Queues all open blocks, and forgets those that no request waits for any more. */
   flush(nowMs: number): void {
     if (this.#openMembers.length === 0) return
-    for (const [id, { deadlineMs }] of this.#sent) {
-      if (deadlineMs > nowMs) break
-      this.#sent.delete(id)
-    }
     while (this.#openMembers.length > 0) this.close(this.#openMembers.pop()!)
+    if (nowMs < this.#sweepAtMs) return
+    this.#sweepAtMs = nowMs + this.#deps.config.resendIntervalMs
+    for (const { id, deadlineMs } of this.#sent.values()) if (deadlineMs <= nowMs) this.#sent.delete(id)
   }
 
   /**

@@ -97,6 +97,8 @@ export class Minter {
   readonly #hints: HintStore
   readonly #gets: GetCoordinator
   readonly #counts: PathCounts
+  /** The ids of the writes that wait for this node's own sync. */
+  #unsynced: number[] = []
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator, counts: PathCounts) {
     this.table = new RequestTable(deps.random())
@@ -342,11 +344,19 @@ export class Minter {
   }
 
   onDurable(now: Now): void {
-    for (const request of this.table.pending.values()) this.#countLocal(request, now)
+    const ids = this.#unsynced
+    if (ids.length > 0) this.#unsynced = []
+    for (const id of ids) {
+      const request = this.table.pending.get(id)
+      if (request !== undefined) this.#countLocal(request, now)
+    }
   }
 
   #countLocal(request: MintedWrite, now: Now): void {
-    if (request.localLsn > this.#deps.store.durableTicket) return
+    if (request.localLsn > this.#deps.store.durableTicket) {
+      if (request.localLsn !== Number.POSITIVE_INFINITY) this.#unsynced.push(request.id)
+      return
+    }
     request.localLsn = Number.POSITIVE_INFINITY
     request.acks |= bitOf(request.route, this.#deps.self)
     this.#check(request, now)

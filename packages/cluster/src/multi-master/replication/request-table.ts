@@ -1,3 +1,4 @@
+import { IdMap, idMask } from '../../port/id-map.js'
 import type { KeyMessage } from '../../wire/replication-messages.js'
 
 export interface PendingRequest extends KeyMessage {
@@ -9,9 +10,6 @@ export interface PendingRequest extends KeyMessage {
   readonly deadlineMs: number
 }
 
-/** Ids have 30 bits, so that V8 keeps them as small integers. */
-export const idMask = 0x3fff_ffff
-
 /** Retry delay after a topology mismatch, during which the outdated node fetches the newer topology. */
 export const retryMs = 20
 
@@ -21,7 +19,7 @@ export const retryMs = 20
  */
 export class RequestTable<Request extends PendingRequest> {
   /** The requests by id, the oldest first. */
-  readonly pending = new Map<number, Request>()
+  readonly pending = new IdMap<Request>()
   /** A lower bound on the time at which the next request is due. `due` recomputes it. */
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly firstId: number
@@ -37,7 +35,7 @@ export class RequestTable<Request extends PendingRequest> {
     this.remove(request)
     this.#lastId = (this.#lastId + 1) & idMask
     request.id = this.#lastId
-    this.pending.set(request.id, request)
+    this.pending.add(request.id, request)
   }
 
   remove(request: Request): void {
