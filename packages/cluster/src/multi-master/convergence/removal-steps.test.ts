@@ -30,7 +30,7 @@ class Rig extends ReplicaRig {
   /** Answers all open polls, from member 2 on. */
   answer(...answers: Answer[]): this {
     this.sent()
-    for (const id of [...this.poll.table.pending.keys()])
+    for (const id of [...this.poll.table.pending.values()].map(({ id }) => id))
       for (const [i, answer] of answers.entries()) {
         const isRecord = answer === undefined || answer.includes('|')
         const more = { id, repairedMs: 10 }

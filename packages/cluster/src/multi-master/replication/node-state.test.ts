@@ -63,9 +63,9 @@ test('a request table gives new ids, wraps them, and wakes each request no later
     (deadlineMs) => ({ id: -1, wakeAtMs: deadlineMs, deadlineMs }) as PendingRequest,
   )
   for (const request of [first!, second!]) table.add(request)
-  expect([...table.pending.keys()]).toEqual([2 ** 30 - 1, 0])
+  expect([...table.pending.values()].map(({ id }) => id)).toEqual([2 ** 30 - 1, 0])
   table.add(second!)
-  expect([...table.pending.keys()]).toEqual([2 ** 30 - 1, 1])
+  expect([...table.pending.values()].map(({ id }) => id)).toEqual([2 ** 30 - 1, 1])
   table.wakeAt(first!, 70)
   table.wakeAt(second!, 60)
   table.wakeNoLaterThan(second!, 61)
