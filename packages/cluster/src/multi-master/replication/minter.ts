@@ -451,7 +451,13 @@ export class Minter {
     const stored = local.record!
     // Another write to a hot key has often replaced them already.
     if (local.merge(stored, reported, bucket) === stored && countSharedSiblings(stored, reported) === 0) return true
-    if (countSharedSiblings(record, reported) < siblingCountOf(record)) return false
+    // A single later write has replaced all, but perhaps at only one replica. It is replicated instead.
+    if (countSharedSiblings(record, reported) < siblingCountOf(record))
+      return (
+        siblingCountOf(reported) === 1 &&
+        local.applyRepair(partition, key, reported, bucket) === replyStatus.ok &&
+        local.readOwned(partition, key) === replyStatus.ok
+      )
     // With its request id, the write would count as a retry of the first attempt.
     const write = { ...request.write, context: contextOf(key, reported), requestHigh: 0, requestLow: 0 }
     return this.#mintAgain(request, write, now)

@@ -78,7 +78,7 @@ export class Replica {
   competingRecord({ requester, key }: KeyMessage, { record, replacesAll }: ReplicatedRecord): Uint8Array | undefined {
     const stored = this.#deps.local.record
     if (requester !== requesterKind.minter || stored === undefined) return undefined
-    if (replacesAll) return siblingCountOf(stored) > 1 ? stored : undefined
+    if (replacesAll) return siblingCountOf(stored) > 1 || !hasSameWinner(stored, record) ? stored : undefined
     if (hasSameWinner(stored, record)) return undefined
     return this.#deps.routes.bucketByNumber(bucketOfKey(key))!.resolution.rule === 'lww' ? stored : undefined
   }
