@@ -1,13 +1,13 @@
 import type { CommandStore } from '@caskade/cluster'
 import type { CollectionType, RecordLoader } from '@caskade/engine'
+import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
-import type { ConditionalRequest } from '../routing/buckets/conditions/conditional-run.js'
-import type { QuorumAccess, QuorumRequest } from '../routing/buckets/quorum-run.js'
-import type { Router } from '../routing/router.js'
+import type { ConditionalWrite } from '../routing/buckets/conditions/conditional-write-format.js'
+import type { FetchedKey } from '../routing/buckets/fetched-store.js'
+import type { QuorumAccess, QuorumOptions } from '../routing/buckets/quorum-run.js'
 import type { AclCheck } from './acl-checks.js'
 import type { CommandContext, KeylessContext, ScriptKind } from './command-context.js'
 import type { CommandIndex } from './command-index.js'
-import type { EventLog } from './error-replies.js'
 import { readInteger } from './integer-text.js'
 import type { ReplyWriter } from './reply-writer.js'
 
@@ -104,8 +104,7 @@ export type PutEvent =
 export type BucketAccess = QuorumAccess | 'conditional' | 'modify'
 
 /** The parts of a node that CASKADE.READ and CASKADE.WRITE use in a multi-master bucket. */
-export interface QuorumNode extends EventLog, Pick<CommandContext, 'clock'> {
-  readonly router: Pick<Router, 'multiMasterOf'>
+export interface QuorumNode extends Pick<CommandContext, 'clock'> {
   readonly notifications: {
     observe<T>(store: CommandStore, run: (store: CommandStore) => T, cause?: Omit<QueuedCommand, 'database'>): T
   }
@@ -132,15 +131,14 @@ export interface RecordCommandSpec {
    */
   load?(loader: RecordLoader, args: CommandArguments): Promise<unknown> | undefined
   /**
-   * Builds the request for a multi-master bucket. If the command is rejected, calls `respond` with the error and
-   * returns `undefined`.
+   * For a single key of a multi-master bucket: returns how to read and write it, or else the write that its leader must
+   * run. Throws if the command is invalid there.
    */
-  quorumRequest(
-    node: QuorumNode,
-    command: Command,
-    args: CommandArguments,
-    respond: (reply: Reply) => void,
-  ): QuorumRequest | ConditionalRequest | undefined
+  inBucket(args: CommandArguments, bucket: MultiMasterBucket): QuorumOptions | Omit<ConditionalWrite, 'key'>
+  /** The command's `QuorumRequest.body`. */
+  runOnFetched(node: QuorumNode, command: Command, store: CommandStore, args: CommandArguments): boolean
+  /** Writes the reply, once the key has been read or written. */
+  replyFrom(fetched: FetchedKey, out: ReplyWriter): void
 }
 
 /** Argument index of a script's first key. The preceding argument is the number of keys. */

@@ -61,15 +61,17 @@ export class CommandBatch implements Pipeline {
     for (const args of this.args) args.release(false)
   }
 
-  /** Looks up the commands and prefetches their keys. In a cluster, skips the keys that other nodes will read. */
-  prepare({ node: { commands, store }, database }: Session, partitions?: Partitions): void {
+  /** Looks up the commands and prefetches their keys. In a cluster, skips the keys that other nodes or stores have. */
+  prepare({ node: { commands, store }, database, usesMultiMaster }: Session, partitions?: Partitions): void {
     const strong = partitions?.node.strong
+    const buckets = usesMultiMaster && database === 0 ? partitions?.buckets : undefined
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       const command = commands.find(args.bytes, args.start(0), args.end(0))
       this.commands[i] = command
       if (this.count === 1 || !hasFirstKey(command, args)) continue
       const key = command.firstKey
+      if (buckets?.multiMasterOf(args.bytes, args.start(key), args.end(key)) !== undefined) continue
       const isLedElsewhere = strong?.isLeader(partitions!.of(args.bytes, args.start(key), args.end(key))) === false
       if (!isLedElsewhere || command.recordSpec?.versionNeeded(args) !== undefined)
         this.#prefetch.add(store, command, args, database)

@@ -98,7 +98,7 @@ export type PutMode = 'add' | 'replace' | 'restore'
 /**
  * Maximum number of concurrent reads in a batch. It bounds memory, because value sizes are unknown in advance.
  */
-const concurrentReadsMax = 64
+const concurrentReadsMax = 128
 const noValue = Buffer.alloc(0)
 /** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
 const concurrentConditionsMax = 256
@@ -124,9 +124,9 @@ export class MultiMasterRoute {
 
   /**
    * Prepares the execution of a request. Start it with `startAfter`. The bytes of the keys must not change
-   * until the request has ended.
+   * until the request has ended. `nowMs` saves reading the monotonic clock.
    */
-  prepare(keys: KeyList, request: QuorumRequest | ConditionalRequest): OrderedRun {
+  prepare(keys: KeyList, request: QuorumRequest | ConditionalRequest, nowMs?: number): OrderedRun {
     if ('modifies' in request)
       return new ConditionalRun(this.#partitions, keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request)
     const first = this.#fetchedKey(keys, 0)
@@ -138,7 +138,7 @@ export class MultiMasterRoute {
         names.add(name)
       }
     }
-    return new QuorumRun(this.#partitions, this.#observer(), first, request)
+    return new QuorumRun(this.#partitions, this.#observer(), first, request, nowMs)
   }
 
   #fetchedKey(keys: KeyList, index: number): FetchedKey {
@@ -157,6 +157,7 @@ export class MultiMasterRoute {
       level: levelOf(quorum, bucket),
       r: quorum.r,
       context,
+      isPlain: true,
     })
     if (result.context.length > 0) requester.setContext(contextText(result.context))
     return entryOf(key, result)
@@ -176,7 +177,7 @@ export class MultiMasterRoute {
     // A batch carries no causal context, so a session read becomes a quorum read, which sees everything that the
     // session has written.
     const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, buckets.find(isMultiMaster)!)
-    const options = { level, r: quorum.r }
+    const options = { level, r: quorum.r, isPlain: true }
     const firstByHash = new Map<number, number>()
     /** For each key, the index at which it first occurs. */
     const firsts = keys.map((key, index) => {

@@ -96,8 +96,11 @@ export class PartitionReplies implements Asker {
   /**
    * This connection's most recent command on each multi-master key, by the key's hash. The next command on the same key
    * starts only after that command has ended.
+   *
+   * Each batch of commands gets a new map. A long-lived one would leave its cleared tables in V8's old generation, from
+   * where they keep all commands alive until the next full collection.
    */
-  readonly lastByKey = new Map<number, OrderedRun>()
+  lastByKey: Map<number, OrderedRun> | undefined
   /** Whether later commands must wait until all pending replies have arrived. */
   hasBarrier = false
   /**
@@ -316,7 +319,7 @@ export class PartitionReplies implements Asker {
     this.#releaseBytes()
     if (this.hasReserved) this.#reserved.clear()
     if (this.#splits.size > 0) this.#splits.clear()
-    if (this.lastByKey.size > 0) this.lastByKey.clear()
+    this.lastByKey = undefined
     if (this.#suppressedSlots.size > 0) this.#suppressedSlots.clear()
   }
 }

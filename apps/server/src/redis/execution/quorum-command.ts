@@ -1,12 +1,16 @@
-import type { CommandStore } from '@caskade/cluster'
+import type { CommandStore, EncodedCommand } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { ConditionalRequest } from '../../routing/buckets/conditions/conditional-run.js'
+import type { FetchedKey } from '../../routing/buckets/fetched-store.js'
 import type { OrderedRun } from '../../routing/buckets/ordered-run.js'
-import type { QuorumAccess, QuorumRequest } from '../../routing/buckets/quorum-run.js'
-import { type BucketAccess, type Command, findCommand } from '../command.js'
+import type { QuorumAccess, QuorumOptions, QuorumRequest } from '../../routing/buckets/quorum-run.js'
+import { bucketAt } from '../../routing/request-refusal.js'
+import { type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
+import { failureReply } from '../commands/client/failure-reply.js'
+import { wrongKind } from '../commands/client/record-specs.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
@@ -23,127 +27,158 @@ const request = new CommandRequest()
  * command may read.
  */
 const out = new ReplyWriter(24 << 20)
+const plainRead: QuorumOptions['read'] = { isPlain: true }
+const okReply = Buffer.from('+OK\r\n')
 
 /**
- * Prepares the quorum request for a command whose keys are all in multi-master buckets. `bytes` comes from
- * `encodeRedisCommand`, and the reply goes to `slot`. Returns `undefined` if the command was rejected and the slot is
- * already filled.
+ * Prepares the quorum request for a command whose keys are all in multi-master buckets. `encoded` comes from
+ * `encodeArguments` or `encodeRedisCommand`, and the reply goes to `slot`. Returns `undefined` if the command was
+ * rejected and the slot is already filled. For `nowMs`, see `MultiMasterRoute.prepare`.
  */
 export function prepareAtQuorum(
   session: Session,
   command: Command,
-  bytes: Buffer,
+  encoded: EncodedCommand | Uint8Array,
   replies: Replies,
   slot: number,
+  nowMs?: number,
 ): OrderedRun | undefined {
   const { node } = session
-  const { recordSpec } = command
-  const own = recordSpec === undefined ? args : new CommandArguments()
-  readRedisCommand(bytes, own)
-  request.reset(session, command, own)
-  const body =
-    recordSpec === undefined
-      ? requestOf(node, command, request.access!, bytes, replies, slot)
-      : recordSpec.quorumRequest(node, command, own, (reply) => {
-          node.statistics.add(command.number, 0)
-          reply(out)
-          replies.answered(slot, 'ok', takeReply())
-        })
-  return body && node.router.multiMaster!.prepare(request, body)
-}
-
-function requestOf(
-  node: RespNode,
-  command: Command,
-  access: BucketAccess,
-  bytes: Buffer,
-  replies: Replies,
-  slot: number,
-): QuorumRequest | ConditionalRequest {
-  return access === 'conditional' || access === 'modify'
-    ? conditionalRequest(node, command, access === 'modify', bytes, replies, slot)
-    : new QuorumCommand(node, command, access, bytes, replies, slot)
-}
-
-function conditionalRequest(
-  node: RespNode,
-  command: Command,
-  modifies: boolean,
-  bytes: Buffer,
-  replies: Replies,
-  slot: number,
-): ConditionalRequest {
-  return {
-    command: bytes,
-    modifies,
-    w: 0,
-    replied: ({ reply }) => replies.answered(slot, 'ok', reply),
-    failed: (error) => fail(node, command, replies, slot, error),
-  }
+  const range = encoded instanceof Uint8Array ? { bytes: encoded, start: 0, end: encoded.length } : encoded
+  readRedisCommand(range.bytes, args, range.start)
+  request.reset(session, command, args)
+  const body = new QuorumCommand(node, command, range, replies, slot).plan()
+  return body && node.router.multiMaster!.prepare(request, body, nowMs)
 }
 
 /** Runs an encoded command on records that a quorum read has fetched, and returns its reply. */
-export function runOnFetched(
-  node: RespNode,
-  store: CommandStore,
-  bytes: Uint8Array,
-  now: number,
-  command?: Command,
-): Uint8Array {
+export function runOnFetched(node: RespNode, store: CommandStore, bytes: Uint8Array, now: number): Uint8Array {
+  load(bytes, 0)
+  return runHandler(node, findCommand(node, args)!, store, now)
+}
+
+/** Points `args` at an encoded command, and makes `out` use its RESP version. */
+function load(bytes: Uint8Array, start: number): void {
+  readRedisCommand(bytes, args, start)
+  out.protocol = bytes[start] === 3 ? 3 : 2
+}
+
+function runHandler(node: RespNode, command: Command, store: CommandStore, now: number): Uint8Array {
   const { clock, valueBytesMax, counters, scripts, collections } = node
-  readRedisCommand(bytes, args)
-  out.protocol = bytes[0] === 3 ? 3 : 2
-  const context = { store, clock, now, valueBytesMax, counters, scripts, collections }
-  runOnKeys(node, command ?? findCommand(node, args)!, context, 0, args, out)
+  runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, 0, args, out)
   return takeReply()
 }
 
-function fail(node: RespNode, command: Command, replies: Replies, slot: number, error: unknown): void {
-  out.error(failureMessage(node, command.fullName, error))
-  replies.hasFailed ||= noReplyCodes.includes(out.errorCode)
-  replies.answered(slot, 'ok', takeReply())
+function takeReply(): Uint8Array {
+  const { bytes, length } = out
+  const isOk = length === 5 && bytes[0] === okReply[0] && bytes[1] === okReply[1] && bytes[2] === okReply[2]
+  const reply = isOk ? okReply : ownedCopy(bytes, 0, length)
+  out.clear()
+  return reply
 }
 
-/** Runs a Redis command as a quorum request in a multi-master bucket, with the same handler as in a strong bucket. */
+/**
+ * Runs a command as a quorum request in a multi-master bucket. A Redis command uses the same handler as in a strong
+ * bucket. CASKADE.READ and CASKADE.WRITE use their `recordSpec`, because they reply with the result of the quorum.
+ */
 class QuorumCommand implements QuorumRequest {
-  readonly access: QuorumAccess
+  access: QuorumAccess = 'read'
+  read: QuorumOptions['read']
+  write: QuorumOptions['write']
+  returnsContext: boolean | undefined
   readonly #node: RespNode
   readonly #command: Command
-  readonly #bytes: Buffer
+  readonly #bytes: Uint8Array
+  readonly #start: number
+  readonly #end: number
   readonly #replies: Replies
   readonly #slot: number
   #reply: Uint8Array | undefined
 
-  constructor(node: RespNode, command: Command, access: QuorumAccess, bytes: Buffer, replies: Replies, slot: number) {
-    this.access = access
+  constructor(node: RespNode, command: Command, { bytes, start, end }: EncodedCommand, replies: Replies, slot: number) {
     this.#node = node
     this.#command = command
     this.#bytes = bytes
+    this.#start = start
+    this.#end = end
     this.#replies = replies
     this.#slot = slot
   }
 
+  /** Chooses how to run the command, which must be in `request`. Returns `undefined` if it has replied with an error. */
+  plan(): QuorumRequest | ConditionalRequest | undefined {
+    if (this.#command.recordSpec !== undefined) return this.#planRecordCommand()
+    const access = request.access!
+    if (access === 'conditional' || access === 'modify') return this.asConditional(access === 'modify')
+    this.access = access
+    if (this.#command.isPlainRead) this.read = plainRead
+    return this
+  }
+
+  #planRecordCommand(): QuorumRequest | ConditionalRequest | undefined {
+    const { recordSpec, arity } = this.#command
+    const buckets = this.#node.partitions!.buckets!
+    let bucket = bucketAt(buckets, request, 0)
+    for (let i = 1; bucket === undefined; i++) bucket = bucketAt(buckets, request, i)
+    try {
+      if (args.count !== -arity) throw wrongKind('a batch or a transaction', bucket)
+      const plan = recordSpec!.inBucket(args, bucket)
+      if ('modifies' in plan) return this.#atLeader(plan)
+      this.access = plan.access
+      this.read = plan.read
+      this.write = plan.write
+      this.returnsContext = plan.returnsContext
+      return this
+    } catch (error) {
+      this.failed(error)
+      return undefined
+    }
+  }
+
+  asConditional(modifies = true): ConditionalRequest {
+    return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, w: 0 })
+  }
+
+  #atLeader(write: Pick<ConditionalRequest, 'command' | 'modifies' | 'w'>): ConditionalRequest {
+    return {
+      ...write,
+      replied: ({ reply, written }) => {
+        // The leader's handler of CASKADE.WRITE replies before the write has a version.
+        if (this.#command.recordSpec === undefined || written === undefined) this.#answer(reply)
+        else this.#answer(Buffer.from(`:${written.version || 1}\r\n`))
+      },
+      failed: (error) => this.failed(error),
+    }
+  }
+
   body(store: CommandStore): boolean {
+    const node = this.#node
+    const command = this.#command
+    load(this.#bytes, this.#start)
+    if (command.recordSpec !== undefined) return command.recordSpec.runOnFetched(node, command, store, args)
     const { errors } = out
-    this.#reply = runOnFetched(this.#node, store, this.#bytes, this.#node.now, this.#command)
+    this.#reply = runHandler(node, command, store, node.now)
     return out.errors === errors
   }
 
-  asConditional(): ConditionalRequest {
-    return conditionalRequest(this.#node, this.#command, true, this.#bytes, this.#replies, this.#slot)
-  }
-
-  succeeded(): void {
-    this.#replies.answered(this.#slot, 'ok', this.#reply!)
+  succeeded(fetched: FetchedKey): void {
+    this.#command.recordSpec?.replyFrom(fetched, out)
+    this.#answer(this.#reply ?? takeReply())
   }
 
   failed(error: unknown): void {
-    fail(this.#node, this.#command, this.#replies, this.#slot, error)
+    const { recordSpec, name, fullName } = this.#command
+    if (recordSpec !== undefined) failureReply(this.#node, name, error)(out)
+    else {
+      out.error(failureMessage(this.#node, fullName, error))
+      this.#replies.hasFailed ||= noReplyCodes.includes(out.errorCode)
+    }
+    this.#answer(takeReply())
   }
-}
 
-function takeReply(): Uint8Array {
-  const reply = ownedCopy(out.bytes, 0, out.length)
-  out.clear()
-  return reply
+  #answer(reply: Uint8Array): void {
+    // `runOnKeys` counts the other commands.
+    if (this.#command.recordSpec !== undefined) this.#node.statistics.add(this.#command.number, 0)
+    this.#replies.answered(this.#slot, 'ok', reply)
+  }
 }

@@ -62,7 +62,7 @@ export function submitCommand(
   const request = scratchRequest.reset(session, command, args)
   const destination = node.router.locate(request)
   if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
-  if (destination === atQuorum) return submitToQuorum(session, request, replies)
+  if (destination === atQuorum) return submitToQuorum(session, request, replies, now)
   if (isScriptMissing(node, command, args)) return false
   const isInLane = command.script !== undefined && request.writes && node.partitions!.hasLanes
   if (!isInLane) replies.scripts?.overtake(destination)
@@ -330,9 +330,10 @@ function submitParts(
  * Submits a command with keys in multi-master buckets. No leader orders such commands, so the connection does: a
  * single-key command waits for the previous command on the same key, and a multi-key command runs alone.
  */
-function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
-  const { command, args, keyCount } = request
+function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies, now: Now): boolean {
+  const { command, args, keyCount, database } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
+  session.usesMultiMaster = true
   const isSilent = session.beginSubmitted(command, args)
   if (keyCount > 1) replies.hasBarrier = true
   // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it into one
@@ -341,11 +342,13 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
     submitParts(session, request, replies, isSilent)
     return true
   }
-  const bytes = encodeForLeader(session, request)
-  const run = prepareAtQuorum(session, command, bytes, replies, replies.add(bytes.length, isSilent))
+  const encoded = encodeArguments(session.protocol, database, args)
+  const slot = replies.add(encoded.end - encoded.start, isSilent)
+  const run = prepareAtQuorum(session, command, encoded, replies, slot, now.monotonicMs)
   if (run === undefined) return true
   // A collision only makes commands on different keys wait for each other.
   const hash = keyHash(args.bytes, args.start(command.firstKey), args.end(command.firstKey))
+  replies.lastByKey ??= new Map()
   run.startAfter(replies.lastByKey.get(hash))
   replies.lastByKey.set(hash, run)
   return true

@@ -229,6 +229,8 @@ export class Session {
   loading: Promise<unknown> | undefined
   /** Whether the client has written since its last replies were sent. If so, the next replies wait for durability. */
   wrote = false
+  /** Whether the connection has used a key of a multi-master bucket. */
+  usesMultiMaster = false
   noEvict = false
   noTouch = false
   /** Memory that a long-running command holds, such as the partial reply of KEYS or the state of a blocked command. */

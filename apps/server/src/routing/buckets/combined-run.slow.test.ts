@@ -109,6 +109,8 @@ test.for([
   ['lww:', 'GET SET GET DEL GET SET GET GET', { reads: 1, writes: 1 }],
   ['lww:', 'SET GET SET GET SET GET', { reads: 0, writes: 2 }],
   ['siblings:', 'GET SET GET DEL GET SET GET GET', { reads: 1, writes: 1 }],
+  ['siblings:', 'SET GET SET GET SET GET', { reads: 0, writes: 2 }],
+  ['siblings:', 'GET DUMP GET', { reads: 2, writes: 0 }],
   ['small:', 'GET GET GET GET', { reads: 1, writes: 0 }],
   ['small:', 'SET GET GET SET SET', { reads: 1, writes: 3 }],
   ['reads:', 'SET GET GET SET SET', { reads: 1, writes: 3 }],

@@ -2,7 +2,7 @@ import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { Partitions } from '../partitions.js'
 import type { FetchedKey } from './fetched-store.js'
-import { errorOf, type ReadOptions, type SuccessResult, withoutExpired } from './multi-master.js'
+import { errorOf, isDefaultQuorum, type SuccessResult, withoutExpired } from './multi-master.js'
 import type { QuorumRequest, QuorumRun } from './quorum-run.js'
 
 /*
@@ -20,16 +20,13 @@ const notRun: ErrorResult = {
 }
 
 /** Whether a request reads and writes at its bucket's quorums, and its write would replace the whole record. */
-const isPlain = ({ access, read, write, addsSibling }: QuorumRequest): boolean =>
+const isCombinable = ({ access, read, write, addsSibling }: QuorumRequest): boolean =>
   access !== 'rewrite' &&
   addsSibling !== true &&
-  isDefault(read?.level, read?.r) &&
-  isDefault(write?.level, write?.w) &&
+  isDefaultQuorum(read?.level, read?.r) &&
+  isDefaultQuorum(write?.level, write?.w) &&
   write?.context === undefined &&
   write?.restoredRecord === undefined
-
-const isDefault = (level: ReadOptions['level'], count: number | undefined): boolean =>
-  (level ?? 'quorum') === 'quorum' && count === undefined
 
 const areSameReads = (a: QuorumRequest, b: QuorumRequest): boolean =>
   a.access === 'read' &&
@@ -84,11 +81,11 @@ function unsentRecord({ runtime }: Partitions, { value, expiresAt }: FetchedKey)
   return { status: 'ok', values: [{ value, timestampMs: 0, expiresAt }], version, context: noContext, timestampMs: 0 }
 }
 
-/** Returns the last command that may write and may be combined with `first`, a plain command. */
+/** Returns the last command that may write and may be combined with `first`. */
 function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
   const keepsSiblings = first.fetched.bucket.replication.resolution.rule !== 'lww'
   let last: QuorumRun | undefined
-  for (let run = first.follower; run !== undefined && isPlain(run.request); run = run.follower) {
+  for (let run = first.follower; run !== undefined && isCombinable(run.request); run = run.follower) {
     if (run.request.access !== 'read') last = run
     // A context says which siblings its client has seen, so the write that it covers must exist.
     else if (last !== undefined && keepsSiblings && run.request.returnsContext === true) break
@@ -102,7 +99,7 @@ function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
  */
 export function runFollowers(partitions: Partitions, first: QuorumRun): void {
   const { clock } = partitions.node.records
-  const combinesWrites = isPlain(first.request) && mayReadOwnWrites(first.fetched.bucket)
+  const combinesWrites = isCombinable(first.request) && mayReadOwnWrites(first.fetched.bucket)
   const before = recordAfter(first.fetched)
   const lastWriter = combinesWrites ? lastWriterAfter(first) : undefined
   let record = before
@@ -113,8 +110,8 @@ export function runFollowers(partitions: Partitions, first: QuorumRun): void {
   for (let seenBytes = 0; record !== undefined && seenBytes < seenBytesMax; ) {
     const run = previous.follower
     if (run === undefined) break
-    const isPlainRead = combinesWrites && run.request.access === 'read' && isPlain(run.request)
-    if (!mayWrite && (lastWritten !== undefined || !(isPlainRead || areSameReads(first.request, run.request)))) break
+    const readsAtQuorum = combinesWrites && run.request.access === 'read' && isCombinable(run.request)
+    if (!mayWrite && (lastWritten !== undefined || !(readsAtQuorum || areSameReads(first.request, run.request)))) break
     record = withoutExpired(record, clock)
     if (record.status === 'ok') for (const { value } of record.values) seenBytes += value.length
     if (run.runOn(record)) {
@@ -132,9 +129,14 @@ export function runFollowers(partitions: Partitions, first: QuorumRun): void {
 /** Replicates the write of `last`, which replaces the record `before`. Then ends the commands from `first` to `last`. */
 function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumRun, last: QuorumRun): void {
   const { bucket, key, value, expiresAt } = last.fetched
-  const isBlind = last.request.access === 'overwrite' && bucket.replication.resolution.rule === 'lww'
-  const context = isBlind ? undefined : before.context
-  const write = { value, expiresAt, context: context?.length ? context : undefined }
+  const replacesAll = last.request.access === 'overwrite' && partitions.multiMaster.canReplaceAll(bucket)
+  const context = replacesAll ? undefined : before.context
+  const write = {
+    value,
+    expiresAt,
+    context: context?.length ? context : undefined,
+    replacesAll: replacesAll && bucket.replication.resolution.rule !== 'lww',
+  }
   partitions.multiMaster.submitWrite(bucket, key, write, first.deadlineMs, (result: KeyResult) => {
     const isRefused = result.status === 'error' && result.code !== 'CASKADE_UNCERTAIN'
     for (let run = first; ; run = run.next as QuorumRun) {

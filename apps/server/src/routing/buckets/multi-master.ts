@@ -1,5 +1,11 @@
 import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
-import { type ConditionalMint, majority, mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
+import {
+  type ConditionalMint,
+  canReplaceAll,
+  majority,
+  mayMissWrites,
+  type RestoredRecord,
+} from '@caskade/cluster/internal'
 import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
 import {
   bucketChangingError,
@@ -18,9 +24,15 @@ export interface ReadOptions {
   readonly context?: Uint8Array
   /** Whether a conditional write will act on the result. */
   readonly isForUpdate?: boolean
+  /** Whether the value goes only to a client. See `GetRequest.isPlain`. */
+  readonly isPlain?: boolean
   /** If the bucket's quorums do not overlap: the further replicas to ask, so that the read sees all acknowledged writes. */
   readonly widensTo?: 'responsive' | 'reachable'
 }
+
+/** Whether a request with this level, and this `r` or `w`, uses the quorum of its bucket. */
+export const isDefaultQuorum = (level: Level | undefined, count: number | undefined): boolean =>
+  (level ?? 'quorum') === 'quorum' && count === undefined
 
 /** Returns the options of the read that precedes a write. It must not need more replicas than that write. */
 export function readBefore(
@@ -46,6 +58,8 @@ export interface MultiMasterWrite {
   /** A complete set of siblings, from a restore or import, to write instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
   readonly conditional?: ConditionalMint
+  /** Whether the write replaces all siblings without a context. See `MultiMaster.canReplaceAll`. */
+  readonly replacesAll?: boolean
 }
 
 /** A record of a strong or multi-master bucket. If the key has several siblings, `value` is the latest one. */
@@ -86,6 +100,11 @@ export class MultiMaster {
     return this.#partitions.runtime.nowMs() + this.#partitions.timeoutMs
   }
 
+  /** Whether a put at the bucket's own quorum can replace the key's record without reading it. */
+  canReplaceAll({ replication }: MultiMasterBucket): boolean {
+    return replication.resolution.rule === 'lww' || canReplaceAll(this.#partitions.node.topology!, replication)
+  }
+
   /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
   submitRead(
     bucket: MultiMasterBucket,
@@ -96,10 +115,22 @@ export class MultiMaster {
   ): void {
     if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
     const { requests, records } = this.#partitions.node
-    const { level, r, context: sessionContext, isForUpdate, widensTo } = options
+    const { level, r, context: sessionContext, isForUpdate, isPlain, widensTo } = options
     const id = requests.nextId()
     requests.submit(
-      { type: 'get', id, bucket: bucket.multiMaster, key, level, r, sessionContext, isForUpdate, widensTo, deadlineMs },
+      {
+        type: 'get',
+        id,
+        bucket: bucket.multiMaster,
+        key,
+        level,
+        r,
+        sessionContext,
+        isForUpdate,
+        isPlain,
+        widensTo,
+        deadlineMs,
+      },
       (result) => done(result.status === 'error' ? result : withoutExpired(result, records.clock)),
     )
   }
@@ -115,7 +146,7 @@ export class MultiMaster {
     const { node } = this.#partitions
     const { requests, records } = node
     const name = bucket.multiMaster
-    const { value, context, level, w, condition, conditional } = write
+    const { value, context, level, w, condition, conditional, replacesAll } = write
     const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
     const restoredRecord = write.restoredRecord && {
       ...write.restoredRecord,
@@ -142,6 +173,7 @@ export class MultiMaster {
             value,
             expiresAt,
             restoredRecord,
+            replacesAll,
           },
       (result) => {
         const pause = node.files?.bucketBackpressure()

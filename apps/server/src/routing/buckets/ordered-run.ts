@@ -7,10 +7,10 @@ export abstract class OrderedRun {
   next: OrderedRun | undefined
   #hasEnded = false
 
-  /** `key` is the request's first key. */
-  constructor(partitions: Partitions, key: Uint8Array) {
+  /** `key` is the request's first key. Its timeout counts from `nowMs`, on the monotonic clock. */
+  constructor(partitions: Partitions, key: Uint8Array, nowMs: number = partitions.runtime.nowMs()) {
     const isRefused = partitions.isOverdue && partitions.isDown(partitions.of(key, 0, key.length))
-    this.deadlineMs = isRefused ? partitions.runtime.nowMs() : partitions.multiMaster.deadlineMs
+    this.deadlineMs = isRefused ? nowMs : nowMs + partitions.timeoutMs
   }
 
   /**

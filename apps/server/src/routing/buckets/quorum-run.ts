@@ -1,12 +1,13 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
 import { mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
 import { sameSlices } from '@caskade/engine'
+import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import { runFollowers } from './combined-run.js'
 import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
-import { errorOf, expiryIn, type ReadOptions, type SuccessResult } from './multi-master.js'
+import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
 
 /**
@@ -19,14 +20,14 @@ import { OrderedRun } from './ordered-run.js'
  */
 export type QuorumAccess = 'read' | 'overwrite' | 'replace' | 'rewrite'
 
-/** A request whose keys are all in multi-master buckets. */
-export interface QuorumRequest {
+/** How a request reads and writes its keys. */
+export interface QuorumOptions {
   readonly access: QuorumAccess
   /** Options for reading the keys. Defaults to each bucket's settings. */
   readonly read?: ReadOptions
   /**
-   * Options for writing the keys. Without a causal context, a write replaces the siblings that the preceding quorum
-   * read found.
+   * Options for writing the keys. Without a causal context, a write replaces the siblings that a quorum read would
+   * find.
    */
   readonly write?: {
     readonly level?: Level
@@ -38,6 +39,10 @@ export interface QuorumRequest {
   readonly addsSibling?: boolean
   /** Whether the client gets the causal context of this read. */
   readonly returnsContext?: boolean
+}
+
+/** A request whose keys are all in multi-master buckets. */
+export interface QuorumRequest extends QuorumOptions {
   /**
    * Runs the command against `store`, which holds each key's newest value (the latest of its siblings). It is called
    * again if the request is retried. Returning false discards the command's writes.
@@ -98,8 +103,14 @@ export class QuorumRun extends OrderedRun {
   #thrown: unknown
   #effect: (() => void) | undefined
 
-  constructor(partitions: Partitions, observer: KeyObserver, fetched: FetchedKey, request: QuorumRequest) {
-    super(partitions, fetched.key)
+  constructor(
+    partitions: Partitions,
+    observer: KeyObserver,
+    fetched: FetchedKey,
+    request: QuorumRequest,
+    nowMs?: number,
+  ) {
+    super(partitions, fetched.key, nowMs)
     // Multi-master requests must work without peers. So if this node has not yet learned the cluster's time from its
     // peers, make it use the system clock. This must happen before any expiry time is computed.
     partitions.node.clusterClock?.trust()
@@ -118,6 +129,8 @@ export class QuorumRun extends OrderedRun {
   get follower(): QuorumRun | undefined {
     const { next, fetched } = this
     if (!(next instanceof QuorumRun) || next.runsAlone || this.#observer.isOn) return undefined
+    // A read whose value may be stored again, such as DUMP, must verify the checksum itself.
+    if (next.request.access === 'read' && next.request.read?.isPlain !== true) return undefined
     const { key } = next.fetched
     const isSingle = fetched.next === undefined && next.fetched.next === undefined
     return isSingle && sameSlices(key, 0, key.length, fetched.key, 0, fetched.key.length) ? next : undefined
@@ -147,14 +160,15 @@ export class QuorumRun extends OrderedRun {
   }
 
   #readKey(fetched: FetchedKey, options: ReadOptions): void {
-    const { access } = this.request
+    const { access, write } = this.request
     const { bucket, key } = fetched
-    // Skip the read for a plain overwrite, unless the write must replace the key's siblings (concurrent values). In
-    // that case, the read supplies the causal context that covers them. With keyspace events on, even an overwrite must
-    // read, because the events `new` and `del` depend on the previous record.
-    const ignoresRecord =
-      access === 'overwrite' && (!this.#replacesOwnRead || bucket.replication.resolution.rule === 'lww')
-    if (ignoresRecord && !this.#observer.isOn) return
+    // An overwrite reads for the causal context of the key's siblings, unless its replicas can find them. With keyspace
+    // events on, it always reads, because the events `new` and `del` depend on the previous record.
+    const ignoresRecord = access === 'overwrite' && !this.#needsSiblings(bucket)
+    if (access === 'overwrite' && !this.#observer.isOn) {
+      const isUsual = isDefaultQuorum(write?.level, write?.w) && write?.restoredRecord === undefined
+      if (ignoresRecord || (isUsual && this.#partitions.multiMaster.canReplaceAll(bucket))) return
+    }
     // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
     const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
     const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
@@ -224,6 +238,7 @@ export class QuorumRun extends OrderedRun {
       level: options?.level,
       w: options?.w,
       restoredRecord: options?.restoredRecord,
+      replacesAll: fetched.result === undefined && this.#needsSiblings(bucket),
     }
     this.#pendingCount++
     this.#partitions.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>
@@ -243,6 +258,11 @@ export class QuorumRun extends OrderedRun {
     if (this.#error?.code === 'CASKADE_CONDITION') this.#rewrite()
     else if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
     else this.#end()
+  }
+
+  /** Whether the write must replace siblings that its client has not named. */
+  #needsSiblings({ replication }: MultiMasterBucket): boolean {
+    return this.#replacesOwnRead && replication.resolution.rule !== 'lww'
   }
 
   get #replacesOwnRead(): boolean {
