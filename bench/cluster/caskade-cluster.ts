@@ -114,7 +114,21 @@ export const usageOfNodes = (found: readonly NodeStats[]): Usage => ({
   frames: sum(found.map(({ framesSent }) => framesSent)),
 })
 
-export type BucketKind = 'strong' | 'multi-master'
+/** The cluster with only one key, and the usage of only its leader. `anywhere` has the other nodes. */
+export function withHotKey(cluster: CaskadeCluster): CaskadeCluster {
+  const { port, keys: led } = cluster.leaders[0]!
+  const keys = led.subarray(0, 1)
+  const leader = cluster.processes.find(({ ports }) => ports.resp === port || ports.clusterClient === port)!
+  return {
+    ...cluster,
+    leaders: [{ port, keys }],
+    anywhere: cluster.processes.filter((each) => each !== leader).map(({ ports }) => ({ port: ports.resp, keys })),
+    usage: async () => usageOfNodes([await leader.ask()]),
+  }
+}
+
+/** `multi-master` has the rule `lww`, and `siblings` is a multi-master bucket with that rule. */
+export type BucketKind = 'strong' | 'multi-master' | 'siblings'
 
 /** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */
 export async function startCaskadeCluster(
@@ -141,7 +155,8 @@ export async function startCaskadeCluster(
     load.isHttp
       ? new HttpClient(httpPortBeside(port), { ...load, password })
       : new RespClient(port, { ...load, password })
-  if (kind !== 'strong') await first.put('buckets/key:', { kind, n: 3, r: 2, w: 2, rule: 'lww' })
+  const rule = kind === 'siblings' ? kind : 'lww'
+  if (kind !== 'strong') await first.put('buckets/key:', { kind: 'multi-master', n: 3, r: 2, w: 2, rule })
   if (keys > 0) await fill({ leaders, connect })
   return {
     leaders,

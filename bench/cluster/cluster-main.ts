@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
-import { type BucketKind, type CaskadeCluster, startCaskadeCluster } from './caskade-cluster.js'
+import { type BucketKind, type CaskadeCluster, startCaskadeCluster, withHotKey } from './caskade-cluster.js'
 import { valueBytes } from './cluster-load.js'
 import { cpuSplit } from './cpu-split.js'
 import { startEtcdCluster } from './etcd-cluster.js'
@@ -21,7 +21,12 @@ import {
 const { options, report, progress, save } = startBench('cluster', {
   rows: option.someOf(['leaders', 'any', 'transaction'], 'see above'),
   replicas: option.flag('instead of these rows, compares a standalone node with 1, 3 and 5 replicas'),
-  buckets: option.flag('instead of these rows, compares a multi-master bucket with a strong one'),
+  buckets: option.flag('instead of these rows, compares multi-master buckets with a strong one'),
+  rules: option.someOf(['lww', 'siblings'], 'with --buckets, of the multi-master buckets'),
+  loads: option.someOf(
+    ['leaders', 'any', 'http', 'batch', 'hot'],
+    'with --buckets; only the first has all --pipelines',
+  ),
   conditions: option.flag('instead of these rows, compares a conditional multi-master write with a read and a write'),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
@@ -210,11 +215,39 @@ if (options.replicas) {
 if (options.buckets) {
   await using subjects = new Subjects()
   await subjects.add('caskade', startCaskadeCluster(nodes, keys))
-  await subjects.addReleases('multi-master')
-  await warmUp(subjects.all, { pipeline: 16, connections })
-  for (const pipeline of pipelines) {
-    const benchOf = (index: number) => `cluster-${index === 0 ? 'strong' : 'multi-master'}-p${pipeline}`
-    await compare(subjects.all.map((subject, i) => ({ bench: benchOf(i), subject, shape: { pipeline, connections } })))
+  const all: { kind: BucketKind; subject: Subject }[] = [{ kind: 'strong', subject: subjects.all[0]! }]
+  for (const rule of options.rules) {
+    const kind = rule === 'lww' ? 'multi-master' : rule
+    await subjects.addReleases(kind)
+    all.push(...subjects.all.slice(all.length).map((subject) => ({ kind, subject }) as const))
+  }
+  const trialsOf = (name: string, shape: LoadShape): Trial[] =>
+    all.map(({ kind, subject }) => ({ bench: `cluster-${kind}-${name}`, subject, shape }))
+  const usual = { pipeline: 16, connections }
+  await warmUp(subjects.all, usual)
+  if (options.loads.includes('leaders'))
+    for (const pipeline of pipelines) await compare(trialsOf(`p${pipeline}`, { pipeline, connections }))
+  const others = [
+    ['any', 'p16-any', { ...usual, isAnywhere: true }],
+    ['http', 'http', { pipeline: 1, connections, isAnywhere: true, isHttp: true }],
+    ['batch', 'http-batch100', { pipeline: 100, connections, isAnywhere: true, isHttp: true }],
+  ] as const
+  for (const [, name, shape] of others.filter(([each]) => options.loads.includes(each))) {
+    await warmUp(subjects.all, shape)
+    await compare(trialsOf(name, shape))
+  }
+  if (options.loads.includes('hot')) {
+    // The time of a hot key's leader, against that of all nodes for uniform strong keys.
+    const hot = [
+      ...trialsOf('p16-hot', usual),
+      ...trialsOf('p16-hot-reads', { ...usual, reads: 1 }),
+      trialsOf('p16-hot-reads-any', { ...usual, reads: 1, isAnywhere: true })[0]!,
+    ].map(({ subject, ...trial }) => ({
+      ...trial,
+      subject: { ...subject, cluster: withHotKey(subject.cluster as CaskadeCluster) },
+    }))
+    for (const { subject, shape } of hot) await load(subject.cluster, shape, forSeconds(options.warmUp / 3))
+    await compare([trialsOf('p16-uniform', usual)[0]!, ...hot])
   }
 }
 

@@ -27,8 +27,10 @@ test('bench:cluster gives its figures to the page', async () => {
 test('bench:cluster compares the kinds of bucket for `caskade size`', async () => {
   const requests = await run(
     'cluster',
-    'cluster --buckets --keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1',
+    'cluster --buckets --rules lww --loads leaders,hot --keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1',
   )
+  const hot = { bench: 'cluster-multi-master-p16-hot', bestPeer: 'cluster-strong-p16-uniform' }
+  expect(requests.lines).toContainEqual(expect.objectContaining({ ...hot, cpuTimes: expect.any(Number) }))
   expect(bucketFiguresOf({ 'cluster-buckets': requests })).toEqual({ bucketPipeline16Times: expect.any(Number) })
 })
 
