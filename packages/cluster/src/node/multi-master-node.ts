@@ -145,6 +145,8 @@ export class MultiMasterNode {
     this.#frames = new FrameReceiver(this.#deps, this.#header, this)
     this.repair = new Repair(this.#deps, this.hints, this.epoch, this.messenger, this.send)
     this.local.observer = this.repair.trees
+    // Without anti-entropy, hash trees are not worth building.
+    if (Number.isFinite(config.repairIntervalMs)) this.local.leaves = this.repair.trees
     this.register(repairTypes, this.repair)
     this.rebalance = new Rebalance(this.#deps, this.repair.pulls, this.send)
     this.scans = new BucketScans(this.#deps)

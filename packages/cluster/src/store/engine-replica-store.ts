@@ -153,10 +153,10 @@ export class EngineReplicaStore implements ReplicaStore {
     return this.#announcedCount < keysPerPrefetch
   }
 
-  prefetch(): void {
+  prefetch(isForWrites = false): void {
     const count = this.#announcedCount
     this.#announcedCount = 0
-    if (count > 1) this.#store.prefetch(this.#announced, this.#announcedBounds, count)
+    if (count > 1) this.#store.prefetch(this.#announced, this.#announcedBounds, count, isForWrites)
   }
 
   put(partition: number, key: Uint8Array, record: Uint8Array): void {

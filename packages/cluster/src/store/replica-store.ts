@@ -33,7 +33,7 @@ export interface ReplicaStore {
   /** Adds the key `source[start, end)` to the next `prefetch`. Returns whether the batch can take another key. */
   announce?(partition: number, source: Uint8Array, start: number, end: number): boolean
   /** Prefetches the records of the keys passed to `announce`. See `Store.prefetch`. */
-  prefetch?(): void
+  prefetch?(isForWrites?: boolean): void
   /** Writes a record, copying both key and record. Keys have 0 to `replicaKeyBytesMax` bytes. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
   /** Writes a record like `put`, but may use the reserved disk space. Only for deletions (see `isDeletion`). */

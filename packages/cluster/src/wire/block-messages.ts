@@ -10,9 +10,22 @@ export const blockEntriesMax = 1024
 /** Size of a reply without exceptions. */
 export const emptyBlockReplyBytes = 5
 
-export type EntryKey = Pick<KeyMessage, 'replicaEpoch' | 'partition' | 'key'>
+const replacesAllFlag = 1
+const leafFlag = 2
 
-export interface BlockEntry extends KeyMessage {
+/** The sender's hash of a key's hash tree leaf, before and after the entry's write, in two signed halves each. */
+export interface LeafHashes {
+  readonly high: number
+  readonly low: number
+  nextHigh: number
+  nextLow: number
+}
+
+export interface EntryKey extends Pick<KeyMessage, 'replicaEpoch' | 'partition' | 'key'> {
+  readonly leaf?: LeafHashes | undefined
+}
+
+export interface BlockEntry extends KeyMessage, EntryKey {
   /** The entry's position in its block, which takes the place of a request id. */
   readonly id: number
   /** See `ClientWrite.replacesAll`. */
@@ -24,7 +37,7 @@ export interface BlockEntry extends KeyMessage {
 /** Writes an entry with the first `bytes` bytes of the record. */
 export function writeEntry(
   writer: ByteWriter,
-  { replicaEpoch, partition, key }: EntryKey,
+  { replicaEpoch, partition, key, leaf }: EntryKey,
   record: Uint8Array | undefined,
   bytes: number,
   replacesAll: boolean,
@@ -32,7 +45,13 @@ export function writeEntry(
   writer.u32(replicaEpoch)
   writer.u16(partition)
   writer.shortBytes(key)
-  writer.u8(replacesAll ? 1 : 0)
+  writer.u8((replacesAll ? replacesAllFlag : 0) | (leaf === undefined ? 0 : leafFlag))
+  if (leaf !== undefined) {
+    writer.u32(leaf.high)
+    writer.u32(leaf.low)
+    writer.u32(leaf.nextHigh)
+    writer.u32(leaf.nextLow)
+  }
   writer.u32(bytes)
   if (record !== undefined) writer.slice(record, 0, bytes)
 }
@@ -40,15 +59,16 @@ export function writeEntry(
 export function readEntry(reader: ByteReader, requester: number, index: number): BlockEntry {
   if (index >= blockEntriesMax)
     throw new MalformedFrameError(reader.position, `a block of more than ${blockEntriesMax} entries`)
-  return {
-    requester,
-    id: index,
-    replicaEpoch: reader.u32(),
-    partition: reader.u16(),
-    key: reader.shortBytes(),
-    replacesAll: reader.u8() === 1,
-    record: readOptional(reader),
-  }
+  const replicaEpoch = reader.u32()
+  const partition = reader.u16()
+  const key = reader.shortBytes()
+  const flags = reader.u8()
+  const leaf =
+    flags & leafFlag
+      ? { high: reader.u32() | 0, low: reader.u32() | 0, nextHigh: reader.u32() | 0, nextLow: reader.u32() | 0 }
+      : undefined
+  const replacesAll = (flags & replacesAllFlag) !== 0
+  return { requester, id: index, replicaEpoch, partition, key, leaf, replacesAll, record: readOptional(reader) }
 }
 
 /** The answer to one entry, if it is not `ok` without a record. */

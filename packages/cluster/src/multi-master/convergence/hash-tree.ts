@@ -42,8 +42,16 @@ export class HashTree {
   /** XORs a record's hash into the tree, which adds the record if it is absent and removes it otherwise. */
   toggle(key: Uint8Array, record: Uint8Array): void {
     hashRecord(key, record)
-    const high = hash[0]!
-    const low = hash[1]!
+    this.xor(key, hash[0]!, hash[1]!)
+  }
+
+  /** Returns one half of the hash of the key's leaf, as a signed integer. */
+  leafHash(key: Uint8Array, half: 0 | 1): number {
+    return this.#hashes[2 * (levelOffsets[treeLevels]! + leafOfKey(key)) + half]! | 0
+  }
+
+  /** XORs a hash into the key's leaf and the nodes above it. */
+  xor(key: Uint8Array, high: number, low: number): void {
     for (let level = treeLevels, index = leafOfKey(key); level >= 0; level--, index >>>= 4) {
       const at = 2 * (levelOffsets[level]! + index)
       this.#hashes[at]! ^= high

@@ -1,5 +1,6 @@
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import type { LeafHashes } from '../../wire/block-messages.js'
 import type { RecordObserver } from '../replication/local-replica.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
@@ -41,6 +42,8 @@ export class PartitionTrees implements RecordObserver {
   readonly #trees: (PartitionTree | undefined)[] = []
   readonly #building = new Set<number>()
   #isSorting = false
+  /** A partition without a tree, for which a request could have used one. */
+  #wanted: number | undefined
 
   constructor(store: ReplicaStore, routes: RoutingTable, pageRecordsMax = pageSizeMax) {
     this.#pageSize = Math.min(pageSizeMax, pageRecordsMax)
@@ -49,7 +52,7 @@ export class PartitionTrees implements RecordObserver {
   }
 
   get isBuilding(): boolean {
-    return this.#building.size > 0 || this.#isSorting
+    return this.#building.size > 0 || this.#isSorting || this.#wanted !== undefined
   }
 
   /**
@@ -82,6 +85,21 @@ export class PartitionTrees implements RecordObserver {
     if (after !== undefined) this.#toggleRecord(tree, key, after, 1)
   }
 
+  /** Returns the tree that holds the key's record, if it is ready. Missing trees are built one after the other. */
+  treeOf(partition: number, key: Uint8Array): HashTree | undefined {
+    const tree = this.#trees[partition]
+    if (tree === undefined && partition < this.#routes.topology.partitions && !this.unreadable.has(partition))
+      this.#wanted = partition
+    const bucket = tree?.isReady ? this.#routes.bucketByNumber(bucketOfKey(key)) : undefined
+    return bucket && tree!.of(bucket.n)
+  }
+
+  /** Like `changed`, for a caller that has not read the old record, but knows how the leaf changes. */
+  changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void {
+    this.#trees[partition]!.collectable.add(key, after)
+    this.treeOf(partition, key)!.xor(key, leaf.high ^ leaf.nextHigh, leaf.low ^ leaf.nextLow)
+  }
+
   damaged(partition: number): void {
     this.discard(partition)
     this.unreadable.add(partition)
@@ -112,6 +130,9 @@ export class PartitionTrees implements RecordObserver {
 
   /** Scans the next batch of records for each hash tree under construction. */
   build(): void {
+    const wanted = this.#wanted
+    this.#wanted = undefined
+    if (wanted !== undefined && this.#building.size === 0) this.of(wanted)
     if (this.prepareScan()) for (const partition of this.#building) this.#scan(partition)
   }
 

@@ -1,7 +1,7 @@
 import { reads as engineReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import type { BlockReply } from '../../wire/block-messages.js'
+import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
 import { headBytesOf } from '../record/read-record.js'
@@ -33,6 +33,8 @@ interface PackedRead {
   record: Uint8Array | undefined
   /** The local record, if its head is sent to the other replicas. A replica that has the same one does not return it. */
   offered: Uint8Array | undefined
+  /** The hash of the key's leaf, if `offered` is what this node has. */
+  leaf: LeafHashes | undefined
   /** This node's record, which counts once `localLsn` is durable. `localLsn` is -1 if no local response is pending. */
   localRecord: Uint8Array | undefined
   localLsn: number
@@ -130,6 +132,7 @@ export class PackedReads {
       responded: 0,
       record: undefined,
       offered: undefined,
+      leaf: undefined,
       localRecord: undefined,
       localLsn: -1,
       isHedged: false,
@@ -152,21 +155,30 @@ export class PackedReads {
   #begin(request: PackedRead, now: Now): void {
     const { route, needed } = request
     request.queried = bitOf(route, this.#deps.self)
-    if (request.queried !== 0) this.#readLocal(request, now)
+    const hasRead = request.queried !== 0 && this.#readLocal(request, now)
     const { localRecord } = request
     // A read of all replicas compares the values too, and so finds corruption that heads do not show.
-    if (localRecord !== undefined && needed < route.n && headBytesOf(localRecord) > 0) request.offered = localRecord
+    if (
+      hasRead &&
+      !request.hasEnded &&
+      needed < route.n &&
+      (localRecord === undefined || headBytesOf(localRecord) > 0)
+    ) {
+      request.offered = localRecord
+      request.leaf = this.#deps.local.leafOf(request.partition, request.key)
+    }
     while (!request.hasEnded && !isQuorum(route.readSets, request.queried, needed)) this.#queryBest(request, now)
   }
 
-  #readLocal(request: PackedRead, now: Now): void {
+  /** Returns false if the record must be loaded first. */
+  #readLocal(request: PackedRead, now: Now): boolean {
     const { local, loads } = this.#deps
     const { partition, key } = request
     if (loads.mustWait(partition, key)) {
       loads.postpone(key, 0, request.deadlineMs, (later) => {
         if (!request.hasEnded && later.monotonicMs < request.deadlineMs) this.#readLocal(request, later)
       })
-      return
+      return false
     }
     const werePlain = engineReads.arePlain
     engineReads.arePlain = request.read.isPlain === true
@@ -176,13 +188,12 @@ export class PackedReads {
     } finally {
       engineReads.arePlain = werePlain
     }
-    if (status !== replyStatus.ok && status !== replyStatus.absent) {
-      this.#leave(request, now)
-      return
-    }
-    request.localRecord = local.record
-    request.localLsn = local.lsnOf(partition, key)
-    this.#countLocal(request, now)
+    if (status === replyStatus.ok || status === replyStatus.absent) {
+      request.localRecord = local.record
+      request.localLsn = local.lsnOf(partition, key)
+      this.#countLocal(request, now)
+    } else this.#leave(request, now)
+    return true
   }
 
   #countLocal(request: PackedRead, now: Now): void {

@@ -10,7 +10,7 @@ import { hasHead } from '../record/read-record.js'
 import { checkRecord } from '../record/record-format.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
-import type { Replica } from '../replication/replica.js'
+import { checkTopology, type Replica } from '../replication/replica.js'
 import { replyStatus } from '../replication/reply-status.js'
 import { keyHeadBytes } from '../replication/stored-key.js'
 
@@ -70,14 +70,18 @@ export class PackedReplica {
 
   /** Prefetches the records for one batch of entries, and returns the index at which it ends. */
   #prefetch(entries: readonly BlockEntry[], from: number): number {
-    const { store } = this.#deps
+    const { store, local } = this.#deps
     if (store.announce === undefined) return entries.length
+    const isForWrites = entries[from]!.requester === requesterKind.minter
+    let needsRecords = false
     let i = from
     for (let hasCapacity = true; hasCapacity && i < entries.length; i++) {
-      const { partition, key } = entries[i]!
-      hasCapacity = store.announce(partition, key, 0, key.length)
+      const entry = entries[i]!
+      const needsRecord = !local.hasLeaf(entry)
+      needsRecords ||= needsRecord
+      if (needsRecord || isForWrites) hasCapacity = store.announce(entry.partition, entry.key, 0, entry.key.length)
     }
-    store.prefetch!()
+    store.prefetch!(!needsRecords)
     return i
   }
 
@@ -98,6 +102,10 @@ export class PackedReplica {
   #read(answer: Answer, entry: BlockEntry): boolean {
     const { local } = this.#deps
     const { partition, key, record: head } = entry
+    if (local.hasLeaf(entry) && checkTopology(this.#deps, entry, true) === replyStatus.ok) {
+      this.#confirm(answer, entry)
+      return true
+    }
     const werePlain = engineReads.arePlain
     // A record that is only compared needs no checksum.
     engineReads.arePlain = head !== undefined

@@ -6,9 +6,12 @@ import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { treatmentOf } from '../../store/store-error-policy.js'
+import type { EntryKey, LeafHashes } from '../../wire/block-messages.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
+import type { HashTree } from '../convergence/hash-tree.js'
+import type { PartitionTrees } from '../convergence/partition-trees.js'
 import { isDeletion, isStampedUpTo } from '../record/collectable.js'
 import { fixedStamp, isOutdated } from '../record/conditional-mint.js'
 import { foldEpochs } from '../record/fold-epochs.js'
@@ -32,6 +35,9 @@ export interface RecordObserver {
   damaged(partition: number): void
 }
 
+/** The hash trees, as far as they can stand in for a lookup (docs/cluster/multi-master.md#the-packed-path). */
+export type LeafSource = Pick<PartitionTrees, 'treeOf' | 'changedBlindly'>
+
 /**
  * This node's access to its own multi-master records. It reads and merges them and applies client writes, on behalf of
  * the coordinators, `Replica` and repair. It converts most store errors into reply statuses.
@@ -46,6 +52,7 @@ export class LocalReplica {
    */
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
+  leaves: LeafSource | undefined
   /**
    * Called once, with a lower bound of all timestamps of this process, before its first write is stored. If it throws a
    * store error, the write fails.
@@ -106,6 +113,46 @@ export class LocalReplica {
   /** Returns the LSN that must be durable before the key's record may be revealed or acknowledged. */
   lsnOf(partition: number, key: Uint8Array): number {
     return this.#unsynced.lsnOf(partition, key)
+  }
+
+  /** Returns the hash of the key's leaf, if it is known. It covers the key's record, among others. */
+  leafOf(partition: number, key: Uint8Array): LeafHashes | undefined {
+    const tree = this.#treeOf(partition, key)
+    if (tree === undefined) return undefined
+    const high = tree.leafHash(key, 0)
+    const low = tree.leafHash(key, 1)
+    return { high, low, nextHigh: high, nextLow: low }
+  }
+
+  /** Completes the result of `leafOf` after a write to the key. */
+  leafAfterWrite(partition: number, key: Uint8Array, leaf: LeafHashes): LeafHashes | undefined {
+    const tree = this.#treeOf(partition, key)
+    if (tree === undefined) return undefined
+    leaf.nextHigh = tree.leafHash(key, 0)
+    leaf.nextLow = tree.leafHash(key, 1)
+    return leaf
+  }
+
+  /** Whether the key's leaf has the sender's hash, so that this node has the record that the sender had. */
+  hasLeaf({ partition, key, leaf }: EntryKey): boolean {
+    const tree = leaf && this.#treeOf(partition, key)
+    return tree !== undefined && tree.leafHash(key, 0) === leaf!.high && tree.leafHash(key, 1) === leaf!.low
+  }
+
+  #treeOf(partition: number, key: Uint8Array): HashTree | undefined {
+    const { incomplete } = this.watermarks
+    return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.treeOf(partition, key)
+  }
+
+  /** Stores a record without reading the old one. `hasLeaf` must be true: the record was then minted from the old one. */
+  putBlindly({ partition, key, leaf }: EntryKey, record: Uint8Array): ReplyStatus {
+    try {
+      this.#write(partition, key, record)
+    } catch (error) {
+      return statusOf(error)
+    }
+    this.leaves!.changedBlindly(partition, key, record, leaf!)
+    return this.#stored(partition, key, record)
   }
 
   /**
@@ -271,6 +318,10 @@ export class LocalReplica {
         this.observer?.changed(partition, key, record, this.record)
       return statusOf(error)
     }
+    return this.#stored(partition, key, record)
+  }
+
+  #stored(partition: number, key: Uint8Array, record: Uint8Array): ReplyStatus {
     this.record = record
     this.#unsynced.record(partition, key, this.#store.ticket)
     return replyStatus.ok

@@ -2,7 +2,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import type { BlockReply } from '../../wire/block-messages.js'
+import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import {
   type ClientWrite,
@@ -46,6 +46,7 @@ interface MintedWrite extends PendingRequest {
   minted: Uint8Array
   /** Whether the write has needed nothing but its entries in blocks so far. */
   isPacked: boolean
+  readonly leaf: LeafHashes | undefined
   /**
    * Progress of the write. `again` means that it was reissued with a later timestamp. `answered` means that the client
    * has its response, and only the remaining replicas are awaited.
@@ -168,6 +169,8 @@ export class Minter {
     if (!this.#areEnoughAlive(route, write.sloppy ? 1 : writeQuorum(write, bucket), write.sloppy))
       return replyStatus.unavailable
     if (write.conditional !== undefined && !this.#acceptsStamp(write.conditional.stampMs)) return replyStatus.condition
+    const packs = packsRequests(this.#deps)
+    const leaf = packs && route.members.length > 1 ? local.leafOf(partition, key) : undefined
     const status = local.mint(partition, key, write, bucket, now.wallMs)
     if (status !== replyStatus.ok) return status
     const request: MintedWrite = {
@@ -185,7 +188,8 @@ export class Minter {
       route,
       record: local.record!,
       minted: local.record!,
-      isPacked: local.record!.length <= blockBytesMax && packsRequests(this.#deps),
+      isPacked: local.record!.length <= blockBytesMax && packs,
+      leaf: leaf && local.leafAfterWrite(partition, key, leaf),
       phase: 'first',
       laterRecord: undefined,
       sentAtMs: now.monotonicMs,

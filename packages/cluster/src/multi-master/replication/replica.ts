@@ -1,9 +1,9 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import type { EntryKey } from '../../wire/block-messages.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
-import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
+import { hasSameWinner, latestSiblingAt, recordTimestampMs } from '../record/read-record.js'
 import { readStampLogical, readStampMs, siblingCountOf } from '../record/record-format.js'
 import type { HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
@@ -61,14 +61,16 @@ export class Replica {
   }
 
   /** Stores a record or hint. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. */
-  write(message: KeyMessage, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
-    const { loads, routes } = this.#deps
+  write(message: KeyMessage & EntryKey, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
+    const { local, loads } = this.#deps
     const status = checkTopology(this.#deps, message, replicated.hintFor === 0)
     if (status !== replyStatus.ok) return status
     // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
     if (message.requester === requesterKind.minter && loads.isOverloaded) return replyStatus.overloaded
-    if (replicated.hintFor === 0 && loads.mustWaitToWrite(message.partition, message.key)) return undefined
-    return this.#store(message, replicated, routes.bucketByNumber(bucketOfKey(message.key))!, now)
+    const isBlind = local.hasLeaf(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
+    const mayWait = replicated.hintFor === 0 && (!isBlind || loads.isThrottling)
+    if (mayWait && loads.mustWaitToWrite(message.partition, message.key)) return undefined
+    return this.#store(message, replicated, isBlind, now)
   }
 
   /**
@@ -95,9 +97,15 @@ export class Replica {
     })
   }
 
-  #store(message: KeyMessage, { record, hintFor }: ReplicatedRecord, bucket: Bucket, now: Now): ReplyStatus {
-    const { local, clock, handshake } = this.#deps
+  #store(
+    message: KeyMessage & EntryKey,
+    { record, hintFor }: ReplicatedRecord,
+    isBlind: boolean,
+    now: Now,
+  ): ReplyStatus {
+    const { local, clock, handshake, routes } = this.#deps
     const { partition, key } = message
+    const bucket = routes.bucketByNumber(bucketOfKey(key))!
     const latest = latestSiblingAt(record)
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
@@ -113,7 +121,7 @@ export class Replica {
     if (stampMs < handshake.unreportedBelowMs && storeErrorOf(() => handshake.beforeWrite(stampMs)) !== undefined)
       return replyStatus.overloaded
     if (hintFor !== 0) return this.#hints.add(hintFor, partition, key, record, bucket)
-    return local.applyWrite(partition, key, record, bucket)
+    return isBlind ? local.putBlindly(message, record) : local.applyWrite(partition, key, record, bucket)
   }
 }
 
