@@ -2,6 +2,7 @@ import type { multiMasterBugs } from '@caskade/cluster/testing'
 import { withAlteredBuckets } from './altering-policy.js'
 import { rottingBesideLostNode, uncovering, writingIsolated } from './damage-plans.js'
 import { unnoticedOldCopy } from './faults/rollback.js'
+import { missingWrites, readingUnsynced } from './path-plans.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { growingAfterWrongClocks, rollingBack } from './rollback-plans.js'
 import { drawPlan } from './swarm-policy.js'
@@ -264,6 +265,10 @@ export const bugCases: BugCase[] = [
   { bug: 'epoch-continued', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, alone, unnoticedOldCopy) },
   { bug: 'old-copy-unnoticed', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, twoCopies) },
   { bug: 'read-keeps-purged-value', seed: 1, nodes: 3, faults: [], aim: rollingBackUnnoticed },
+  { bug: 'block-answered-before-sync', seed: 1, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
+  { bug: 'differing-replica-counted', seed: 1, nodes: 3, faults: [], aim: missingWrites },
+  { bug: 'unsynced-local-record-counted', seed: 1, nodes: 3, faults: [], aim: readingUnsynced },
+  { bug: 'siblings-not-replaced-again', seed: 1, nodes: 3, faults: [], aim: missingWrites },
   { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 

@@ -107,6 +107,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
       ...defaultCoordinatedNodeConfig.node,
       ...(plan.repair ?? repairConfig(plan)),
       pageRecordsMax: (plan.pageRecordsMax ?? Number.POSITIVE_INFINITY) * (index % 3 === 2 ? 4 : 1),
+      packsRequests: plan.unpackedNodes === undefined || (plan.unpackedNodes === 'odd' && index % 2 === 0),
       recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
     },
   })

@@ -1,6 +1,13 @@
 import type { Operation } from '@caskade/cluster/checking'
 import { answersNeeded } from '@caskade/cluster/checking'
-import { type ClientRequest, joinContexts, type KeyResult, type RequestId, type Result } from '@caskade/cluster/testing'
+import {
+  type ClientRequest,
+  canReplaceAll,
+  joinContexts,
+  type KeyResult,
+  type RequestId,
+  type Result,
+} from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { OperationLog } from './operation-log.js'
 import type { PlannedOperation } from './plan.js'
@@ -74,22 +81,31 @@ export class Client {
   }
 
   #begin(given: PlannedOperation): void {
-    const known = this.#known.get(`${given.bucket.name}/${given.keys[0]}`)
+    const replacesAll = given.replacesAll === true && this.#canReplaceAll(given)
+    const known = replacesAll ? undefined : this.#known.get(`${given.bucket.name}/${given.keys[0]}`)
     // A deletion of siblings needs a context. Without one, the client reads first.
-    const readsFirst = given.kind === 'delete' && given.bucket.rule === 'siblings' && known === undefined
-    const planned: PlannedOperation = readsFirst ? { ...given, kind: 'get' } : given
+    const readsFirst = given.kind === 'delete' && given.bucket.rule === 'siblings' && !known && !replacesAll
+    const planned: PlannedOperation = { ...given, replacesAll, ...(readsFirst && { kind: 'get' }) }
     const needsContext = planned.kind === 'delete' && planned.bucket.rule === 'siblings'
     const running: Running = {
       planned,
       requestId: { high: this.#random.between(0, 0x1_0000_0000), low: this.#random.between(1, 0x1_0000_0000) },
       known: planned.withContext || needsContext ? known : undefined,
       operations: [],
-      attemptsLeft: planned.attempts,
+      // Without a request id, a retry would be another write.
+      attemptsLeft: replacesAll ? 1 : planned.attempts,
       coordinator: planned.coordinator,
       mayHaveHappened: false,
     }
     const operations = planned.keys.map((key) => this.#operation(running, key))
     this.#attempt({ ...running, operations })
+  }
+
+  #canReplaceAll({ coordinator, bucket }: PlannedOperation): boolean {
+    const { nodes } = this.#world
+    const topology = nodes[coordinator % nodes.length]!.process?.topology
+    const current = topology?.buckets.find(({ name }) => name === bucket.name)
+    return current !== undefined && canReplaceAll(topology!, current)
   }
 
   #operation({ planned, known }: Running, key: string): Operation {
@@ -105,6 +121,7 @@ export class Client {
       ...answersNeeded(bucket, level),
       value: kind === 'put' ? uniqueValue(key, client, number) : '',
       seen: kind === 'put' || kind === 'delete' ? (known?.values ?? []) : [],
+      ...(planned.replacesAll && { replacesAll: true }),
       expiresAtMs: expiresInMs === 0 ? Number.POSITIVE_INFINITY : Math.floor(nowMs) + expiresInMs,
       beganAtMs: nowMs,
       endedAtMs: Number.POSITIVE_INFINITY,
@@ -154,31 +171,31 @@ export class Client {
     const { bucket, level } = planned
     const shared = { id, bucket: bucket.name, level, deadlineMs }
     const key = keyBytes(planned.keys[0]!)
-    const context = known === undefined ? {} : { context: known.context }
+    const write = planned.replacesAll ? { replacesAll: true } : { requestId, ...(known && { context: known.context }) }
     switch (planned.kind) {
       case 'getMany':
         return { ...shared, type: 'getMany', keys: planned.keys.map(keyBytes) }
       case 'get': {
         const sessionContext = this.#sessionContexts.get(`${bucket.name}/${planned.keys[0]}`)
-        return { ...shared, type: 'get', key, ...(sessionContext === undefined ? {} : { sessionContext }) }
+        const isPlain = planned.number % 2 === 0
+        return { ...shared, type: 'get', key, isPlain, ...(sessionContext === undefined ? {} : { sessionContext }) }
       }
       case 'delete':
-        return { ...shared, type: 'delete', key, requestId, ...context }
+        return { ...shared, type: 'delete', key, ...write }
       case 'put': {
         const { value, expiresAtMs } = operations[0]!
         return {
           ...shared,
           type: 'put',
           key,
-          requestId,
-          ...context,
+          ...write,
           value:
             bucket.rule === 'union'
               ? encodeUnion([...(known?.values ?? []), value])
               : encodeValue(value, planned.padding),
           ...(planned.expiresInMs === 0 ? {} : { expiresAt: wallClockBeginsMs + expiresAtMs }),
           ...(planned.ifVersion && known ? { condition: { ifVersion: known.version } } : {}),
-          ...(planned.ifAbsent ? { condition: { ifAbsent: true } } : {}),
+          ...(planned.ifAbsent && !planned.replacesAll ? { condition: { ifAbsent: true } } : {}),
         }
       }
     }
@@ -239,7 +256,7 @@ export class Client {
   #end({ operations, planned, attemptsLeft, mayHaveHappened }: Running): void {
     const { trace, nowMs } = this.#world
     for (const operation of operations) {
-      operation.contested = mayHaveHappened && attemptsLeft < planned.attempts - 1
+      operation.contested = mayHaveHappened && !planned.replacesAll && attemptsLeft < planned.attempts - 1
       if (operation.outcome !== 'uncertain') operation.endedAtMs = nowMs
       trace.number(operation.id)
     }

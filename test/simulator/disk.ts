@@ -15,6 +15,8 @@ export interface Disk {
   replace(): void
   /** Additional duration of each sync. On a `ModelDisk`, the first read of each record then needs a load too. */
   slownessMs: number
+  /** Number of loads that have begun. Only `ModelDisk` counts them. */
+  readonly loads?: number
   /** No sync begins. Only `ModelDisk` has this fault. */
   hangs?: boolean
   /** No byte is left. */
@@ -38,6 +40,7 @@ export type After = (delayMs: number, task: () => void) => void
 /** A disk over `ModelReplicaStore`, which is fast enough for thousands of seeds. It runs one sync at a time. */
 export class ModelDisk implements Disk {
   hangs = false
+  loads = 0
   readonly rotsWhenOff = false
   readonly store = new ModelReplicaStore()
   readonly #random: SeededRandom
@@ -67,6 +70,7 @@ export class ModelDisk implements Disk {
 
   #load(end: () => void): void {
     const opening = this.#openings
+    this.loads++
     this.#after(this.#slownessMs / 4, () => {
       if (opening !== this.#openings) return
       end()

@@ -25,7 +25,17 @@ export interface NodeProcess {
   readonly node?:
     | Pick<
         NonNullable<CoordinatedNode['node']>,
-        'disconnected' | 'repair' | 'scans' | 'hints' | 'local' | 'dead' | 'epoch'
+        | 'disconnected'
+        | 'repair'
+        | 'scans'
+        | 'paths'
+        | 'minter'
+        | 'packedReads'
+        | 'packedReplica'
+        | 'hints'
+        | 'local'
+        | 'dead'
+        | 'epoch'
       >
     | undefined
   /** As `node.disconnected`, and also tells the relay and the strong partitions. */

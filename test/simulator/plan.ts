@@ -20,6 +20,8 @@ export interface PlannedOperation {
   readonly ifAbsent: boolean
   /** Pass the version of the client's last answer for this key as a condition of a put. */
   readonly ifVersion?: boolean
+  /** Send a write with `replacesAll` instead of a context and conditions, if its node allows that. */
+  readonly replacesAll?: boolean
   /** Relative to the start of the operation. 0: never. */
   readonly expiresInMs: number
   /** The index of the node to ask first. If it is down, the following ones are tried. */
@@ -107,6 +109,8 @@ export interface Plan {
   >
   /** See `NodeConfig`. Every third node has four times as many, so that replies end at different keys. Absent: pages have their usual sizes. */
   readonly pageRecordsMax?: number
+  /** The nodes that do not use the packed path for their own requests. Absent: none. */
+  readonly unpackedNodes?: 'all' | 'odd' | undefined
   /** A client lists the buckets through quorum scans. */
   readonly hasListings?: boolean
   /** Nodes run the health verdict. Plans that aim at a bug leave it out, so that its messages do not shift their timing. */

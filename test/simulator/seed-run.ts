@@ -13,6 +13,7 @@ import { hasHotKey, withHotKey } from './hot-key-load.js'
 import { hasIndexes, withIndexes } from './index-plans.js'
 import { naiveCluster } from './naive-cluster.js'
 import { nestingPlan } from './nesting-plans.js'
+import { withPaths } from './path-plans.js'
 import type { Plan } from './plan.js'
 import { changesQuorums, quorumPlan } from './quorum-plans.js'
 import { withRecopy } from './recopy-plans.js'
@@ -74,6 +75,11 @@ const makeDisks: Record<Fidelity, MakeDisk> = {
 export const isFidelity = (name: string): name is Fidelity => Object.hasOwn(makeDisks, name)
 
 export function planOf(seed: number, options: SeedRunOptions): Plan {
+  const plan = basePlan(seed, options)
+  return options.cluster === 'caskade' ? withPaths(plan) : plan
+}
+
+function basePlan(seed: number, options: SeedRunOptions): Plan {
   const { nodes, faults, fidelity, cluster } = options
   const withQuorums = (plan: Plan): Plan =>
     cluster === 'caskade' && hasSmallQuorums(seed) ? withSmallQuorums(plan) : plan

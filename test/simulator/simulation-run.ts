@@ -412,6 +412,7 @@ class SimulationRun {
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
+        ...prefixed('path', world.paths.counts),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),
         ...prefixed('event', world.events),

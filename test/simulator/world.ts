@@ -12,6 +12,7 @@ import type { Disk } from './disk.js'
 import { ModelDisk } from './disk.js'
 import { type Link, linkOf, Network } from './network.js'
 import type { NodeFactory } from './node-process.js'
+import { PathCounter } from './path-counter.js'
 import { type Location, locationOf } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { SimulatedNode, type Surroundings } from './simulated-node.js'
@@ -81,6 +82,7 @@ export class World {
   /** The topologies that were the newest at some time, each with the time at which it became so. */
   readonly newestTopologies: { readonly atMs: number; readonly topology: Topology }[] = []
   readonly situations: Situations = new Situations(this)
+  readonly paths: PathCounter = new PathCounter()
   /** Called with each frame that is sent. */
   onFrame: ((frame: Uint8Array) => void) | undefined
   readonly topologies: TopologySighting[] = []
@@ -249,6 +251,7 @@ export class World {
       },
       turned: (node) => {
         this.situations.onTurn(node)
+        this.paths.onTurn(node)
         const violation = this.#actors.onTurn(node.process, node.store?.durableTicket ?? 0)
         if (violation !== undefined) this.failures.push(`node ${node.index}: ${violation}`)
       },

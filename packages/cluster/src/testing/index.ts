@@ -14,6 +14,7 @@ export type { QuorumScanRange, ScanCall, ScannedPage, ScanRounds } from '../mult
 export { isCollectable } from '../multi-master/record/collectable.js'
 export { joinContexts } from '../multi-master/record/context-format.js'
 export { decodeRecord } from '../multi-master/record/record-format.js'
+export { canReplaceAll } from '../multi-master/replication/quorum.js'
 export { storedKey } from '../multi-master/replication/stored-key.js'
 export { CoordinatedNode, type CoordinatedNodeSink, defaultCoordinatedNodeConfig } from '../node/coordinated-node.js'
 export { leadersWithout } from '../placement/takeover.js'

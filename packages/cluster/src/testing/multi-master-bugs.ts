@@ -3,6 +3,7 @@ import { inFile } from './strong-bugs.js'
 const local = inFile('local-replica.js')
 const removalPolicy = inFile('removal-policy.js')
 const minter = inFile('minter.js')
+const packedReads = inFile('packed-reads.js')
 
 /** Deliberate bugs in multi-master buckets and the consensus register. The simulator must find each. */
 export const multiMasterBugs = {
@@ -25,7 +26,7 @@ export const multiMasterBugs = {
   'epoch-not-bumped': inFile('minting-epoch.js')('actorOf(this.#member, epoch)', 'actorOf(this.#member, 1)'),
   'late-reply-counted': inFile('request-table.js')(
     'this.#lastId = (this.#lastId + 1) & idMask;',
-    'for (this.#lastId = 0; this.pending.has(this.#lastId); ) this.#lastId++;',
+    'for (this.#lastId = 0; this.pending.get(this.#lastId); ) this.#lastId++;',
   ),
   'retry-minted-twice': local('context, write,', 'context, { ...write, requestHigh: 0, requestLow: 0 },'),
   'tombstone-collected-by-age': inFile('repair-rounds.js')(
@@ -63,5 +64,12 @@ export const multiMasterBugs = {
   ),
   'old-copy-unnoticed': inFile('generation-exchange.js')('message.seen.generation > peer.generation', 'false'),
   'read-keeps-purged-value': inFile('get-coordinator.js')('if (request.isDisputed)', 'if (false)'),
+  'block-answered-before-sync': inFile('messenger.js')('blockReplyBytes(reply), lsn)', 'blockReplyBytes(reply), 0)'),
+  'differing-replica-counted': packedReads('!agrees ||', ''),
+  'unsynced-local-record-counted': packedReads('request.localLsn > this.#deps.store.durableTicket', 'false'),
+  'siblings-not-replaced-again': minter(
+    'request.laterRecord !== undefined &&',
+    '!request.write.replacesAll && request.laterRecord &&',
+  ),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

@@ -58,6 +58,7 @@ const multiMasterFolders = [
   'membership',
   'node',
   'rebalance',
+  'multi-master/packed',
   'multi-master/replication',
   'wire',
 ]

@@ -48,7 +48,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
     /FAILED +All readers/,
   ],
   'a quorum read of a multi-master bucket asks one owner': [
-    { bug: ['get-coordinator.js', 'Math.min(read.r || bucket.r, bucket.n)', '1'], cuts: true, multiMaster: true },
+    { bug: ['get-coordinator.js', 'Math.min(r || bucket.r, bucket.n)', '1'], cuts: true, multiMaster: true },
     /FAILED +Multi-master.*\n +(stale-reads|backward-reads|resurrections|write-order)/,
   ],
   'conditional writes to a multi-master key run at the same time': [

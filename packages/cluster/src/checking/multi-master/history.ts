@@ -50,6 +50,11 @@ export interface Operation {
    * replaces them.
    */
   readonly seen: readonly string[]
+  /**
+   * Whether the write has no context, but must replace every value that a quorum had acknowledged before it began. It
+   * may replace concurrent values too.
+   */
+  replacesAll?: boolean
   /** Expiry time of the written value by the reference clock, or Infinity if the value never expires. */
   readonly expiresAtMs: number
   readonly beganAtMs: number
@@ -215,7 +220,7 @@ export function describeOperation(operation: Operation): string {
   const end = endedAtMs === Number.POSITIVE_INFINITY ? 'never' : endedAtMs.toFixed(1)
   const subject = `${kind} ${bucket.name}/${key}${kind === 'put' ? ` = ${value}` : ''}`
   const expiry = operation.expiresAtMs === Number.POSITIVE_INFINITY ? '' : ` until ${operation.expiresAtMs}`
-  const context = seen.length > 0 ? ` replacing ${seen.join(', ')}` : ''
+  const context = operation.replacesAll ? ' replacing all' : seen.length > 0 ? ` replacing ${seen.join(', ')}` : ''
   const result = kind === 'get' && outcome === 'ok' ? `[${values.join(', ')}]` : outcome
   const error = code === '' ? '' : ` ${code}`
   const stamp = operation.timestampMs === undefined ? '' : ` @${operation.timestampMs}`

@@ -1,5 +1,11 @@
 import { type History, isWrite, type Operation } from './history.js'
 
+/** Whether `later` may have replaced the sibling that `write` has written. */
+const mayReplace = (later: Operation, write: Operation): boolean =>
+  later.replacesAll
+    ? write.beganAtMs <= later.endedAtMs && !write.seen.includes(later.value)
+    : later.seen.includes(write.value)
+
 /** Indexes the writes of one key, and decides whether they explain what a read returned. */
 export class KeyHistory {
   readonly operations: readonly Operation[]
@@ -33,7 +39,7 @@ export class KeyHistory {
       (later) =>
         later.outcome !== 'failed' &&
         later.beganAtMs <= read.endedAtMs &&
-        later.seen.includes(write.value) &&
+        mayReplace(later, write) &&
         this.accountsFor(read, later, visited),
     )
   }

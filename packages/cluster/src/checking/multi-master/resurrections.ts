@@ -10,12 +10,30 @@ import {
 } from './history.js'
 import { KeyHistory } from './key-history.js'
 
+const isSettledBefore = (write: Operation, later: Operation): boolean =>
+  write.outcome === 'ok' && write.strict && write.endedAtMs < later.beganAtMs
+
+/**
+ * A write with `replacesAll` may be minted twice, and a context that covers only the first attempt does not replace the
+ * second. Returns whether the context of `write` comes from `old` itself, or from a read that had to see its result.
+ */
+function hasSeenLastAttempt(write: Operation, old: Operation, key: KeyHistory, lostDisks: number): boolean {
+  const source = key.operations.findLast(
+    (each) => each.client === write.client && each.outcome === 'ok' && each.id < write.id,
+  )
+  if (source?.kind !== 'get') return source === old
+  return isSettledBefore(old, source) && source.strict && source.r + old.w - old.bucket.n > lostDisks
+}
+
 /** Whether the acknowledged write has overwritten this value. */
-function replaced(write: Operation, value: string, key: KeyHistory): boolean {
+function replaced(write: Operation, value: string, key: KeyHistory, lostDisks: number): boolean {
   if (write.bucket.rule === 'union') return false
   const old = key.writeOf(value)
   if (old === undefined || old.contested) return false
-  if (write.bucket.rule === 'siblings') return write.seen.includes(value)
+  if (write.replacesAll)
+    return isSettledBefore(old, write) && old.level !== 'one' && old.w + write.w - write.bucket.n > lostDisks
+  if (write.bucket.rule === 'siblings')
+    return write.seen.includes(value) && (!old.replacesAll || hasSeenLastAttempt(write, old, key, lostDisks))
   return old.timestampMs !== undefined && write.timestampMs !== undefined && old.timestampMs < write.timestampMs
 }
 
@@ -36,7 +54,9 @@ export const resurrections: Checker = (history) => {
       for (const write of writes) {
         if (write.endedAtMs >= read.beganAtMs || !quorumsMeet(read, write)) continue
         if (read.r + write.w - read.bucket.n <= history.damagedNodes && !history.finalReads.includes(read)) continue
-        const resurrected = read.values.filter((value) => value !== write.value && replaced(write, value, key))
+        const resurrected = read.values.filter(
+          (value) => value !== write.value && replaced(write, value, key, disksWithLoss(history)),
+        )
         if (resurrected.length === 0) continue
         violations.push({
           checker: 'resurrections',
