@@ -1,7 +1,7 @@
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { LeafHashes } from '../../wire/block-messages.js'
-import type { RecordObserver } from '../replication/local-replica.js'
+import type { LeafSource, RecordObserver } from '../replication/local-replica.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
@@ -33,7 +33,7 @@ export class PartitionTree {
  * A partition's tree is built by an incremental scan on first use, and then updated with every change. During the scan,
  * only changes to keys up to the cursor are applied, because the scan will read the others.
  */
-export class PartitionTrees implements RecordObserver {
+export class PartitionTrees implements RecordObserver, LeafSource {
   /** Partitions in which a read or scan has failed. These partitions have no hash tree. */
   readonly unreadable = new Set<number>()
   readonly #store: ReplicaStore

@@ -11,9 +11,9 @@ import type { Messenger } from '../replication/messenger.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { isQuorum, mayMissWrites, responsesNeeded } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
+import { type PathCounts, packsRequests, RequestBlocks } from '../replication/request-blocks.js'
 import { bitOf, type Route } from '../replication/route.js'
 import { partitionOf } from '../replication/stored-key.js'
-import { BlockSender, type PathCounts, packsRequests } from './block-sender.js'
 
 /** The state of a read on the packed path. Bit i of each mask stands for `route.members[i]`. */
 interface PackedRead {
@@ -54,7 +54,7 @@ export class PackedReads {
   readonly #deps: MultiMasterDeps
   readonly #gets: GetCoordinator
   readonly #counts: PathCounts
-  readonly #blocks: BlockSender<PackedRead>
+  readonly #blocks: RequestBlocks<PackedRead>
   /** The reads of this turn. They begin together, so that their records can be prefetched. */
   #queued: ClientRead[] = []
   /** The reads that have begun. `flush` removes those that have ended. */
@@ -64,7 +64,7 @@ export class PackedReads {
     this.#deps = deps
     this.#gets = gets
     this.#counts = counts
-    this.#blocks = new BlockSender(deps, gets.table.firstId, (to, id, entries) =>
+    this.#blocks = new RequestBlocks(deps, gets.table.firstId, (to, id, entries) =>
       messenger.block(to, messageType.readBlock, id, entries),
     )
   }

@@ -10,8 +10,6 @@ import type { EntryKey, LeafHashes } from '../../wire/block-messages.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
-import type { HashTree } from '../convergence/hash-tree.js'
-import type { PartitionTrees } from '../convergence/partition-trees.js'
 import { isDeletion, isStampedUpTo } from '../record/collectable.js'
 import { fixedStamp, isOutdated } from '../record/conditional-mint.js'
 import { foldEpochs } from '../record/fold-epochs.js'
@@ -36,7 +34,14 @@ export interface RecordObserver {
 }
 
 /** The hash trees, as far as they can stand in for a lookup (docs/cluster/multi-master.md#the-packed-path). */
-export type LeafSource = Pick<PartitionTrees, 'treeOf' | 'changedBlindly'>
+export interface LeafSource {
+  treeOf(partition: number, key: Uint8Array): Leaves | undefined
+  changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void
+}
+
+interface Leaves {
+  leafHash(key: Uint8Array, half: 0 | 1): number
+}
 
 /**
  * This node's access to its own multi-master records. It reads and merges them and applies client writes, on behalf of
@@ -139,7 +144,7 @@ export class LocalReplica {
     return tree !== undefined && tree.leafHash(key, 0) === leaf!.high && tree.leafHash(key, 1) === leaf!.low
   }
 
-  #treeOf(partition: number, key: Uint8Array): HashTree | undefined {
+  #treeOf(partition: number, key: Uint8Array): Leaves | undefined {
     const { incomplete } = this.watermarks
     return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.treeOf(partition, key)
   }

@@ -12,7 +12,6 @@ import {
   variableBytesOf,
 } from '../../wire/replication-messages.js'
 import { stampMsMax } from '../causality/hybrid-clock.js'
-import { BlockSender, blockBytesMax, type PathCounts, packsRequests } from '../packed/block-sender.js'
 import { contextOf } from '../record/context-format.js'
 import { countSharedSiblings, withoutLargeValue } from '../record/read-record.js'
 import { siblingCountOf } from '../record/record-format.js'
@@ -25,6 +24,7 @@ import { suspicion } from './peers.js'
 import { canReachQuorum, conditionalQuorum, isQuorum, overlappingQuorum } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
+import { blockBytesMax, type PathCounts, packsRequests, RequestBlocks } from './request-blocks.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, maskOf, type Route } from './route.js'
 import { bucketOfKey } from './stored-key.js'
@@ -92,7 +92,7 @@ function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucke
 export class Minter {
   readonly table: RequestTable<MintedWrite>
   /** The blocks, with the id in `table` of each entry's write. */
-  readonly blocks: BlockSender<number>
+  readonly blocks: RequestBlocks<number>
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
@@ -103,7 +103,7 @@ export class Minter {
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator, counts: PathCounts) {
     this.table = new RequestTable(deps.random())
-    this.blocks = new BlockSender(deps, this.table.firstId, (to, id, entries) =>
+    this.blocks = new RequestBlocks(deps, this.table.firstId, (to, id, entries) =>
       messenger.block(to, messageType.writeBlock, id, entries),
     )
     this.#counts = counts

@@ -10,7 +10,7 @@ import {
 } from '../../wire/block-messages.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
-import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import type { MultiMasterDeps } from './multi-master-deps.js'
 
 /** A block is closed at this size. It is also the size of the largest record that is worth copying into one. */
 export const blockBytesMax: number = 64 << 10
@@ -41,7 +41,7 @@ export const packsRequests = ({ config, outbox }: MultiMasterDeps): boolean =>
  *
  * A block that does not fit into the peer's queue is dropped, as if the network had lost it.
  */
-export class BlockSender<Item> {
+export class RequestBlocks<Item> {
   readonly #deps: MultiMasterDeps
   readonly #send: (to: MemberNumber, id: number, entries: ByteWriter) => boolean
   /** The open block and its entries, by member number. */
