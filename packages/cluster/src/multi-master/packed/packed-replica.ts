@@ -12,7 +12,7 @@ import type { Messenger } from '../replication/messenger.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { checkTopology, type Replica } from '../replication/replica.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { keyHeadBytes } from '../replication/stored-key.js'
+import { keyBytesMax, keyHeadBytes } from '../replication/stored-key.js'
 
 /** Limit on the records in one reply. The sender asks for further ones on the general path. */
 const repliedBytesMax = 1 << 20
@@ -56,7 +56,9 @@ export class PackedReplica {
     const entries: BlockEntry[] = []
     while (reader.remaining > 0) {
       const entry = readEntry(reader, requester, entries.length)
-      if (entry.key.length <= keyHeadBytes) throw new MalformedFrameError(reader.position, 'an entry without a key')
+      const keyBytes = entry.key.length - keyHeadBytes
+      if (keyBytes < 1 || keyBytes > keyBytesMax)
+        throw new MalformedFrameError(reader.position, `an entry with a key of ${Math.max(keyBytes, 0)} bytes`)
       if (requester === requesterKind.minter) checkRecord(entry.record ?? new Uint8Array(0))
       entries.push(entry)
     }
