@@ -269,6 +269,7 @@ export const bugCases: BugCase[] = [
   { bug: 'differing-replica-counted', seed: 1, nodes: 3, faults: [], aim: missingWrites },
   { bug: 'unsynced-local-record-counted', seed: 1, nodes: 3, faults: [], aim: readingUnsynced },
   { bug: 'siblings-not-replaced-again', seed: 1, nodes: 3, faults: [], aim: missingWrites },
+  { bug: 'differing-leaf-trusted', seed: 1, nodes: 3, faults: [], aim: missingWrites },
   { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 

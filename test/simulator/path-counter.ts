@@ -10,6 +10,8 @@ export class PathCounter {
     readsLeft: 0,
     /** Records that an entry of a block has had to load from disk. */
     entryLoads: 0,
+    /** Records that replicas have stored without a lookup, because their hash tree leaves were the sender's. */
+    blindWrites: 0,
     /** Writes with `replacesAll` that were minted again. */
     secondMints: 0,
   }
@@ -17,7 +19,7 @@ export class PathCounter {
   readonly #before = new WeakMap<object, { packed: number; general: number }>()
   readonly #mintedAgain = new WeakSet<object>()
 
-  onTurn({ process, disk }: SimulatedNode): void {
+  onTurn({ process, disk, store }: SimulatedNode): void {
     const node = process!.node
     if (node === undefined) return
     const { paths, minter } = node
@@ -25,6 +27,7 @@ export class PathCounter {
     if (before === undefined) {
       this.#countDuring(node.packedReads, 'onReply', 'readsLeft', () => paths.general)
       this.#countDuring(node.packedReplica, 'onBlock', 'entryLoads', () => disk.loads ?? 0)
+      this.#countDuring(node.local, 'putBlindly', 'blindWrites', () => store!.ticket)
     }
     this.counts.packed += paths.packed - (before?.packed ?? 0)
     this.counts.general += paths.general - (before?.general ?? 0)

@@ -31,7 +31,7 @@ const warmUpMs = 500
 
 type Step = readonly [atMs: number, coordinator: number, kind: 'put' | 'get', replacesAll?: true]
 
-/** Three fast nodes without hints and repair. Each step sends one request for each key. */
+/** Three fast nodes with hash trees, but without hints and rounds of repair. Each step sends one request for each key. */
 function scripted(plan: Plan, steps: readonly Step[], faults: Plan['faults']): Plan {
   const operations = steps
     .flatMap((step) => keys.map((key) => ({ step, key })))
@@ -46,7 +46,7 @@ function scripted(plan: Plan, steps: readonly Step[], faults: Plan['faults']): P
     ...plan,
     ...{ buckets: [bucket], operations, faults, healAtMs: 6000, recoveryMs: 3000, reportsDisconnects: true },
     ...{ latencyMs: [0.2, 3], syncMs: [0.1, 0.5] },
-    repair: { repairIntervalMs: Number.POSITIVE_INFINITY, hintBytesMax: 0 },
+    repair: { repairIntervalMs: 1e12, hintBytesMax: 0 },
   }
 }
 

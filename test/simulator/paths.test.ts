@@ -8,7 +8,7 @@ import { drawPlan } from './swarm-policy.js'
 const drawn = drawPlan({ seed: 1, nodes: 3, strong: false, faults: [] })
 
 test.each<[Plan['unpackedNodes'], string[]]>([
-  [undefined, ['packed', 'general', 'readsLeft', 'entryLoads', 'secondMints']],
+  [undefined, ['packed', 'general', 'readsLeft', 'entryLoads', 'blindWrites', 'secondMints']],
   ['all', ['general', 'secondMints']],
 ])('with unpackedNodes %s, a run has no violation and counts %j', async (unpackedNodes, names) => {
   const plan = { ...missingWrites(drawn), unpackedNodes }
