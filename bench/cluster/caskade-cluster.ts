@@ -7,7 +7,7 @@ import type { NodeConfig } from '@caskade/server'
 import { caskadePath, nodeFlags, Program } from '@caskade/server/processes'
 import { sum, temporaryDirectory } from '../runner/index.js'
 import { RespClient } from './cluster-load.js'
-import { HttpClient } from './http-load.js'
+import { HttpClient, replacingApi } from './http-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, type Usage } from './measured-cluster.js'
 import type { NodeStats, Order } from './node-process-main.js'
 
@@ -153,7 +153,7 @@ export async function startCaskadeCluster(
     processes.find(({ ports }) => ports.resp === port || ports.clusterClient === port)!.ports.http
   const connect: MeasuredCluster['connect'] = (port, load) =>
     load.isHttp
-      ? new HttpClient(httpPortBeside(port), { ...load, password })
+      ? new HttpClient(httpPortBeside(port), { ...load, password }, kind === 'siblings' ? replacingApi : undefined)
       : new RespClient(port, { ...load, password })
   const rule = kind === 'siblings' ? kind : 'lww'
   if (kind !== 'strong') await first.put('buckets/key:', { kind: 'multi-master', n: 3, r: 2, w: 2, rule })

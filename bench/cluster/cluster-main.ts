@@ -230,11 +230,16 @@ if (options.buckets) {
   const others = [
     ['any', 'p16-any', { ...usual, isAnywhere: true }],
     ['http', 'http', { pipeline: 1, connections, isAnywhere: true, isHttp: true }],
-    ['batch', 'http-batch100', { pipeline: 100, connections, isAnywhere: true, isHttp: true }],
+    ['batch', 'http-batch100', { pipeline: 100, connections: 4 * nodes, isAnywhere: true, isHttp: true }],
   ] as const
   for (const [, name, shape] of others.filter(([each]) => options.loads.includes(each))) {
-    await warmUp(subjects.all, shape)
-    await compare(trialsOf(name, shape))
+    // A single PUT replaces siblings only with the context of a read.
+    const trials = trialsOf(name, shape).filter(({ bench }) => bench !== 'cluster-siblings-http')
+    await warmUp(
+      trials.map(({ subject }) => subject),
+      shape,
+    )
+    await compare(trials)
   }
   if (options.loads.includes('hot')) {
     // The time of a hot key's leader, against that of all nodes for uniform strong keys.

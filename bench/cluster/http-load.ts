@@ -19,6 +19,12 @@ const caskadeApi: Api = (keys) => {
   }
 }
 
+/** For a `siblings` bucket, where a batch would otherwise add a sibling to each key. */
+export const replacingApi: Api = (keys) => {
+  const { read, write } = caskadeApi(keys)
+  return { read, write: [`${write[0]}&replace=true`, write[1]] }
+}
+
 export const webdisApi: Api = () => ({ read: [`GET /GET/${key}`], write: [`PUT /SET/${key}`, value] })
 
 /** A request with placeholders, and the positions at which each request gets its own keys and values. */
