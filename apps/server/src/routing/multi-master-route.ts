@@ -291,7 +291,8 @@ export class MultiMasterRoute {
       const write = this.#conditionalWrite(bucket, operations, quorum)
       return async () => (await this.#writeAtLeader(write)).failed
     }
-    let writes = operations.flatMap((each) => this.#batchWrites(each, bucket, quorum, mode))
+    let writes = this.#batchWrites(first, bucket, quorum, mode)
+    for (let i = 1; i < operations.length; i++) writes.push(...this.#batchWrites(operations[i]!, bucket, quorum, mode))
     // Under `lww`, the last write replaces the others. Those matter only for their events, conditions and contexts.
     if (writes.length > 1 && bucket.replication.resolution.rule === 'lww' && !this.#observer().isOn)
       writes = writes.filter(
@@ -321,8 +322,9 @@ export class MultiMasterRoute {
       const values = restoredValues(copied, this.#partitions.node.records.clock.now())
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
       // value is still needed, only to trigger the keyspace events.
-      const [write] = checkedWrites({ ...original, value: noValue, siblings: undefined }, bucket, quorum)
-      return [{ ...write!, readsFirst: mode === 'replace', restoredRecord: { values, replaces } }]
+      const { type, key, tag, expiresAt, ttlMs, conditions, context } = original
+      const operation = { type, key, value: noValue, tag, expiresAt, ttlMs, conditions, context }
+      return checkedWrites(operation, bucket, quorum, mode === 'replace', { values, replaces })
     }
     if (siblings !== undefined && siblings.length > resolution.siblingsMax)
       requireGate(
@@ -330,8 +332,7 @@ export class MultiMasterRoute {
         gates.recordCopies,
         `copies of keys with more than ${resolution.siblingsMax} siblings`,
       )
-    const [first, ...others] = checkedWrites(original, bucket, quorum)
-    return [{ ...first!, readsFirst: mode !== 'add' }, ...others]
+    return checkedWrites(original, bucket, quorum, mode !== 'add')
   }
 
   /**
@@ -452,13 +453,20 @@ function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | un
 
 /**
  * Validates an operation and returns its writes: a single write, or one per sibling of an exported record, latest last.
- * Throws if the bucket does not support the operation.
+ * Throws if the bucket does not support the operation. `readsFirst` applies to the first write.
  */
-export function checkedWrites(original: Operation, bucket: MultiMasterBucket, quorum: Quorum): QuorumWrite[] {
-  const { context, siblings } = original
-  return (siblings?.toReversed() ?? [original]).map((operation) => {
+export function checkedWrites(
+  original: Operation,
+  bucket: MultiMasterBucket,
+  quorum: Quorum,
+  readsFirst = false,
+  restoredRecord?: RestoredRecord,
+): QuorumWrite[] {
+  const context = original.context?.length ? original.context : undefined
+  const level = levelOf(quorum, bucket)
+  return (original.siblings?.toReversed() ?? [original]).map((operation, index) => {
     checkValueBytes(bucket, operation.value.length)
-    return { operation, context: context?.length ? context : undefined, level: levelOf(quorum, bucket), w: quorum.w }
+    return { operation, context, level, w: quorum.w, readsFirst: readsFirst && index === 0, restoredRecord }
   })
 }
 

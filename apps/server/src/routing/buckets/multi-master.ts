@@ -149,9 +149,9 @@ export class MultiMaster {
     const { value, context, level, w, condition, conditional, replacesAll } = write
     const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
     const restoredRecord = write.restoredRecord && {
-      ...write.restoredRecord,
+      replaces: write.restoredRecord.replaces,
       values: write.restoredRecord.values.map((each) => ({
-        ...each,
+        value: each.value,
         expiresAt: expiryIn(bucket, each.expiresAt, records.clock),
       })),
     }
