@@ -17,11 +17,13 @@ export type {
 } from './multi-master/listing/quorum-scan.js'
 export type { CompareRequest, ScanRequest } from './multi-master/listing/scan-format.js'
 export { decodeContext } from './multi-master/record/context-format.js'
+export { expiresAtMax } from './multi-master/record/record-format.js'
 export {
   canReplaceAll,
   conditionalQuorum,
   majority,
   mayMissWrites,
+  mayReplaceAllWith,
   overlappingQuorum,
   responsesNeeded,
 } from './multi-master/replication/quorum.js'

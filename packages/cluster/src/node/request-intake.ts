@@ -7,7 +7,7 @@ import type { Forwarder } from '../multi-master/replication/forwarder.js'
 import type { ClientRead, GetCoordinator } from '../multi-master/replication/get-coordinator.js'
 import { errorResult } from '../multi-master/replication/key-result.js'
 import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
-import { membersMax } from '../multi-master/replication/quorum.js'
+import { mayReplaceAllWith, membersMax } from '../multi-master/replication/quorum.js'
 import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
 import type {
   ClientRequest,
@@ -156,9 +156,10 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
   const value = put?.value ?? noValue
   if (value.length > recordBytesMax)
     throw new BadRequest(`a value has at most ${recordBytesMax} bytes, not ${value.length}`)
-  if (request.replacesAll && (context || condition || conditional || put?.restoredRecord || level === 'eventual'))
+  const addsValues = !mayReplaceAllWith(put?.restoredRecord)
+  if (request.replacesAll && (context || condition || conditional || addsValues || level === 'eventual'))
     throw new BadRequest(
-      'replacesAll needs a plain write: without a context or condition, and not at the level eventual',
+      'replacesAll needs a plain write: of one value, without a context or condition, and not at the level eventual',
     )
   const ifVersion = condition && ('ifVersion' in condition ? condition.ifVersion : 0)
   return {

@@ -2,6 +2,7 @@ import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluste
 import {
   type ConditionalMint,
   canReplaceAll,
+  expiresAtMax,
   majority,
   mayMissWrites,
   type RestoredRecord,
@@ -78,8 +79,6 @@ export type SuccessResult = Exclude<KeyResult, ErrorResult>
  * peer message, even after merging the siblings that several replicas have accepted independently.
  */
 const valuesBytesMax = 4 << 20
-/** The latest expiry time that a record can hold. */
-const expiresAtMax = 2 ** 48 - 1
 
 /**
  * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and

@@ -1,5 +1,5 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
-import { mayMissWrites, type RestoredRecord } from '@caskade/cluster/internal'
+import { mayMissWrites, mayReplaceAllWith, type RestoredRecord } from '@caskade/cluster/internal'
 import { sameSlices } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { Partitions } from '../partitions.js'
@@ -166,7 +166,7 @@ export class QuorumRun extends OrderedRun {
     // events on, it always reads, because the events `new` and `del` depend on the previous record.
     const ignoresRecord = access === 'overwrite' && !this.#needsSiblings(bucket)
     if (access === 'overwrite' && !this.#observer.isOn) {
-      const isUsual = isDefaultQuorum(write?.level, write?.w) && write?.restoredRecord === undefined
+      const isUsual = isDefaultQuorum(write?.level, write?.w) && mayReplaceAllWith(write?.restoredRecord)
       if (ignoresRecord || (isUsual && this.#partitions.multiMaster.canReplaceAll(bucket))) return
     }
     // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.

@@ -462,6 +462,8 @@ export class Minter {
         local.applyRepair(partition, key, reported, bucket) === replyStatus.ok &&
         local.readOwned(partition, key) === replyStatus.ok
       )
+    // A restored record would replace the whole local one.
+    if (request.write.restoredRecord !== undefined && countSharedSiblings(record, stored) === 0) return false
     // With its request id, the write would count as a retry of the first attempt.
     const write = { ...request.write, context: contextOf(key, reported), requestHigh: 0, requestLow: 0 }
     return this.#mintAgain(request, write, now)

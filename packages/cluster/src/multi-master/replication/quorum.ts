@@ -5,6 +5,7 @@
  * partition moves, there are two replica sets, and a quorum must be reached in each.
  */
 
+import type { RestoredRecord } from '../../port/client-request.js'
 import { gates, protocolOf } from '../../port/protocol.js'
 import { areSmall, type Bucket, type Quorums, type Topology } from '../../port/topology.js'
 
@@ -76,6 +77,10 @@ export const mayMissWrites = (bucket: Bucket): boolean => overlappingQuorum(buck
  */
 export const canReplaceAll = (topology: Pick<Topology, 'protocol'>, bucket: Bucket): boolean =>
   protocolOf(topology) >= gates.packedRequests.protocol && overlappingQuorum(bucket) <= bucket.w
+
+/** Whether `replacesAll` may be combined with this restored record. Replicas report any record with several siblings. */
+export const mayReplaceAllWith = (restored: RestoredRecord | undefined): boolean =>
+  restored === undefined || (restored.replaces && restored.values.length === 1)
 
 /**
  * Whether every read quorum of `r` replicas includes one of the `holders`, because fewer than `r` replicas in each set

@@ -7,6 +7,9 @@ import { canReplaceAll } from './quorum.js'
 
 const inSiblings = { bucket: 's' }
 const replacing = { ...inSiblings, replacesAll: true }
+const restored = (replaces: boolean, ...values: string[]) => ({
+  restoredRecord: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
+})
 
 describe.each([true, false])('with packsRequests %s', (packsRequests) => {
   /** Member 1 has missed the acknowledged value `old`, and gets no hint. */
@@ -106,6 +109,27 @@ describe.each([true, false])('with packsRequests %s', (packsRequests) => {
     expect(values).not.toContain('old')
   })
 
+  test('a restored value replaces a sibling that the minter has missed', () => {
+    const cluster = clusterWithMissedWrite()
+    succeeded(cluster.put(3, 'k', '', { ...replacing, ...restored(true, 'new') }))
+    cluster.isolate(1)
+    expect(valuesOf(cluster.get(2, 'k', inSiblings))).toEqual(['new'])
+  })
+
+  test('a restored value is not minted again above a write that has replaced it', () => {
+    const cluster = clusterWithMissedWrite()
+    const id = cluster.request(1, {
+      type: 'put',
+      key: text('k'),
+      value: text(''),
+      ...replacing,
+      ...restored(true, 'new'),
+    })
+    overwriteAt(cluster, 1, cluster.stored(1, 'k', 1)!)
+    expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+    expect(valuesOf(cluster.get(1, 'k', inSiblings))).toEqual(['later', 'old'])
+  })
+
   test('of many writes in flight, only the first and the last are minted again', () => {
     const cluster = clusterWithMissedWrite()
     const ids = ['a', 'b', 'c', 'd'].map((value) => start(cluster, value))
@@ -126,7 +150,8 @@ test.each([
   { context: contextOf(keyOf('k'), recordOf('A1 | A1=x@1')) },
   { condition: { ifAbsent: true } },
   { conditional: { stampMs: 1, stampLogical: 0 } },
-  { restoredRecord: { values: [{ value: text('x'), expiresAt: 0 }], replaces: true } },
+  restored(true, 'x', 'y'),
+  restored(false, 'x'),
   { level: 'eventual' },
 ])('replacesAll is refused with %o', (more) => {
   expect(new SmallCluster().put(1, 'k', 'v', { ...replacing, ...more })).toMatchObject({
