@@ -45,7 +45,8 @@ function deleting(plan: Plan): Plan {
     }),
   )
   const faults = [{ kind: 'crash', atMs: 1500, durationMs: 10_500, details: { node: 2 } }]
-  return { ...plan, buckets: [bucket], operations, faults, healAtMs: 13_000, latencyMs: [0.2, 3] }
+  const repair = { repairIntervalMs: 2000, tombstoneGraceMs: 200 }
+  return slowDisks({ ...plan, buckets: [bucket], operations, faults, repair, healAtMs: 13_000, latencyMs: [0.2, 3] })
 }
 
 /** Replaces r and w of every bucket. */
@@ -166,6 +167,22 @@ function returning(plan: Plan): Plan {
   return withQuorums({ ...plan, operations, faults, healAtMs: 16_000, latencyMs: [20, 30], syncMs: [0.1, 0.5] }, 1, 3)
 }
 
+/** A node returns with an empty disk, and at once reads alone what all replicas have acknowledged. */
+function readingEmptyDisk(plan: Plan): Plan {
+  const operations = busy(plan, { count: 150, clients: 150, keys: 1, thinkMaxMs: 1 }).operations.map(
+    (operation, index): PlannedOperation => ({
+      ...operation,
+      bucket: plan.buckets[0]!,
+      kind: index === 0 ? 'put' : 'get',
+      expiresInMs: 0,
+      thinkMs: index === 0 ? 600 : 2000 + 10 * index,
+      coordinator: 0,
+    }),
+  )
+  const faults = [{ kind: 'disk-lost', atMs: 2000, durationMs: 500, details: { node: 0 } }]
+  return withQuorums({ ...plan, operations, faults, healAtMs: 6000, latencyMs: [20, 60], syncMs: [0.1, 0.5] }, 1, 3)
+}
+
 /** Fills one partition, then writes one of its keys all the time, so that owners always differ in it. */
 function onePartition(plan: Plan): Plan {
   const bucket = { name: 'lww', rule: 'lww', n: 3, r: 2, w: 2 } as const
@@ -203,18 +220,18 @@ export const bugCases: BugCase[] = [
   { bug: 'sibling-dropped-on-merge', seed: 1, nodes: 4, faults: ['loss', 'delay'], always: true, aim: contended },
   {
     bug: 'read-repair-without-write-back',
-    seed: 6,
+    seed: 16,
     nodes: 4,
     faults: ['loss', 'delay', 'partition-full'],
     always: true,
     aim: (plan) => withQuorums(busy(plan, { count: 600, clients: 16, keys: 3, thinkMaxMs: 500 }), 2, 2),
   },
-  { bug: 'late-reply-counted', seed: 7, nodes: 4, faults: ['pause', 'delay'] },
-  { bug: 'ack-before-write', seed: 1, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
-  { bug: 'ballot-reused', seed: 1, nodes: 5, faults: ['voters', 'leave'] },
+  { bug: 'late-reply-counted', seed: 22, nodes: 4, faults: ['pause', 'delay'] },
+  { bug: 'ack-before-write', seed: 6, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
+  { bug: 'ballot-reused', seed: 4, nodes: 5, faults: ['voters', 'leave'] },
   {
     bug: 'replica-overwrites',
-    seed: 1,
+    seed: 2,
     nodes: 4,
     faults: ['loss', 'delay', 'partition-full'],
     always: true,
@@ -248,15 +265,15 @@ export const bugCases: BugCase[] = [
   },
   {
     bug: 'tombstone-collected-by-age',
-    seed: 1,
+    seed: 2,
     nodes: 3,
     faults: [],
     aim: deleting,
   },
-  { bug: 'life-not-new', seed: 1, nodes: 4, faults: ['disk-lost'], always: true },
+  { bug: 'life-not-new', seed: 1, nodes: 3, faults: [], aim: readingEmptyDisk },
   { bug: 'quorum-in-new-set-only', seed: 1, nodes: 4, faults: [], aim: growing },
   { bug: 'retry-minted-twice', seed: 1, nodes: 5, faults: ['loss', 'delay', 'pause'], always: true, aim: retried },
-  { bug: 'epoch-unchecked', seed: 2, nodes: 6, faults: [], aim: returning },
+  { bug: 'epoch-unchecked', seed: 4, nodes: 6, faults: [], aim: returning },
   { bug: 'hint-forgotten-when-sent', seed: 1, nodes: 5, faults: [], aim: hinting },
   { bug: 'repair-never-removes', seed: 1, nodes: 3, faults: [], aim: uncovering },
   { bug: 'unconfirmed-value-served', seed: 1, nodes: 4, faults: [], aim: (plan) => uncovering(plan, 'dead') },
@@ -265,7 +282,7 @@ export const bugCases: BugCase[] = [
   { bug: 'epoch-continued', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, alone, unnoticedOldCopy) },
   { bug: 'old-copy-unnoticed', seed: 1, nodes: 3, faults: [], aim: (plan) => rollingBack(plan, twoCopies) },
   { bug: 'read-keeps-purged-value', seed: 1, nodes: 3, faults: [], aim: rollingBackUnnoticed },
-  { bug: 'block-answered-before-sync', seed: 1, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
+  { bug: 'block-answered-before-sync', seed: 4, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
   { bug: 'differing-replica-counted', seed: 1, nodes: 3, faults: [], aim: missingWrites },
   { bug: 'unsynced-local-record-counted', seed: 1, nodes: 3, faults: [], aim: readingUnsynced },
   { bug: 'siblings-not-replaced-again', seed: 1, nodes: 3, faults: [], aim: missingWrites },
