@@ -71,6 +71,6 @@ export const multiMasterBugs = {
     'request.laterRecord !== undefined &&',
     '!request.write.replacesAll && request.laterRecord &&',
   ),
-  'differing-leaf-trusted': local('tree.leafHash(key, 0) === leaf.high && tree.leafHash(key, 1) === leaf.low', 'true'),
+  'differing-leaf-trusted': local('leaves[at] === leaf.high && leaves[at + 1] === leaf.low', 'true'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

@@ -45,9 +45,9 @@ export class HashTree {
     this.xor(key, hash[0]!, hash[1]!)
   }
 
-  /** Returns one half of the hash of the key's leaf, as a signed integer. */
-  leafHash(key: Uint8Array, half: 0 | 1): number {
-    return this.#hashes[2 * (levelOffsets[treeLevels]! + leafOfKey(key)) + half]! | 0
+  /** A view of the leaves' hashes, each as two signed halves. */
+  get leaves(): Int32Array {
+    return new Int32Array(this.#hashes.buffer, 8 * levelOffsets[treeLevels]!)
   }
 
   /** XORs a hash into the key's leaf and the nodes above it. */

@@ -40,6 +40,8 @@ export class PartitionTrees implements RecordObserver, LeafSource {
   readonly #pageSize: number
   #routes: RoutingTable
   readonly #trees: (PartitionTree | undefined)[] = []
+  /** The leaves of ready trees, by `n` and partition. Finding them in `#trees` would take several cache misses. */
+  readonly #leaves: ((Int32Array | undefined)[] | undefined)[] = []
   readonly #building = new Set<number>()
   #isSorting = false
   /** A partition without a tree, for which a request could have used one. */
@@ -85,19 +87,29 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     if (after !== undefined) this.#toggleRecord(tree, key, after, 1)
   }
 
-  /** Returns the tree that holds the key's record, if it is ready. Missing trees are built one after the other. */
-  treeOf(partition: number, key: Uint8Array): HashTree | undefined {
+  /** Returns the leaves of the tree that holds the key's record, if it is ready. Missing trees are built one at a time. */
+  leavesOf(partition: number, key: Uint8Array): Int32Array | undefined {
+    const n = this.#routes.bucketByNumber(bucketOfKey(key))?.n
+    return n === undefined ? undefined : (this.#leaves[n]?.[partition] ?? this.#findLeaves(partition, n))
+  }
+
+  #findLeaves(partition: number, n: number): Int32Array | undefined {
+    const { partitions } = this.#routes.topology
     const tree = this.#trees[partition]
-    if (tree === undefined && partition < this.#routes.topology.partitions && !this.unreadable.has(partition))
-      this.#wanted = partition
-    const bucket = tree?.isReady ? this.#routes.bucketByNumber(bucketOfKey(key)) : undefined
-    return bucket && tree!.of(bucket.n)
+    if (tree === undefined && partition < partitions && !this.unreadable.has(partition)) this.#wanted = partition
+    if (tree?.isReady !== true) return undefined
+    this.#leaves[n] ??= new Array(partitions).fill(undefined)
+    this.#leaves[n][partition] = tree.of(n).leaves
+    return this.#leaves[n][partition]
   }
 
   /** Like `changed`, for a caller that has not read the old record, but knows how the leaf changes. */
   changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void {
-    this.#trees[partition]!.collectable.add(key, after)
-    this.treeOf(partition, key)!.xor(key, leaf.high ^ leaf.nextHigh, leaf.low ^ leaf.nextLow)
+    const tree = this.#trees[partition]!
+    tree.collectable.add(key, after)
+    tree
+      .of(this.#routes.bucketByNumber(bucketOfKey(key))!.n)
+      .xor(key, leaf.high ^ leaf.nextHigh, leaf.low ^ leaf.nextLow)
   }
 
   damaged(partition: number): void {
@@ -115,6 +127,7 @@ export class PartitionTrees implements RecordObserver, LeafSource {
   /** Drops the partition's tree, which is rebuilt on its next use. */
   discard(partition: number): void {
     this.#trees[partition] = undefined
+    for (const leaves of this.#leaves) if (leaves !== undefined) leaves[partition] = undefined
     this.#building.delete(partition)
     this.unreadable.delete(partition)
   }
@@ -124,7 +137,7 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketByNumber(number)?.n !== n)
     this.#routes = routes
     if (!changed) return
-    this.#trees.length = 0
+    this.#trees.length = this.#leaves.length = 0
     this.#building.clear()
   }
 

@@ -108,6 +108,27 @@ test('a blind write that fails leaves the tree as it was', () => {
   expectExactTrees(cluster)
 })
 
+test.each([
+  ['rebuilt', (cluster: SmallCluster) => cluster.nodes[2]!.repair.trees.rebuild(0)],
+  [
+    'dropped for a new bucket',
+    (cluster: SmallCluster) => {
+      const { epoch, buckets } = cluster.topology
+      cluster.adopt(
+        { ...cluster.topology, epoch: epoch + 1, buckets: [...buckets, { ...defaultBucket, name: 'c', number: 2 }] },
+        [2],
+      )
+    },
+  ],
+])('the leaves of a tree that was %s are not trusted', (_, replaceTree) => {
+  const { cluster } = started()
+  cluster.stores[2]!.remove(0, storedKey(0, text('k')))
+  replaceTree(cluster)
+  cluster.isolate(3)
+  expect(valuesOf(cluster.get(1, 'k'))).toEqual(['c'])
+  expect(cluster.stored(2, 'k')).toEqual(cluster.stored(1, 'k'))
+})
+
 test('a replica that is refetching the partition does not trust its tree', () => {
   const { cluster } = started()
   for (const member of [2, 3]) cluster.nodes[member]!.local.watermarks.incomplete.add(0)

@@ -35,12 +35,8 @@ export interface RecordObserver {
 
 /** The hash trees, as far as they can stand in for a lookup (docs/cluster/multi-master.md#the-packed-path). */
 export interface LeafSource {
-  treeOf(partition: number, key: Uint8Array): Leaves | undefined
+  leavesOf(partition: number, key: Uint8Array): Int32Array | undefined
   changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void
-}
-
-interface Leaves {
-  leafHash(key: Uint8Array, half: 0 | 1): number
 }
 
 /**
@@ -122,31 +118,32 @@ export class LocalReplica {
 
   /** Returns the hash of the key's leaf, if it is known. It covers the key's record, among others. */
   leafOf(partition: number, key: Uint8Array): LeafHashes | undefined {
-    const tree = this.#treeOf(partition, key)
-    if (tree === undefined) return undefined
-    const high = tree.leafHash(key, 0)
-    const low = tree.leafHash(key, 1)
+    const leaves = this.#leavesOf(partition, key)
+    if (leaves === undefined) return undefined
+    const high = leaves[2 * leafOfKey(key)]!
+    const low = leaves[2 * leafOfKey(key) + 1]!
     return { high, low, nextHigh: high, nextLow: low }
   }
 
   /** Completes the result of `leafOf` after a write to the key. */
   leafAfterWrite(partition: number, key: Uint8Array, leaf: LeafHashes): LeafHashes | undefined {
-    const tree = this.#treeOf(partition, key)
-    if (tree === undefined) return undefined
-    leaf.nextHigh = tree.leafHash(key, 0)
-    leaf.nextLow = tree.leafHash(key, 1)
+    const leaves = this.#leavesOf(partition, key)
+    if (leaves === undefined) return undefined
+    leaf.nextHigh = leaves[2 * leafOfKey(key)]!
+    leaf.nextLow = leaves[2 * leafOfKey(key) + 1]!
     return leaf
   }
 
   /** Whether the key's leaf has the sender's hash, so that this node has the record that the sender had. */
   hasLeaf({ partition, key, leaf }: EntryKey): boolean {
-    const tree = leaf && this.#treeOf(partition, key)
-    return tree !== undefined && tree.leafHash(key, 0) === leaf!.high && tree.leafHash(key, 1) === leaf!.low
+    const leaves = leaf && this.#leavesOf(partition, key)
+    const at = 2 * leafOfKey(key)
+    return leaves !== undefined && leaves[at] === leaf!.high && leaves[at + 1] === leaf!.low
   }
 
-  #treeOf(partition: number, key: Uint8Array): Leaves | undefined {
+  #leavesOf(partition: number, key: Uint8Array): Int32Array | undefined {
     const { incomplete } = this.watermarks
-    return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.treeOf(partition, key)
+    return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.leavesOf(partition, key)
   }
 
   /** Stores a record without reading the old one. `hasLeaf` must be true: the record was then minted from the old one. */

@@ -69,6 +69,7 @@ export class RoutingTable {
    * then by partition.
    */
   readonly #alteredRoutes: (Route | undefined)[][] = []
+  readonly #lists = new Map<string, readonly number[]>()
 
   constructor(topology: Topology) {
     this.topology = topology
@@ -107,9 +108,26 @@ export class RoutingTable {
   }
 
   route(partition: number, n: number): Route {
-    this.#routes[n] ??= []
-    this.#routes[n][partition] ??= routeOf(this.topology, partition, n)
+    this.#routes[n] ??= new Array(this.topology.partitions).fill(undefined)
+    this.#routes[n][partition] ??= this.#withSharedLists(routeOf(this.topology, partition, n))
     return this.#routes[n][partition]
+  }
+
+  /** Makes routes share their equal lists, so that those stay in the CPU cache. */
+  #withSharedLists(route: Route): Route {
+    const shared = (list: readonly number[]): readonly number[] => {
+      const name = list.join()
+      if (!this.#lists.has(name)) this.#lists.set(name, list)
+      return this.#lists.get(name)!
+    }
+    return {
+      ...route,
+      members: shared(route.members),
+      readSets: shared(route.readSets),
+      writeSets: shared(route.writeSets),
+      retainedSets: shared(route.retainedSets),
+      minters: shared(route.minters),
+    }
   }
 
   /**
