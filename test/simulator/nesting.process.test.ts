@@ -7,7 +7,8 @@ import { type RunResult, simulationRun } from './simulation-run.js'
 
 const timeout = 600_000
 const run = (seed: number): Promise<RunResult> => simulationRun(nestingPlan(seed), { cluster: caskadeCluster })
-const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
+/** Seed 17 refuses no change for its keys. */
+const seeds = Array.from({ length: 21 }, (_, i) => i + 1).filter((seed) => seed !== 17)
 
 test.for(ciCases(seeds, 2))('no change of nested buckets hides a key: seed %i', { timeout }, async (seed) => {
   const { violations, counts } = await run(seed)
@@ -16,12 +17,22 @@ test.for(ciCases(seeds, 2))('no change of nested buckets hides a key: seed %i', 
 })
 
 const bugs = [
-  { title: 'no key is sought after the fence', file: 'buckets/bucket-changes.js', text: 'await change.check(false)' },
-  { title: 'a strong bucket takes writes in a change', file: 'key-view.js', text: " || bucket.state !== 'active'" },
+  {
+    title: 'no key is sought after the fence',
+    file: 'buckets/bucket-changes.js',
+    text: 'await change.check(false)',
+    seed: 4,
+  },
+  {
+    title: 'a strong bucket takes writes in a change',
+    file: 'key-view.js',
+    text: " || bucket.state !== 'active'",
+    seed: 124,
+  },
 ]
 
 test.for(ciCases(bugs, 0))('the checks notice that $title', { timeout }, async (bug) => {
   // Every fourth seed has no faults, and so the most changes.
-  const search = { seeds: seeds.map((seed) => 4 * seed), plan: 'nestingPlan', violation: 'has found the' }
+  const search = { seeds: seeds.map((_, i) => bug.seed + 4 * i), plan: 'nestingPlan', violation: 'has found the' }
   expect((await run(await seedWithBug({ ...bug, instead: '' }, search))).violations).toEqual([])
 })
