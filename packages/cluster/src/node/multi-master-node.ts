@@ -217,7 +217,7 @@ export class MultiMasterNode {
 
   /** Delays the reads and forwarded writes of other nodes while this node's disk may still turn out to be an old copy. */
   holdRequestsWhile(isCheckingDisk: (now: Now) => boolean): void {
-    this.#frames.isCheckingDisk = isCheckingDisk
+    this.#frames.isCheckingDisk = this.replica.isCheckingDisk = isCheckingDisk
   }
 
   readonly send: SendCold = (to, type, body, canWait) => {

@@ -1,4 +1,5 @@
 import { sameSlices } from '@caskade/engine'
+import { descends } from '../causality/version-vector.js'
 import {
   decodeRecord,
   encodeRecord,
@@ -13,7 +14,7 @@ import {
   siblingsAt,
   tombstoneFlag,
 } from './record-format.js'
-import { compareDots, compareWinners, type Sibling, sameRequest } from './record-state.js'
+import { compareDots, compareWinners, type RecordState, type Sibling, sameRequest } from './record-state.js'
 
 /**
  * Returns the siblings that are neither deleted nor expired, the latest first. If there are none, the key counts as
@@ -99,10 +100,19 @@ export const headBytesOf = (record: Uint8Array): number =>
 export const hasHead = (record: Uint8Array, head: Uint8Array): boolean =>
   headBytesOf(record) === head.length && sameSlices(record, 0, head.length, head, 0, head.length)
 
-/** Returns the number of siblings that both records have. */
-export function countSharedSiblings(a: Uint8Array, b: Uint8Array): number {
-  const others = decodeRecord(b).siblings
-  return decodeRecord(a).siblings.filter((each) => others.some((other) => compareDots(each, other) === 0)).length
+const hasDot = ({ siblings }: RecordState, dot: Sibling): boolean =>
+  siblings.some((each) => compareDots(each, dot) === 0)
+
+/** Whether the record has all siblings of the other one. */
+export function hasSiblingsOf(record: Uint8Array, other: Uint8Array): boolean {
+  const state = decodeRecord(record)
+  return decodeRecord(other).siblings.every((each) => hasDot(state, each))
+}
+
+/** Whether the record has seen and replaced all siblings of the other one. */
+export function supersedes(record: Uint8Array, other: Uint8Array): boolean {
+  const [state, replaced] = [decodeRecord(record), decodeRecord(other)]
+  return descends(state.history, replaced.history) && !replaced.siblings.some((each) => hasDot(state, each))
 }
 
 /**

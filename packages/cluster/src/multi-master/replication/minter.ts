@@ -13,7 +13,7 @@ import {
 } from '../../wire/replication-messages.js'
 import { stampMsMax } from '../causality/hybrid-clock.js'
 import { contextOf } from '../record/context-format.js'
-import { countSharedSiblings, withoutLargeValue } from '../record/read-record.js'
+import { hasSiblingsOf, supersedes, withoutLargeValue } from '../record/read-record.js'
 import { siblingCountOf } from '../record/record-format.js'
 import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
@@ -417,6 +417,7 @@ export class Minter {
   #remint(request: MintedWrite, now: Now): void {
     const { write } = request
     request.isPacked = false
+    if (write.replacesAll && this.#leavesToLaterWrite(request, now)) return
     // Do not reissue a write that a leader has ordered, or a deletion of one version. Its condition was not checked
     // against the competing value, which the reissued write would remove.
     const isConditional = write.conditional !== undefined || (write.tombstone && write.ifVersion >= 0)
@@ -444,26 +445,38 @@ export class Minter {
   }
 
   /**
-   * Makes the local record replace the siblings that the replicas have reported, and no others. A write that has
-   * replaced the first attempt may depend on its value, and so must not be replaced in turn.
+   * Handles a write with `replacesAll` that a later one has replaced here, because a second mint would bring its value
+   * back. The later write usually replaces the reported siblings too, so the replicas are asked again shortly.
    */
+  #leavesToLaterWrite(request: MintedWrite, now: Now): boolean {
+    const { local, self } = this.#deps
+    const { partition, key, bucket, record, route } = request
+    const reported = request.laterRecord!
+    if (!hasSiblingsOf(reported, record) || local.read(partition, key) !== replyStatus.ok) return false
+    if (hasSiblingsOf(local.record!, record) || supersedes(local.record!, reported)) return false
+    // On a hot key, each write may be replaced before its replicas answer. Then the next one must find the siblings here.
+    local.applyRepair(partition, key, reported, bucket)
+    request.laterRecord = undefined
+    request.acks &= bitOf(route, self)
+    this.table.wakeAt(request, now.monotonicMs + retryMs)
+    return true
+  }
+
+  /** Makes the local record replace the siblings that the replicas have reported, and no others. */
   #replaceSiblings(request: MintedWrite, now: Now): boolean {
     const { local } = this.#deps
     const { partition, key, bucket, record } = request
     const reported = request.laterRecord!
     if (local.readOwned(partition, key) !== replyStatus.ok) return false
-    const stored = local.record!
-    // Another write to a hot key has often replaced them already.
-    if (local.merge(stored, reported, bucket) === stored && countSharedSiblings(stored, reported) === 0) return true
-    // A single later write has replaced all, but perhaps at only one replica. It is replicated instead.
-    if (countSharedSiblings(record, reported) < siblingCountOf(record))
+    if (supersedes(local.record!, reported)) return true
+    // A write that has replaced the first attempt may depend on its value, and must stay. If it has replaced all, but
+    // perhaps at only one replica, it is replicated instead.
+    if (!hasSiblingsOf(reported, record))
       return (
         siblingCountOf(reported) === 1 &&
         local.applyRepair(partition, key, reported, bucket) === replyStatus.ok &&
         local.readOwned(partition, key) === replyStatus.ok
       )
-    // A restored record would replace the whole local one.
-    if (request.write.restoredRecord !== undefined && countSharedSiblings(record, stored) === 0) return false
     // With its request id, the write would count as a retry of the first attempt.
     const write = { ...request.write, context: contextOf(key, reported), requestHigh: 0, requestLow: 0 }
     return this.#mintAgain(request, write, now)

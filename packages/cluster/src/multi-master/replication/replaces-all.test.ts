@@ -99,14 +99,35 @@ describe.each([true, false])('with packsRequests %s', (packsRequests) => {
     expect(valuesOf(cluster.get(1, 'k', inSiblings))).toEqual(['later', 'old'])
   })
 
-  test('the second mint keeps a write that has replaced the first attempt at the minter', () => {
+  test('a value that another write has replaced at the minter does not come back', () => {
     const cluster = clusterWithMissedWrite()
     const id = start(cluster, 'new')
     overwriteAt(cluster, 1, cluster.stored(1, 'k', 1)!)
+    expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
+    expect(valuesOf(cluster.get(1, 'k', inSiblings))).toEqual(['later', 'old'])
+  })
+
+  test('a key that is written in every turn loses the sibling, and no write fails', () => {
+    const cluster = clusterWithMissedWrite()
+    const ids = Array.from({ length: 50 }, (_, i) => {
+      cluster.run(1)
+      return start(cluster, `v${i}`)
+    })
+    expect(cluster.results.get(ids[0]!)?.status).toBe('ok')
+    for (const id of ids) succeeded(cluster.resultOf(id))
+    expect(valuesOf(cluster.get(2, 'k', inSiblings))).toEqual(['v49'])
+  })
+
+  test('a replica whose disk may be an old copy does not confirm that no sibling is left', () => {
+    const cluster = new SmallCluster({ config: { packsRequests } })
+    let isChecking = true
+    for (const member of [2, 3]) cluster.nodes[member]!.holdRequestsWhile(() => isChecking)
+    const id = start(cluster, 'new')
+    succeeded(cluster.put(1, 'other', 'v', inSiblings))
+    cluster.run(100)
+    expect(cluster.results.has(id)).toBe(false)
+    isChecking = false
     succeeded(cluster.resultOf(id))
-    const values = valuesOf(cluster.get(2, 'k', inSiblings))
-    expect(values).toContain('later')
-    expect(values).not.toContain('old')
   })
 
   test('a restored value replaces a sibling that the minter has missed', () => {
@@ -130,11 +151,11 @@ describe.each([true, false])('with packsRequests %s', (packsRequests) => {
     expect(valuesOf(cluster.get(1, 'k', inSiblings))).toEqual(['later', 'old'])
   })
 
-  test('of many writes in flight, only the first and the last are minted again', () => {
+  test('of many writes in flight, only the last is minted again', () => {
     const cluster = clusterWithMissedWrite()
     const ids = ['a', 'b', 'c', 'd'].map((value) => start(cluster, value))
     for (const id of ids) succeeded(cluster.resultOf(id))
-    expect(valuesOf(cluster.get(2, 'k', inSiblings))).toEqual(['d', 'a'])
+    expect(valuesOf(cluster.get(2, 'k', inSiblings))).toEqual(['d'])
   })
 
   test('a smaller w does not shorten the wait for replicas that may have a sibling', () => {

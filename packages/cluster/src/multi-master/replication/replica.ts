@@ -20,6 +20,8 @@ import { bucketOfKey } from './stored-key.js'
  * are rejected.
  */
 export class Replica {
+  /** Whether this node's disk may still turn out to be an old copy. */
+  isCheckingDisk = (_now: Now): boolean => false
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
@@ -67,6 +69,8 @@ export class Replica {
     if (status !== replyStatus.ok) return status
     // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
     if (message.requester === requesterKind.minter && loads.isOverloaded) return replyStatus.overloaded
+    // The acknowledgement would also say that no other sibling exists, which an old copy cannot know.
+    if (replicated.replacesAll && this.isCheckingDisk(now)) return replyStatus.overloaded
     const isBlind = local.hasLeaf(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
     const mayWait = replicated.hintFor === 0 && (!isBlind || loads.isThrottling)
     if (mayWait && loads.mustWaitToWrite(message.partition, message.key)) return undefined
