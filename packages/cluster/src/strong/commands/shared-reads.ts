@@ -12,13 +12,16 @@ export interface ReadSharing {
   onShared?(command: EncodedCommand, reply: EncodedCommand, count: number): void
 }
 
+/** Stands for the waiting reads of every group that has none, so that an ordinary read touches no map of its own. */
+const noneJoined = new Map<number, Command[]>()
+
 /** A read that is forwarded as usual, and the identical reads that wait for a reply instead of being sent. */
 class Group {
   forwarded: Command | undefined
   /** The result of `ReadSharing.accepts` for the forwarded read, once it was needed. */
   isAccepted: boolean | undefined
   /** The waiting reads of each client, oldest first. No list is empty. */
-  readonly joined = new Map<number, Command[]>()
+  joined = noneJoined
 
   begin(read: Command | undefined): void {
     this.forwarded = read
@@ -44,8 +47,8 @@ export class SharedReads {
   readonly #queue: (read: Command) => void
   /** The group of each partition. The objects are reused. */
   readonly #groups: Group[] = []
-  /** The groups in which reads may be waiting. */
-  readonly #joinedGroups = new Set<Group>()
+  /** Number of groups in which reads may be waiting. */
+  #joinedCount = 0
   /**
    * The number of unanswered commands, by a hash of their client and partition. A collision only prevents sharing, and
    * a `Map` would slow down every command.
@@ -58,7 +61,11 @@ export class SharedReads {
 
   /** The reads that wait for the reply of another one. */
   get waiting(): Command[] {
-    return [...this.#joinedGroups].flatMap(({ joined }) => [...joined.values()].flat())
+    return this.#joinedGroups.flatMap(({ joined }) => [...joined.values()].flat())
+  }
+
+  get #joinedGroups(): Group[] {
+    return this.#joinedCount === 0 ? [] : this.#groups.filter(({ joined }) => joined !== noneJoined)
   }
 
   /** Counts a new command, which `end` must later be called for. */
@@ -85,9 +92,10 @@ export class SharedReads {
     }
     const reads = joined.get(command.client)
     if (reads !== undefined) reads.push(command)
+    else if (joined !== noneJoined) joined.set(command.client, [command])
     else {
-      joined.set(command.client, [command])
-      this.#joinedGroups.add(group)
+      group.joined = new Map([[command.client, [command]]])
+      this.#joinedCount++
     }
     return true
   }
@@ -144,7 +152,7 @@ export class SharedReads {
 
   /** Removes and returns the waiting reads whose deadlines have passed. */
   takeExpired(nowMs: number): Command[] {
-    return [...this.#joinedGroups].flatMap((group) => this.#take(group, ({ deadlineMs }) => deadlineMs <= nowMs))
+    return this.#joinedGroups.flatMap((group) => this.#take(group, ({ deadlineMs }) => deadlineMs <= nowMs))
   }
 
   #take({ joined }: Group, isTaken: (read: Command) => boolean): Command[] {
@@ -168,9 +176,12 @@ export class SharedReads {
 
   #release(group: Group): void {
     group.begin(undefined)
-    if (this.#joinedGroups.size === 0 || !this.#joinedGroups.delete(group)) return
+    if (group.joined === noneJoined) return
+    const reads = this.#take(group, () => true)
+    group.joined = noneJoined
+    this.#joinedCount--
     // In submission order, each read is appended to the queue instead of being inserted into it.
-    for (const read of this.#take(group, () => true).sort((a, b) => a.id - b.id)) this.#queue(read)
+    for (const read of reads.sort((a, b) => a.id - b.id)) this.#queue(read)
   }
 
   #releaseClient({ joined }: Group, client: number): void {
