@@ -37,9 +37,9 @@ export const measured = {
    * 1, 16 and 64.
    * Written by `npm run -s bench -- cluster --buckets --save`.
    */
-  bucketPipeline1Times: 2.29,
-  bucketPipeline16Times: 3.38,
-  bucketPipeline64Times: 4.23,
+  bucketPipeline1Times: 1.47,
+  bucketPipeline16Times: 1.96,
+  bucketPipeline64Times: 2.02,
   /**
    * CPU time per operation when clients send requests to any of three nodes, relative to sending them to the leaders.
    * Written by `npm run -s bench -- cluster --save`.
