@@ -51,10 +51,10 @@ export const measured = {
    * CPU time per key over HTTP, relative to the Redis port. Single keys are compared with unpipelined commands, and
    * batches of 100 with pipelines of 16. Written by `npm run -s bench -- http --save`.
    */
-  httpSingleTimes: 1.52,
-  httpBatchTimes: 1.07,
-  bucketHttpSingleTimes: 1.45,
-  bucketHttpBatchTimes: 0.96,
+  httpSingleTimes: 1.53,
+  httpBatchTimes: 1.04,
+  bucketHttpSingleTimes: 1.26,
+  bucketHttpBatchTimes: 0.87,
   /**
    * CPU time per record to back up, restore or copy a multi-master bucket.
    * Written by `npm run -s bench -- bulk --multi-master --keys 10000000 --save`.
@@ -69,5 +69,4 @@ export const measured = {
    * key of the same kind of bucket. Estimated from runs on five nodes, and not written by a benchmark.
    */
   hotKeyTimes: 0.4,
-  bucketHotKeyTimes: 1.3,
 }

@@ -157,15 +157,16 @@ test.for([false, true])('each further node makes forwarded batches more expensiv
   for (const nodes of [30, 60, 120]) expect(us(2 * nodes)).toBeGreaterThan(us(nodes) + 1)
 })
 
-test.each([
-  ['strong', measured.hotKeyTimes],
-  ['multi-master', measured.bucketHotKeyTimes],
-] as const)('the leader of a hot key has 1 − p + N p k times the uniform load: %s', (kind, k) => {
-  const loadOf = (hottestShare: number, takeover?: number) =>
-    busiestLoadOf({ ...small, kind, hottestShare }, 10, 6, takeover)
-  for (const p of [0, 0.042, 0.3, 1]) expect(loadOf(p)).toBeCloseTo(1 - p + 60 * p * k)
-  expect(loadOf(0.1, 1.2)).toBeCloseTo(0.9 * 1.2 + 6 * k)
-})
+test.each(['strong', 'multi-master'] as const)(
+  'the leader of a hot key has 1 − p + N p k times the uniform load: %s',
+  (kind) => {
+    const k = measured.hotKeyTimes
+    const loadOf = (hottestShare: number, takeover?: number) =>
+      busiestLoadOf({ ...small, kind, hottestShare }, 10, 6, takeover)
+    for (const p of [0, 0.042, 0.3, 1]) expect(loadOf(p)).toBeCloseTo(1 - p + 60 * p * k)
+    expect(loadOf(0.1, 1.2)).toBeCloseTo(0.9 * 1.2 + 6 * k)
+  },
+)
 
 test('a hot key never lowers the estimate, and its own rate does not depend on the replicas', () => {
   expect(busiestLoadOf({ ...small, replicas: 1, hottestShare: 0.5 }, 1, 1)).toBe(1)

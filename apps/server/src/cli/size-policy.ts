@@ -243,8 +243,7 @@ export const cpuUsPerOpAt = (workload: Workload, machines: number, cores: number
 export function rateOfHotKey(workload: Workload, machines: number, cores: number): number {
   // The leader's time was compared with that of a cluster with three replicas.
   const [pipeline, nodeDataBytes, , kind, clients] = loadAt(workload, machines, cores)
-  const times = kind === 'multi-master' ? measured.bucketHotKeyTimes : measured.hotKeyTimes
-  return rateOfNode(pipeline, nodeDataBytes, measuredReplicas, kind, clients) / times
+  return rateOfNode(pipeline, nodeDataBytes, measuredReplicas, kind, clients) / measured.hotKeyTimes
 }
 
 /**
