@@ -14,7 +14,7 @@ import {
   siblingsAt,
   tombstoneFlag,
 } from './record-format.js'
-import { compareDots, compareWinners, type RecordState, type Sibling, sameRequest } from './record-state.js'
+import { compareWinners, hasDot, type Sibling, sameRequest } from './record-state.js'
 
 /**
  * Returns the siblings that are neither deleted nor expired, the latest first. If there are none, the key counts as
@@ -99,9 +99,6 @@ export const headBytesOf = (record: Uint8Array): number =>
 /** Whether the record has exactly this head, which may be any bytes. */
 export const hasHead = (record: Uint8Array, head: Uint8Array): boolean =>
   headBytesOf(record) === head.length && sameSlices(record, 0, head.length, head, 0, head.length)
-
-const hasDot = ({ siblings }: RecordState, dot: Sibling): boolean =>
-  siblings.some((each) => compareDots(each, dot) === 0)
 
 /** Whether the record has all siblings of the other one. */
 export function hasSiblingsOf(record: Uint8Array, other: Uint8Array): boolean {

@@ -1,5 +1,4 @@
 import { invariant } from '@caskade/engine/internal'
-import { firstIndex } from '../../port/first-index.js'
 import type { Actor } from '../../port/identity.js'
 import type { Resolution } from '../../port/resolution.js'
 import { findCounter, readActor, readCounter, rightKnowsMore, vectorOrder } from '../causality/vector-bytes.js'
@@ -12,7 +11,7 @@ import {
   readSiblingEnd,
   siblingsAt,
 } from './record-format.js'
-import { compareDots, compareWinners, type RecordState, type Sibling } from './record-state.js'
+import { compareWinners, hasDot, type RecordState } from './record-state.js'
 
 /*
  * The invariants of minting and merging: docs/cluster/multi-master.md#invariants. Records from the local store have not
@@ -78,9 +77,4 @@ function brokenMergeRule(
   return accountsFor(a, b) && accountsFor(b, a)
     ? undefined
     : 'siblings must include each write that was not overwritten'
-}
-
-function hasDot({ siblings }: RecordState, dot: Sibling): boolean {
-  const found = siblings[firstIndex(siblings, (each) => compareDots(each, dot) < 0)]
-  return found !== undefined && compareDots(found, dot) === 0
 }

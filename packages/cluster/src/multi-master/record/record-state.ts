@@ -1,3 +1,4 @@
+import { firstIndex } from '../../port/first-index.js'
 import type { Actor } from '../../port/identity.js'
 import { compareStamps } from '../causality/hybrid-clock.js'
 import type { VersionVector } from '../causality/version-vector.js'
@@ -45,3 +46,9 @@ export const sameRequest = (a: Sibling, b: Sibling): boolean =>
 
 export const winnerOf = (siblings: readonly Sibling[]): Sibling =>
   siblings.reduce((best, each) => (compareWinners(each, best) > 0 ? each : best))
+
+/** Whether the record has a sibling with this dot. Its siblings must be sorted by dot. */
+export function hasDot({ siblings }: RecordState, dot: Sibling): boolean {
+  const found = siblings[firstIndex(siblings, (each) => compareDots(each, dot) < 0)]
+  return found !== undefined && compareDots(found, dot) === 0
+}

@@ -417,7 +417,7 @@ export class Minter {
   #remint(request: MintedWrite, now: Now): void {
     const { write } = request
     request.isPacked = false
-    if (write.replacesAll && this.#leavesToLaterWrite(request, now)) return
+    if (write.replacesAll && this.#defersToLaterWrite(request, now)) return
     // Do not reissue a write that a leader has ordered, or a deletion of one version. Its condition was not checked
     // against the competing value, which the reissued write would remove.
     const isConditional = write.conditional !== undefined || (write.tombstone && write.ifVersion >= 0)
@@ -448,7 +448,7 @@ export class Minter {
    * Handles a write with `replacesAll` that a later one has replaced here, because a second mint would bring its value
    * back. The later write usually replaces the reported siblings too, so the replicas are asked again shortly.
    */
-  #leavesToLaterWrite(request: MintedWrite, now: Now): boolean {
+  #defersToLaterWrite(request: MintedWrite, now: Now): boolean {
     const { local, self } = this.#deps
     const { partition, key, bucket, record, route } = request
     const reported = request.laterRecord!
