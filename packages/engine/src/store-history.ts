@@ -11,6 +11,25 @@ export interface HistoryPosition {
   readonly order: number
 }
 
+/** One of the concurrent values of a multi-master key. */
+export interface HistorySibling {
+  readonly value: Uint8Array
+  /** The value's tag. See `valueTag`. */
+  readonly tag: number
+  /** Expiry time in milliseconds since the epoch, or 0 if the value never expires. */
+  readonly expiresAt: number
+  /** Time of the write, in milliseconds since the epoch. */
+  readonly timestampMs: number
+}
+
+/** The whole state of a key in a multi-master bucket. */
+export interface MultiMasterState {
+  /** The causal context, with which a write replaces these siblings. It is empty if nothing is left of a deleted key. */
+  readonly context: Uint8Array
+  /** The key's values, the latest first. A deleted key has none. */
+  readonly siblings: readonly HistorySibling[]
+}
+
 /** One write in the history. The object and its bytes are shared between readers, so do not modify them. */
 export interface HistoryChange extends HistoryPosition {
   /**
@@ -30,6 +49,12 @@ export interface HistoryChange extends HistoryPosition {
   readonly version: number
   /** Whether this is the last change of its commit among those that match the request. */
   readonly last: boolean
+  /**
+   * Set for a key of a multi-master bucket. `value`, `tag` and `expiresAt` are then those of the latest sibling. Such
+   * changes may repeat, and quick writes to a key may merge into one. A `reset` with this field concerns only
+   * multi-master keys.
+   */
+  readonly multiMaster?: MultiMasterState | undefined
 }
 
 /** Selects the changes that `StoreHistory.read` returns. */
@@ -51,6 +76,11 @@ export interface HistoryRequest {
    * @default undefined (all changes)
    */
   readonly database?: number | undefined
+  /**
+   * Also returns the changes of keys in multi-master buckets.
+   * @default false
+   */
+  readonly multiMaster?: boolean | undefined
   /**
    * Maximum number of changes in the page. A limit below 1 counts as 1. A page also ends after about 256 KiB.
    * @default 1000
@@ -82,6 +112,17 @@ export interface HistoryPage {
   readonly isNewest: boolean
 }
 
+/** How far the history lags behind the writes to multi-master buckets, which it receives asynchronously. */
+export interface PublicationStatus {
+  /**
+   * Age of the oldest change that is not in the history yet, in milliseconds, or 0 if there is none. The history has all
+   * that the responding nodes had stored this long before the request.
+   */
+  readonly unpublishedMs: number
+  /** Number of members that did not respond. They may hold older changes that no other node has. */
+  readonly unreachableNodes: number
+}
+
 /** Whether the history is on and, if so, its settings and extent. */
 export type HistoryStatus =
   | { readonly isOn: false }
@@ -95,6 +136,8 @@ export type HistoryStatus =
       readonly keptMs: number
       /** Approximate disk space that the history uses, in bytes. In a cluster, this covers only the responding node. */
       readonly bytes: number
+      /** Set in a cluster that publishes the changes of multi-master buckets, which needs protocol 10. */
+      readonly multiMaster?: PublicationStatus | undefined
     })
 
 /**

@@ -200,6 +200,8 @@ export const gates = {
     protocol: 10,
     text: 'Requests to multi-master buckets travel in blocks, which takes less CPU time.',
   },
+  /** Enables the marks of unpublished changes, their messages, and multi-master states in the history. */
+  bucketChanges: { protocol: 10, text: 'Change streams and continuous backups include multi-master buckets.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -4,6 +4,7 @@ import { databaseKeys, databaseOfKey } from '../../database-key-format.js'
 import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
 import { positionBefore } from './cursor-format.js'
+import { bytesOfChange } from './history-format.js'
 
 export const pageBytes: number = 256 << 10
 const limitDefault = 1000
@@ -19,11 +20,16 @@ export class ChangeSelection {
   readonly #prefix: Uint8Array
   readonly #database: number | undefined
   readonly #limit: number
+  readonly #hasMultiMaster: boolean
   #bytes = 0
   /** Set while it is still unknown whether the newest selected change is the last match of its commit. */
   #isOpen = false
 
-  constructor({ prefix = noBytes, database, limit = limitDefault }: HistoryRequest, after: HistoryPosition) {
+  constructor(
+    { prefix = noBytes, database, limit = limitDefault, multiMaster }: HistoryRequest,
+    after: HistoryPosition,
+  ) {
+    this.#hasMultiMaster = multiMaster === true
     this.#prefix = prefix
     this.#database = database
     this.#limit = Math.max(1, limit)
@@ -59,7 +65,7 @@ export class ChangeSelection {
         }
         const isHead = this.#database !== undefined && change.type === 'put' && isOfCollection(change.tag)
         changes.push(isHead ? { ...change, value: noBytes } : change)
-        this.#bytes += change.key.length + change.value.length
+        this.#bytes += bytesOfChange(change)
         this.#isOpen = !change.last
       } else if (change.last && this.#isOpen) {
         changes.push({ ...changes.pop()!, last: true })
@@ -70,7 +76,8 @@ export class ChangeSelection {
     return true
   }
 
-  #matches({ type, key, value }: HistoryChange): boolean {
+  #matches({ type, key, value, multiMaster }: HistoryChange): boolean {
+    if (multiMaster !== undefined && !this.#hasMultiMaster) return false
     if (type === 'reset') return true
     const prefix = this.#prefix
     const hasPrefix = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0

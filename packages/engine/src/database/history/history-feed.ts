@@ -13,7 +13,7 @@ import {
   positionBefore,
   positionOf,
 } from './cursor-format.js'
-import { resetAt } from './history-format.js'
+import { bytesOfChange, resetAt } from './history-format.js'
 import { historyOff } from './history-policy.js'
 import { cursorAfter, tagged, untagged } from './timeline-format.js'
 import { timelineAt } from './timeline-policy.js'
@@ -348,7 +348,7 @@ const isCursor = (since: HistoryRequest['since']): since is string =>
 
 function spanOf(from: HistoryPosition, page: SourcePage): ChangeSpan {
   let bytes = changeBytes
-  for (const { key, value } of page.changes) bytes += changeBytes + key.length + value.length
+  for (const change of page.changes) bytes += changeBytes + bytesOfChange(change)
   return { ...page, from, bytes }
 }
 

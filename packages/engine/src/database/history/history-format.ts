@@ -2,8 +2,9 @@ import { Buffer } from 'node:buffer'
 import { u32At, viewOf, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
 import { hiddenPrefix, hiddenPrefixBytes, hiddenSpace, slotMarkBytes, writeSlotMark } from '../../hidden-key-format.js'
-import type { HistoryChange, HistoryPage, HistoryPosition } from '../../store-history.js'
+import type { HistoryChange, HistoryPage, HistoryPosition, MultiMasterState } from '../../store-history.js'
 import { ordersPerCommit } from './cursor-format.js'
+import { decodeMultiMasterState, encodeMultiMasterState, multiMasterStateBytes } from './multi-master-format.js'
 
 /*
  * Binary format of history (change log) records. See docs/engine/history.md#history-format.
@@ -116,6 +117,14 @@ export const writeHeaderBytesMax = 23
  */
 export const asDeletion = -1
 export const asRange = -2
+/** Pseudo tag of the state of a multi-master key. The value is in the format of `encodeMultiMasterState`. */
+export const asMultiMaster = -3
+/** Pseudo tag of a reset that concerns only the readers of multi-master keys. It has neither key nor value. */
+export const asMultiMasterReset = -4
+
+/** The multi-master pseudo tags are stored as a range deletion with a tag, which no range deletion has otherwise. */
+const flagsOfTag = (tag: number): number =>
+  tag >= 0 ? tag << 4 : tag === asDeletion ? flag.delete : flag.range | ((asRange - tag) << 4)
 
 /**
  * Encodes one write into `target` at `start`, and returns the end offset. A `version` of 0 stands for the commit's
@@ -134,8 +143,7 @@ export function encodeWrite(
   tag: number,
   version: number,
 ): number {
-  const kind = tag === asDeletion ? flag.delete : tag === asRange ? flag.range : tag << 4
-  target[start] = kind | (expiresAt === 0 ? 0 : flag.expires) | (version === 0 ? 0 : flag.version)
+  target[start] = flagsOfTag(tag) | (expiresAt === 0 ? 0 : flag.expires) | (version === 0 ? 0 : flag.version)
   target[start + 1] = keyEnd - keyStart
   target[start + 2] = (keyEnd - keyStart) >> 8
   if (tag === asDeletion) return copyBytes(keySource, keyStart, keyEnd, target, start + 3)
@@ -172,9 +180,24 @@ function readWrite(
   if (flags & flag.version) at += 8
   const keyEnd = at + (bytes[start + 1]! | (bytes[start + 2]! << 8))
   const key = bytes.subarray(at, keyEnd)
+  if (type === 'deleteRange' && flags >> 4 !== 0) {
+    if (asRange - (flags >> 4) === asMultiMasterReset) return { ...resetAt(time, order), multiMaster: noState }
+    const multiMaster = decodeMultiMasterState(bytes, keyEnd, end)
+    const [latest] = multiMaster.siblings
+    if (latest === undefined)
+      return { time, order, type: 'delete', key, value: noBytes, tag: 0, expiresAt, version, last, multiMaster }
+    const { value, tag } = latest
+    return { time, order, type: 'put', key, value, tag, expiresAt: latest.expiresAt, version, last, multiMaster }
+  }
   const value = keyEnd === end ? noBytes : bytes.subarray(keyEnd, end)
   return { time, order, type, key, value, tag: flags >> 4, expiresAt, version, last }
 }
+
+const noState: MultiMasterState = { context: noBytes, siblings: [] }
+
+/** Returns the size of a change's key and values. */
+export const bytesOfChange = ({ key, value, multiMaster }: HistoryChange): number =>
+  key.length + (multiMaster === undefined ? value.length : multiMasterStateBytes(multiMaster))
 
 export function resetAt(time: number, order: number): HistoryChange {
   return { time, order, type: 'reset', key: noBytes, value: noBytes, tag: 0, expiresAt: 0, version: time, last: true }
@@ -216,17 +239,24 @@ const isReset = 2
 
 export function encodeHistoryPage({ id, changes, end, latest, isNewest }: HistoryPage): Uint8Array {
   let size = pageHeaderBytes
-  for (const { key, value } of changes) size += changeHeaderBytes + writeHeaderBytesMax + key.length + value.length
+  for (const change of changes) size += changeHeaderBytes + writeHeaderBytesMax + bytesOfChange(change)
   const bytes = Buffer.allocUnsafe(size)
   bytes.write(id, 'hex')
   let at = setU53(bytes, setU53(bytes, setU53(bytes, idBytes, end.time), end.order), latest)
   bytes[at++] = Number(isNewest)
-  for (const { time, order, type, key, value, tag, expiresAt, version, last } of changes) {
+  for (const { time, order, type, key, value, tag, expiresAt, version, last, multiMaster } of changes) {
     at = setU53(bytes, setU53(bytes, at, time), order)
+    const explicitVersion = version === time ? 0 : version
+    if (multiMaster !== undefined) {
+      const state = type === 'reset' ? noBytes : encodeMultiMasterState(multiMaster)
+      const kind = type === 'reset' ? asMultiMasterReset : asMultiMaster
+      bytes[at++] = Number(last)
+      at = encodeWrite(bytes, at, key, 0, key.length, state, 0, state.length, 0, kind, explicitVersion)
+      continue
+    }
     bytes[at++] = type === 'reset' ? isReset : Number(last)
     if (type === 'reset') continue
     const kind = type === 'put' ? tag : type === 'delete' ? asDeletion : asRange
-    const explicitVersion = version === time ? 0 : version
     at = encodeWrite(bytes, at, key, 0, key.length, value, 0, value.length, expiresAt, kind, explicitVersion)
   }
   return bytes.subarray(0, at)
