@@ -377,7 +377,7 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Returns the calls that configure and read the history: the totally ordered log of recent writes to strong buckets.
+   * Returns the calls that configure and read the history: the totally ordered log of recent writes.
    * The options in `call` apply to each of these calls.
    * @example
    * ```ts

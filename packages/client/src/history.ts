@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  type CaskadeError,
+  CaskadeError,
   CursorTooOldError,
   checkHistorySettings,
   decodeHistoryPage,
@@ -17,6 +17,30 @@ const retryMs = 100
 /** Maximum duration of a long poll, so that the client detects a hung node. */
 const waitMsMax = 5000
 const idleMax = 4
+
+type Send = (connection: Connection) => Promise<Reply>
+
+const sending =
+  (args: readonly Argument[]): Send =>
+  (connection) =>
+    connection.request('CASKADE.HISTORY', ...args)
+
+/**
+ * Sends a read that includes multi-master changes. A node of release 0.4.0 or earlier rejects that form, and its history
+ * has no such changes. It is asked again without them, except for a change stream that would silently miss keys.
+ */
+async function readMultiMaster(connection: Connection, args: Argument[], database: Argument): Promise<Reply> {
+  try {
+    return await sending([...args, 'MULTIMASTER'])(connection)
+  } catch (error) {
+    if (!/^wrong number of arguments|^CASKADE.HISTORY takes/.test((error as Error).message)) throw error
+    if (database !== 0) return sending(args)(connection)
+    throw new CaskadeError(
+      'CASKADE_UPGRADE_NEEDED',
+      'change streams over multi-master buckets need a release after 0.4.0: upgrade all nodes, then run "caskade upgrade finish"',
+    )
+  }
+}
 
 /**
  * Sends the commands that configure and read the change history to any node. A read may long-poll, so each in-flight
@@ -36,14 +60,24 @@ export class HistoryRequests {
     return {
       set: async (settings) => {
         checkHistorySettings(settings)
-        await this.#request(settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? ''], call)
+        const args = settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? '']
+        await this.#request(sending(args), call)
       },
-      status: async () => JSON.parse(String(await this.#request(['STATUS'], call))),
-      read: async ({ since, prefix = '', database = '', limit = '', waitMs = 0, signal = call.signal }) => {
+      status: async () => JSON.parse(String(await this.#request(sending(['STATUS']), call))),
+      read: async ({
+        since,
+        prefix = '',
+        database = '',
+        limit = '',
+        waitMs = 0,
+        multiMaster,
+        signal = call.signal,
+      }) => {
         // An empty argument means "no cursor". Send an empty `since` as a space, so that the node rejects it as a bad
         // cursor.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
-        return decodeHistoryPage((await this.#request(args, { ...call, signal }).catch(withOldest)) as Buffer)
+        const send: Send = multiMaster ? (connection) => readMultiMaster(connection, args, database) : sending(args)
+        return decodeHistoryPage((await this.#request(send, { ...call, signal }).catch(withOldest)) as Buffer)
       },
     }
   }
@@ -52,7 +86,7 @@ export class HistoryRequests {
    * Sends CASKADE.HISTORY, and retries until the deadline while nodes are unavailable. All its subcommands are
    * idempotent.
    */
-  async #request(args: readonly Argument[], { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
+  async #request(send: Send, { timeoutMs = defaultTimeoutMs, signal }: CallOptions): Promise<Reply> {
     for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(retryMs)) {
       signal?.throwIfAborted()
       if (this.#isClosed) throw closed()
@@ -62,7 +96,7 @@ export class HistoryRequests {
       this.#busy.add(connection)
       signal?.addEventListener('abort', abort)
       try {
-        return await keepProcessAlive(connection.request('CASKADE.HISTORY', ...args))
+        return await keepProcessAlive(send(connection))
       } catch (error) {
         signal?.throwIfAborted()
         if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error

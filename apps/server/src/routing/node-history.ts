@@ -1,3 +1,4 @@
+import { gates } from '@caskade/cluster/internal'
 import {
   type HistoryPage,
   type HistoryRequest,
@@ -11,6 +12,7 @@ import { rangeUnder } from '../keyspace/keys.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
+import { requireGate } from './protocol-gate.js'
 
 export interface NodeHistoryStats extends HistorySettings {
   /** The time span that the change history currently covers. */
@@ -20,14 +22,8 @@ export interface NodeHistoryStats extends HistorySettings {
   readonly readers: number
 }
 
-/**
- * Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. Only strong
- * keys report their changes, so a stream with such a prefix would stay empty.
- */
-export function bucketWithoutChanges(
-  partitions: Partitions | undefined,
-  prefix: Uint8Array,
-): MultiMasterBucket | undefined {
+/** Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. */
+export function enclosingBucket(partitions: Partitions | undefined, prefix: Uint8Array): MultiMasterBucket | undefined {
   const table = partitions?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   return bucket === undefined || table!.hasStrongKeysIn(rangeUnder(prefix)) ? undefined : bucket
@@ -35,7 +31,7 @@ export function bucketWithoutChanges(
 
 /**
  * Gives the Redis and HTTP ports access to the change history, in standalone or cluster mode. It converts errors to
- * `RequestError`, and rejects change streams that can have only multi-master keys.
+ * `RequestError`, and rejects reads that would miss the multi-master keys that they ask for.
  */
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
@@ -67,12 +63,21 @@ export class NodeHistory implements StoreHistory {
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    const { prefix = new Uint8Array(), database } = request
+    const { prefix = new Uint8Array(), database, multiMaster } = request
     // The stored keys of the other databases, which backups follow too, begin with a zero byte.
-    const isInDatabase0 = database === 0 || (prefix[0] ?? 0) > 0
-    const bucket = isInDatabase0 ? bucketWithoutChanges(this.#partitions, prefix) : undefined
+    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, multiMaster === true)
+    return this.#env.history.read(request).catch(asRequestError)
+  }
+
+  #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
+    const partitions = this.#partitions
+    if (multiMaster) {
+      if (partitions?.buckets?.stored.multiMasterIn(rangeUnder(prefix)).length)
+        requireGate(partitions, gates.bucketChanges, 'change streams over multi-master buckets')
+      return
+    }
+    const bucket = enclosingBucket(partitions, prefix)
     if (bucket !== undefined)
       throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
-    return this.#env.history.read(request).catch(asRequestError)
   }
 }

@@ -23,20 +23,22 @@ export async function readHistory(session: Session, { waitMs = 0, ...request }: 
 const optional = (args: CommandArguments, at: number, name: string, max = Number.MAX_SAFE_INTEGER) =>
   args.start(at) === args.end(at) ? undefined : wholeNumber(args, at, name, max)
 
-/** CASKADE.HISTORY STATUS | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms */
+/** CASKADE.HISTORY STATUS | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER] */
 export const history = (session: Session, args: CommandArguments): Promise<Reply> =>
   runHistory(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
 
 async function runHistory(session: Session, args: CommandArguments): Promise<Reply> {
   const { history } = session.node.router
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
-  if (is('read', 7)) {
+  const multiMaster = is('read', 8) && args.is(7, 'multimaster')
+  if (is('read', 7) || multiMaster) {
     const page = await readHistory(session, {
       since: args.text(2) || undefined,
       prefix: Uint8Array.from(args.view(3)),
       database: optional(args, 4, 'the database', databaseCount - 1),
       limit: optional(args, 5, 'the limit', 10_000) || undefined,
       waitMs: optional(args, 6, 'the wait'),
+      multiMaster,
     })
     return (out) => out.bulkBytes(encodeHistoryPage(page))
   }
@@ -50,7 +52,7 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
     await history.set({ keepMs: optional(args, 2, 'keepMs'), bytesMax: optional(args, 3, 'bytesMax') })
   else
     throw new RangeError(
-      'CASKADE.HISTORY takes STATUS, ON [keep-ms bytes-max], OFF or READ since prefix database limit wait-ms',
+      'CASKADE.HISTORY takes STATUS, ON [keep-ms bytes-max], OFF or READ since prefix database limit wait-ms [MULTIMASTER]',
     )
   return (out) => out.ok()
 }

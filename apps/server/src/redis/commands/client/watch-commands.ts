@@ -1,6 +1,6 @@
 import { needsStrongMessage } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { bucketWithoutChanges } from '../../../routing/node-history.js'
+import { enclosingBucket } from '../../../routing/node-history.js'
 import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { latin1Of } from '../../error-replies.js'
@@ -17,7 +17,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   checkDatabase(session.database)
   const { router } = session.node
   const { epoch } = router.route
-  const bucket = bucketWithoutChanges(router.partitions, args.view(1))
+  const bucket = enclosingBucket(router.partitions, args.view(1))
   if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrongMessage('watch', bucket))}`)
   else if (collectors.has(session)) out.error('ERR a connection can watch only once')
   // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.
