@@ -25,7 +25,7 @@ import { readSharing } from './hot-key-load.js'
 import { isIndexCommand, runIndexCommand } from './index-commands.js'
 import { locationOf, type Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
-import { wallClockBeginsMs } from './simulated-node.js'
+import { requestIdsBegin, wallClockBeginsMs } from './simulated-node.js'
 import { runCommand } from './strong-load.js'
 import { mergeUnion } from './value.js'
 import { nodeIdOf, type World } from './world.js'
@@ -39,7 +39,7 @@ const resolutionsOf = ({ siblingsMax }: Plan): Record<Rule, Resolution> => ({
 export const partitions = 32
 
 function topologyOf(plan: Plan): Topology {
-  const { seed, nodes, replicas, strong, conditions } = plan
+  const { seed, nodes, replicas, strong, conditions, changes } = plan
   const number = (index: number) => (index % nodes) + 1
   const buckets = (conditions?.buckets ?? plan.buckets).map(
     ({ name, rule, n, r, w }, index): ClusterBucket => ({
@@ -82,8 +82,8 @@ function topologyOf(plan: Plan): Topology {
     claim,
     target: claim,
     rows: configs,
-    ...(strong?.history && { catalog: firstCatalog }),
-    ...(conditions && {
+    ...((changes ? changes.switchesAtMs.length % 2 === 0 : strong?.history) && { catalog: firstCatalog }),
+    ...((conditions ?? changes) && {
       prefixes: buckets.map(({ name }) => ({
         prefix: `${name}:`,
         multiMaster: name,
@@ -109,6 +109,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
       pageRecordsMax: (plan.pageRecordsMax ?? Number.POSITIVE_INFINITY) * (index % 3 === 2 ? 4 : 1),
       packsRequests: plan.unpackedNodes === undefined || (plan.unpackedNodes === 'odd' && index % 2 === 0),
       recopyAfterMs: plan.recopyAfterMs ?? Number.POSITIVE_INFINITY,
+      ...plan.changes?.config,
     },
   })
   const pageBytes = randomStream(plan.seed, 'page bytes').pick([40, 64, 200])
@@ -120,7 +121,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
     factory: ({ index, identity, address, store, strongDisk, isFirstDisk, sink, random, host }) => {
       const { collections, indexes, history } = plan.strong ?? {}
       const server =
-        collections || indexes || history || plan.conditions
+        collections || indexes || history || plan.conditions || plan.changes
           ? new SimulatedServer({
               host,
               store: strongDisk.store,
@@ -195,8 +196,7 @@ export function clusterOf(Node: typeof CoordinatedNode, plan: Plan): ReturnType<
 
 const sinkWith = (server: SimulatedServer, sink: CoordinatedNodeSink): CoordinatedNodeSink => ({
   ...sink,
-  // A plan has requests of the simulator's clients, or those of the server.
-  reply: (id, result) => (server.router.partitions!.buckets ? server.member.requests : sink).reply(id, result),
+  reply: (id, result) => (id > requestIdsBegin ? sink : server.member.requests).reply(id, result),
   changed: (id, result) => server.member.progress.changed(id, result) || sink.changed(id, result),
   adopted(topology) {
     server.adopt(topology)

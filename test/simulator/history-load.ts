@@ -48,8 +48,18 @@ const cursorPositionAfter = (catalog: Catalog, time: number): CursorPosition => 
 const beginning = cursorPositionAfter(firstCatalog.value, versionMin)
 
 const textOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('latin1')
-const describe = ({ time, order, type, key, value, version, last }: HistoryChange) =>
-  JSON.stringify([time, order, type, textOf(key), textOf(value).slice(-20), version, last])
+const describe = ({ time, order, type, key, value, version, last, multiMaster }: HistoryChange) =>
+  JSON.stringify([
+    time,
+    order,
+    type,
+    textOf(key),
+    textOf(value).slice(-20),
+    version,
+    last,
+    multiMaster?.siblings.length,
+  ])
+const isStrong = ({ multiMaster }: HistoryChange) => multiMaster === undefined
 
 /**
  * Readers of the history. They ask random nodes, go back to random cursors, while an administrator shortens the history.
@@ -59,6 +69,8 @@ export class HistoryLoad {
   readonly #world: World
   readonly #partitions: number
   readonly #random: SeededRandom
+  /** In every second run, the readers also ask for multi-master keys. */
+  readonly #multiMaster: boolean
   readonly #readPages: ReadPage[] = []
   #isStopped = false
   #tooOld = 0
@@ -71,6 +83,7 @@ export class HistoryLoad {
     this.#world = world
     this.#partitions = partitions
     this.#random = randomStream(world.options.seed, 'history')
+    this.#multiMaster = world.options.seed % 2 === 0
     for (let readers = this.#random.between(2, 5); readers > 0; readers--) this.#follow(beginning)
     if (this.#random.chance(0.5)) this.#trimLater()
   }
@@ -95,7 +108,7 @@ export class HistoryLoad {
     if (server === undefined) return void this.#world.after(10, () => ended(after))
     const waitMs = this.#isStopped ? 0 : this.#random.pick([0, 1, 100, 100])
     server.use(
-      ({ history }) => history.read({ since: after.cursor, limit, waitMs }),
+      ({ history }) => history.read({ since: after.cursor, limit, waitMs, multiMaster: this.#multiMaster }),
       (page, error) => {
         const { value: catalog } = this.#world.topology!.catalog!
         if (page?.changes.length === limit && !page.isNewest) this.#world.situations.add('short-page.history')
@@ -173,12 +186,19 @@ export class HistoryLoad {
     const failures = isAtEnd ? [] : ['after the faults, the history cannot be read to its end']
     const { lost, history, uncertain } = world.strongLog
     const isComplete = isAtEnd && canEnd && kept().since === versionMin
-    const hasReset = this.#readPages.slice(first).some(({ changes }) => changes.some(({ type }) => type === 'reset'))
+    const hasReset = this.#readPages
+      .slice(first)
+      .some(({ changes }) => changes.some((each) => each.type === 'reset' && isStrong(each)))
     if (isComplete && uncertain.size > 0 && !hasReset) failures.push('writes may be lost, but the history has no reset')
     if (hasReset && lost.size === 0) failures.push('the history has a reset, but no loss was reported')
     if (this.#otherPasts > 0 && lost.size === 0) failures.push('a cursor is of another past, but no loss was reported')
     const committed = history.toSorted(comparePositions)
-    return [...failures, ...this.#wrongPages(committed), ...(lost.size === 0 ? this.#wrongStates(committed) : [])]
+    const strong = committed.filter(isStrong)
+    return [
+      ...failures,
+      ...this.#wrongPages(this.#multiMaster ? committed : strong),
+      ...(lost.size === 0 ? this.#wrongStates(strong) : []),
+    ]
   }
 
   #wrongPages(committed: readonly HistoryChange[]): string[] {

@@ -66,6 +66,13 @@ export interface ConditionsPlan {
   readonly timeoutMs: number
 }
 
+/** The history publishes the changes of the multi-master buckets, each of which has its name and a colon as its prefix. */
+export interface ChangesPlan {
+  /** The times at which the history is switched. It is on after the last one. */
+  readonly switchesAtMs: readonly number[]
+  readonly config: Partial<NodeConfig>
+}
+
 export interface Location {
   readonly host: string
   readonly zone: string
@@ -100,6 +107,8 @@ export interface Plan {
   readonly conditions?: ConditionsPlan
   /** With `conditions`: nested buckets are created and deleted under load. */
   readonly hasNesting?: boolean
+  /** Takes the place of the loads of strong partitions. */
+  readonly changes?: ChangesPlan
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number

@@ -59,6 +59,8 @@ const turnMs = 0.05
 const restartMs = 500
 /** The time of the wall clock at the start of a run. Any value would do. */
 export const wallClockBeginsMs = 1_700_000_000_000
+/** The multi-master requests of the simulator's clients have greater ids, and those of the server smaller ones. */
+export const requestIdsBegin = 2 ** 31
 
 /**
  * A simulated node: its processes with an event loop, its clocks and its disk. A paused node handles no input and no
@@ -261,7 +263,7 @@ export class SimulatedNode {
    */
   request(make: (id: number) => ClientRequest, reply: (result: Result | undefined) => void): boolean {
     if (!this.isUp) return false
-    const id = ++this.#requests
+    const id = requestIdsBegin + ++this.#requests
     this.#replies.set(id, reply)
     const request = make(id)
     this.#input((process) => process.request(request, this.#now()))

@@ -4,6 +4,7 @@ import { defaultStrongConfig, desiredReplicas, lww, movesWanted, type Topology }
 import { type InvariantError, onBrokenInvariant } from '@caskade/engine/internal'
 import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { partitionOf, partitions } from './caskade-cluster.js'
+import { ChangeLoad } from './change-load.js'
 import { Client } from './client.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
@@ -93,6 +94,7 @@ class SimulationRun {
   #collections: CollectionLoad | undefined
   #conditions: ConditionLoad | undefined
   #nesting: NestingLoad | undefined
+  #changes: ChangeLoad | undefined
   /** The first violation of each broken rule. */
   readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -173,7 +175,8 @@ class SimulationRun {
     const clients = this.#startClients(plan.operations)
     this.#conditions = plan.conditions && new ConditionLoad(world, plan)
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
-    const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined
+    this.#changes = plan.changes && new ChangeLoad(world, plan)
+    const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined && plan.changes === undefined
     const strong = hasStrongLoad ? new StrongLoad(world, partitions) : undefined
     this.#strong = strong
     // Over longer ways leaders are still in recovery when the clients begin, and messages are repeated before their answers come.
@@ -220,6 +223,7 @@ class SimulationRun {
     if (this.#indexes !== undefined) world.failures.push(...(await this.#indexes.check()))
     if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
     if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
+    if (this.#changes !== undefined) world.failures.push(...(await this.#changes.check()))
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     const probes = await this.#phase('probe')
@@ -412,6 +416,7 @@ class SimulationRun {
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
+        ...(this.#changes && prefixed('changes', this.#changes.counts)),
         ...prefixed('path', world.paths.counts),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),

@@ -85,6 +85,8 @@ export class World {
   readonly paths: PathCounter = new PathCounter()
   /** Called with each frame that is sent. */
   onFrame: ((frame: Uint8Array) => void) | undefined
+  /** Called with each node that is added. */
+  onNode: ((node: SimulatedNode) => void) | undefined
   readonly topologies: TopologySighting[] = []
   /** The newest topology that any node has taken over. */
   topology: Topology | undefined
@@ -151,6 +153,7 @@ export class World {
     node.clockSpeed = 1 + clockDrift * randomStream(seed, `clock speed ${index}`).pick([-1, 0, 1])
     this.nodes.push(node)
     this.#byId.set(id, node)
+    this.onNode?.(node)
     return node
   }
 

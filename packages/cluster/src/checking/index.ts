@@ -13,3 +13,4 @@ export { ListClients, type ListCluster, type ListCommand, patienceMs, runListCom
 export { check } from './multi-master/all-checkers.js'
 export { answersNeeded } from './multi-master/answers-needed.js'
 export * from './multi-master/history.js'
+export { PublishedStates } from './published-states.js'

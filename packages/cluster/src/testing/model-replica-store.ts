@@ -57,6 +57,8 @@ export class ModelReplicaStore implements ReplicaStore {
    * Number of scans that would have blocked, because they began before `prepareScan` had finished sorting the store.
    */
   blockingScans = 0
+  /** Called after a record was written, but not for metadata. The bytes are not borrowed. */
+  onPut: ((partition: number, key: Uint8Array, record: Uint8Array) => void) | undefined
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
   #readOnly = false
@@ -101,6 +103,11 @@ export class ModelReplicaStore implements ReplicaStore {
     return stored === undefined ? undefined : copyOf(readable(stored, partition))
   }
 
+  /** For checkers: returns a record even if it is corrupt, and has no effect on the store. */
+  peek(partition: number, key: Uint8Array): Uint8Array | undefined {
+    return this.#partitions.get(partition)?.get(nameOf(key))?.record
+  }
+
   /** Returns bytes that the next read or write overwrites, so that tests detect any later use of them. */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
     if (this.#isCold(key)) this.blockingReads++
@@ -142,7 +149,9 @@ export class ModelReplicaStore implements ReplicaStore {
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.#checkWritable()
-    this.#set(++this.#lsn, partition, nameOf(key), { key: copyOf(key), record: copyOf(record), isCorrupt: false })
+    const stored = { key: copyOf(key), record: copyOf(record), isCorrupt: false }
+    this.#set(++this.#lsn, partition, nameOf(key), stored)
+    if (partition !== metaPartition) this.onPut?.(partition, stored.key, stored.record)
   }
 
   remove(partition: number, key: Uint8Array): void {

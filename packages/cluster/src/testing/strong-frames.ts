@@ -29,12 +29,15 @@ export function strongMessagesIn(frame: Uint8Array): DecodedMessage[] {
   return found
 }
 
-/** Counts the messages in a network frame that belong to multi-master requests. */
-export function requestMessagesIn(frame: Uint8Array): number {
-  let count = 0
+export function messageTypesIn(frame: Uint8Array): number[] {
+  const types: number[] = []
   for (let at = frameHeaderBytes; at < frame.length; at += messageHeaderBytes) {
-    if (frame[at]! < messageTypeBase.membership) count++
+    types.push(frame[at]!)
     at += frame[at + 1]! | (frame[at + 2]! << 8) | (frame[at + 3]! << 16) | (frame[at + 4]! << 24)
   }
-  return count
+  return types
 }
+
+/** Counts the messages in a network frame that belong to multi-master requests. */
+export const requestMessagesIn = (frame: Uint8Array): number =>
+  messageTypesIn(frame).filter((type) => type < messageTypeBase.membership).length

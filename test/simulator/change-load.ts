@@ -1,0 +1,203 @@
+import { messageTypesIn } from '@caskade/cluster/testing'
+import { hybridTimeOf } from '@caskade/engine'
+import type { SeededRandom } from '@caskade/engine/testing'
+import { ChangeMirror } from './change-mirror.js'
+import { machinesLost } from './faults/quorums.js'
+import type { Plan } from './plan.js'
+import { randomStream } from './random-stream.js'
+import { type SimulatedNode, wallClockBeginsMs } from './simulated-node.js'
+import type { World } from './world.js'
+import { WriteWatch } from './write-watch.js'
+
+const sampleEveryMs = 50
+/** Clocks count whole milliseconds, and a node reads them once in a turn. */
+const roundingMs = 5
+/** After the faults, all changes must be published, and the mirror must catch up, each within this time. */
+const drainMs = 60_000
+const foreverMs = 2 ** 50
+
+export const hasChangeMessage = (frame: Uint8Array): boolean =>
+  messageTypesIn(frame).some((type) => type >= 122 && type <= 124)
+
+const unpublishedMsOf = ({ process }: SimulatedNode): number | undefined =>
+  (process?.node as { changes?: { unpublishedMs: number } } | undefined)?.changes?.unpublishedMs
+
+/** Switches the history, follows it with a mirror, and checks the publication of multi-master changes. */
+export class ChangeLoad {
+  readonly #world: World
+  readonly #plan: Plan
+  readonly #random: SeededRandom
+  readonly #watch: WriteWatch
+  readonly #mirror: ChangeMirror
+  /** The first violation of each kind. */
+  readonly #violations = new Map<string, string>()
+  #isWanted: boolean
+  #isSwitching = false
+  #isOver = false
+  #statuses = 0
+
+  constructor(world: World, plan: Plan) {
+    const { switchesAtMs } = plan.changes!
+    this.#world = world
+    this.#plan = plan
+    this.#random = randomStream(plan.seed, 'changes')
+    this.#watch = new WriteWatch(world)
+    this.#mirror = new ChangeMirror(world, this.#watch)
+    this.#isWanted = switchesAtMs.length % 2 === 0
+    for (const atMs of switchesAtMs) world.at(atMs, () => (this.#isWanted = !this.#isWanted))
+    // The strong partitions may then report losses.
+    for (const { kind, details } of plan.faults)
+      if (kind === machinesLost.name)
+        for (const index of (details as { nodes: number[] }).nodes) world.nodes[index]!.strongDisk.wasHarmed = true
+    world.onFrame = (frame) => {
+      if (world.topology!.catalog === undefined && hasChangeMessage(frame))
+        this.#report('idle', 'nodes send messages about changes, although the history has never been on')
+    }
+    world.watch(({ type }) => type === 'new-epoch' && this.#onTopology())
+    this.#onTopology()
+    this.#sample()
+    this.#askStatus()
+  }
+
+  get counts(): Record<string, number> {
+    return { ...this.#mirror.counts, statuses: this.#statuses }
+  }
+
+  get #isOn(): boolean {
+    return Boolean(this.#world.topology!.catalog?.value.history?.since)
+  }
+
+  #report(kind: string, message: string): void {
+    const { nowMs, trace } = this.#world
+    if (this.#violations.has(kind)) return
+    trace.log(nowMs, `violation: ${message}`)
+    this.#violations.set(kind, `at ${nowMs.toFixed(1)}, ${message}`)
+  }
+
+  #onTopology(): void {
+    const watch = this.#watch
+    if (!this.#isOn) watch.owedSinceMs = Number.POSITIVE_INFINITY
+    else if (watch.owedSinceMs === Number.POSITIVE_INFINITY) watch.owedSinceMs = this.#world.nowMs
+  }
+
+  #sample(): void {
+    if (this.#isOver) return
+    const world = this.#world
+    const { switched, history } = world.topology!.catalog?.value ?? {}
+    if (!this.#isSwitching && this.#isWanted !== (history !== undefined)) this.#switch()
+    for (const node of world.nodes) {
+      const write = this.#watch.oldestUnpublished(node)
+      const own = node.process?.topology?.catalog?.value
+      if (write === undefined || node.isPaused || own?.switched !== switched || !own?.history?.since) continue
+      node.use(() => {
+        const stated = unpublishedMsOf(node)
+        const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: world.nowMs }
+        if (stated !== undefined && this.#understates(stated, world.nowMs - storedAtMs))
+          this.#report('age', `node ${node.index} states ${stated} ms, but has had ${text} since ${storedAtMs}`)
+      })
+    }
+    world.after(sampleEveryMs, () => this.#sample())
+  }
+
+  #understates(statedMs: number, ageMs: number): boolean {
+    return statedMs + this.#watch.clockErrorMs + roundingMs < ageMs * (1 - this.#plan.clockDrift)
+  }
+
+  #switch(): void {
+    const server = this.#random.pick(this.#world.nodes).process?.server
+    const settings = this.#isWanted && { keepMs: foreverMs }
+    this.#isSwitching = server !== undefined
+    server?.use(
+      ({ history }) => history.set(settings),
+      () => (this.#isSwitching = false),
+    )
+  }
+
+  /** If all members respond, the age in the history's status covers the writes of them all. */
+  #askStatus(): void {
+    const world = this.#world
+    const again = (): void => world.after(this.#random.between(200, 1000), () => this.#askStatus())
+    const server = this.#random.pick(world.nodes).process?.server
+    const askedAtMs = world.nowMs
+    if (this.#isOver) return
+    if (server === undefined) return void again()
+    server.use(
+      ({ history }) => history.status(),
+      (status) => {
+        again()
+        if (!status?.isOn || status.multiMaster?.unreachableNodes !== 0) return
+        this.#statuses++
+        const stated = status.multiMaster.unpublishedMs
+        for (const node of this.#members) {
+          const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: askedAtMs }
+          if (this.#understates(stated, askedAtMs - storedAtMs))
+            this.#report(
+              'status',
+              `the status of ${askedAtMs} states ${stated} ms, but node ${node.index} has had ${text} since ${storedAtMs}`,
+            )
+        }
+      },
+    )
+  }
+
+  get #members(): SimulatedNode[] {
+    const { members } = this.#world.topology!
+    const ids = members.filter(({ state }) => state !== 'removed').map(({ id }) => id)
+    return this.#world.nodes.filter(({ identity, isRetired }) => !isRetired && ids.includes(identity.id))
+  }
+
+  /** Call it after the cluster has recovered. */
+  async check(): Promise<string[]> {
+    const world = this.#world
+    const mirror = this.#mirror
+    await this.#waitUntil('the history is on', () => this.#isOn && !this.#isSwitching)
+    // Reads repair replicas, which marks keys. So first all must be published without them.
+    await this.#drain()
+    await this.#readAll()
+    const found = await this.#readAll()
+    await this.#drain()
+    const time = hybridTimeOf(wallClockBeginsMs + Math.ceil(world.nowMs) + this.#watch.clockErrorMs)
+    if (await this.#waitUntil('the mirror has caught up', () => mirror.time >= time))
+      for (const message of mirror.differences(found)) this.#report('mirror', message)
+    const [resetAtMs] = this.#watch.resetsAtMs
+    if (resetAtMs !== undefined && !this.#mayReset())
+      this.#report('reset', `no fault explains the reset at ${resetAtMs}`)
+    this.#isOver = true
+    mirror.stop()
+    // A clock that stays wrong is noted every 10 s, and the last checks need a topology that is at rest.
+    for (const { process } of world.nodes) process?.server?.member.history?.close()
+    return [...mirror.violations.slice(0, 1), ...this.#violations.values()]
+  }
+
+  #mayReset(): boolean {
+    const { events } = this.#world
+    return Boolean(events['bucket-writes-may-be-lost'] || events['machines-given-up'])
+  }
+
+  async #drain(): Promise<void> {
+    const hasMarks = (node: SimulatedNode): boolean => unpublishedMsOf(node) !== 0
+    if (!(await this.#waitUntil('no marks are left', () => !this.#members.some(hasMarks)))) return
+    for (const node of this.#members) {
+      const write = this.#watch.oldestUnpublished(node)
+      if (write !== undefined) this.#report('lost', `node ${node.index} has no marks, but ${write.text} is unpublished`)
+    }
+  }
+
+  /** Keys that are beyond repair are left out. The other checkers report any further read that fails. */
+  async #readAll(): Promise<Parameters<ChangeMirror['differences']>[0]> {
+    let result: Parameters<ChangeMirror['differences']>[0] | undefined
+    this.#mirror.readKeys('all', 20, (found) => (result = found))
+    await this.#waitUntil('all keys are read', () => result !== undefined)
+    return result ?? new Map()
+  }
+
+  async #waitUntil(what: string, holds: () => boolean): Promise<boolean> {
+    const world = this.#world
+    for (const untilMs = world.nowMs + drainMs; !holds(); await world.run(world.nowMs + 100))
+      if (world.nowMs > untilMs) {
+        this.#report(what, `the run has waited in vain until ${what}`)
+        return false
+      }
+    return true
+  }
+}

@@ -1,0 +1,111 @@
+import {
+  bucketOfKey,
+  clientKeyOf,
+  covers,
+  decodeContext,
+  decodeRecord,
+  joinVectors,
+  type VersionVector,
+} from '@caskade/cluster/testing'
+import type { ModelDisk } from './disk.js'
+import type { SimulatedNode } from './simulated-node.js'
+import type { World } from './world.js'
+
+/** A write to a multi-master key, as one node has stored it. */
+export interface StoredWrite {
+  readonly key: string
+  readonly storedKey: Uint8Array
+  readonly partition: number
+  readonly actor: number
+  readonly counter: number
+  /** When the first node stored it. */
+  readonly mintedAtMs: number
+  readonly storedAtMs: number
+  readonly text: string
+}
+
+export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+
+/** Compares the writes that the nodes store with the states that the leaders commit to the history. */
+export class WriteWatch {
+  /** The bucket of each key that a node has stored. */
+  readonly buckets = new Map<string, string>()
+  /** Writes that were minted earlier need no event, because the history was off or has a reset. */
+  owedSinceMs = 0
+  /** The times at which resets of multi-master keys were committed. */
+  readonly resetsAtMs: number[] = []
+  readonly #world: World
+  readonly #mintedAtMs = new Map<string, number>()
+  readonly #stored = new Map<SimulatedNode, Map<string, StoredWrite>>()
+  /** By key: all that its published states have seen. */
+  readonly #published = new Map<string, VersionVector>()
+  #changesTaken = 0
+
+  constructor(world: World) {
+    this.#world = world
+    world.onNode = (node) => this.#watch(node)
+    for (const node of world.nodes) this.#watch(node)
+    world.strongLog.onCommit = () => world.after(0, () => this.#takeChanges())
+  }
+
+  /** The most by which two wall clocks have differed, or one from the true time. */
+  get clockErrorMs(): number {
+    return 2 * Math.max(...this.#world.nodes.map(({ clockErrorMaxMs }) => clockErrorMaxMs))
+  }
+
+  /** The oldest write that the node has, and that no published state has seen. */
+  oldestUnpublished(node: SimulatedNode): StoredWrite | undefined {
+    this.#takeChanges()
+    const writes = this.#stored.get(node)!
+    for (const [name, write] of writes) {
+      if (this.#isOwed(write) && has(node, write)) return write
+      writes.delete(name)
+    }
+    return undefined
+  }
+
+  #isOwed({ key, partition, actor, counter, mintedAtMs }: StoredWrite): boolean {
+    // The commits of a partition are not recorded after it has reported a loss.
+    if (mintedAtMs < this.owedSinceMs || this.#world.strongLog.lost.has(partition)) return false
+    return !covers(this.#published.get(key) ?? [], actor, counter)
+  }
+
+  #watch(node: SimulatedNode): void {
+    const world = this.#world
+    const writes = new Map<string, StoredWrite>()
+    this.#stored.set(node, writes)
+    ;(node.disk as ModelDisk).store.onPut = (partition, storedKey, record) => {
+      const key = textOf(clientKeyOf(storedKey))
+      const { nowMs, trace } = world
+      this.buckets.set(key, world.topology!.buckets.find(({ number }) => number === bucketOfKey(storedKey))!.name)
+      for (const { actor, counter, tombstone, value, stampMs } of decodeRecord(record).siblings) {
+        const name = `${key} ${actor} ${counter}`
+        const text = `${key} = ${tombstone ? 'deleted' : textOf(value).slice(0, 30)} @${stampMs}`
+        const mintedAtMs = this.#mintedAtMs.get(name) ?? nowMs
+        this.#mintedAtMs.set(name, mintedAtMs)
+        if (trace.isLogged) trace.log(nowMs, `node ${node.index} stores ${text}`)
+        if (!writes.has(name))
+          writes.set(name, { key, storedKey, partition, actor, counter, mintedAtMs, storedAtMs: nowMs, text })
+      }
+    }
+  }
+
+  #takeChanges(): void {
+    const { strongLog, trace, nowMs } = this.#world
+    for (; this.#changesTaken < strongLog.history.length; this.#changesTaken++) {
+      const { type, key: bytes, multiMaster } = strongLog.history[this.#changesTaken]!
+      const key = textOf(bytes)
+      const values = multiMaster?.siblings.map(({ value }) => textOf(value).slice(0, 30))
+      if (trace.isLogged) trace.log(nowMs, `the history gets ${type} ${key} [${values}]`)
+      if (type === 'reset') this.owedSinceMs = Math.max(this.owedSinceMs, nowMs)
+      if (type === 'reset' && multiMaster !== undefined) this.resetsAtMs.push(nowMs)
+      if (multiMaster === undefined || multiMaster.context.length === 0) continue
+      this.#published.set(key, joinVectors(this.#published.get(key) ?? [], decodeContext(multiMaster.context).history))
+    }
+  }
+}
+
+function has({ disk }: SimulatedNode, { partition, storedKey, actor, counter }: StoredWrite): boolean {
+  const record = (disk as ModelDisk).store.peek(partition, storedKey)
+  return record !== undefined && covers(decodeRecord(record).history, actor, counter)
+}
