@@ -59,6 +59,8 @@ export interface ListedRange extends Partial<PageRange> {
   readonly database?: number | undefined
   /** Selects which kinds of records to include. The default, `listed`, includes only those that clients see. */
   readonly purpose?: RecordPurpose
+  /** Whether multi-master buckets are read at a majority or more, as the snapshot of a change stream needs. */
+  readonly atMajority?: boolean
 }
 
 /** Callbacks into the Redis command layer, which is built on top of the router and so is injected through `serve`. */

@@ -2,7 +2,7 @@ import type { PageRange } from '@caskade/cluster'
 import { compareBytes } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../partitions.js'
+import type { ListedRange, Partitions } from '../partitions.js'
 import { boundsOf, type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
 import { type BucketEntry, entryOf } from './multi-master.js'
 
@@ -12,6 +12,7 @@ export interface EntryPage {
   readonly last: Uint8Array | undefined
 }
 
+type ListedPageRange = PageRange & Pick<ListedRange, 'atMajority'>
 type StrongLister = (after: Uint8Array) => Promise<EntryPage>
 
 const noBytes = new Uint8Array()
@@ -39,7 +40,7 @@ export class BucketListing {
   }
 
   /** Returns the next page across all buckets. `listStrong` fetches the strong keys after a given one. */
-  async page(range: PageRange & KeySelection, listStrong: StrongLister): Promise<EntryPage> {
+  async page(range: ListedPageRange & KeySelection, listStrong: StrongLister): Promise<EntryPage> {
     const buckets = this.bucketsIn(range)
     if (buckets.length === 0) return listStrong(range.after)
     if (range.reverse)
@@ -76,8 +77,8 @@ export class BucketListing {
    * Returns the next page of one bucket. `last` is `undefined` only if the page is empty and the bucket has no more
    * keys.
    */
-  async #pageOf(bucket: MultiMasterBucket, range: PageRange, after: Uint8Array | undefined): Promise<EntryPage> {
-    const { limit, bytesMax, keysOnly } = range
+  async #pageOf(bucket: MultiMasterBucket, range: ListedPageRange, after: Uint8Array | undefined): Promise<EntryPage> {
+    const { limit, bytesMax, keysOnly, atMajority } = range
     const scanned = {
       // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
       // keys even if none matches. The caller filters the result.
@@ -86,6 +87,7 @@ export class BucketListing {
       limit,
       bytesMax,
       detail: keysOnly ? 'metadata' : 'values',
+      atMajority,
     } as const
     for (let from = after; ; ) {
       const { found, last } = await this.#partitions.bucketPages.next(bucket, { ...scanned, after: from })

@@ -101,8 +101,11 @@ export class BucketPages {
   async read(
     bucket: MultiMasterBucket,
     { keys: scanned, last }: ScannedPage,
-    { limit, bytesMax, detail, read }: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read'>,
+    range: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read' | 'atMajority'>,
   ): Promise<BucketPage & { readonly bytes: number }> {
+    const { limit, bytesMax, detail } = range
+    // A read for an update asks a majority, and leaves its result on one.
+    const read = range.atMajority ? { ...range.read, isForUpdate: true } : range.read
     // A write with an unknown outcome may have left a record under a key that now belongs to a nested bucket.
     const keys = scanned.filter(({ key }) => this.#partitions.buckets?.stored.of(key)?.prefix === bucket.prefix)
     const differing = keys.filter(({ differs }) => differs)

@@ -283,6 +283,15 @@ describe('a quorum scan', () => {
     expect(cluster.page({ partitions: [0], queriesAll: true })).toBe(page)
   })
 
+  test('at a majority, compares with a second replica although r is 1, and fails without one', () => {
+    const cluster = new Cluster({}, { r: 1, w: 3 }).put('a').put('b', two, [2, 3])
+    expect(cluster.page({ partitions: [0] })).toBe('a')
+    expect(cluster.page({ partitions: [0], atMajority: true })).toBe('a b?')
+    cluster.silent.add(2).add(3)
+    expect(cluster.page({ partitions: [0] })).toBe('a')
+    expect(cluster.page({ partitions: [0], atMajority: true })).toBeUndefined()
+  })
+
   test('asks three of four replicas with r = 2, and leaves the r of the reads to the bucket', () => {
     const cluster = new Cluster({ claim: [[1, 2, 3, 4], [1]] }, { n: 4, r: 2, w: 3 }).put('a', two, [3])
     expect([cluster.page({ partitions: [0] }), cluster.rounds]).toEqual([

@@ -5,6 +5,7 @@ import type { Bucket } from '../../port/topology.js'
 import { resultOfRead } from '../replication/key-result.js'
 import { isAlive, isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import {
+  conditionalQuorum,
   countBits,
   intersectsReadQuorums,
   isMonotonic,
@@ -45,6 +46,8 @@ export interface QuorumScanRange {
   readonly bytesMax: number
   /** Whether to compare with all live replicas, not just a read quorum. */
   readonly queriesAll?: boolean | undefined
+  /** Whether at least a majority must respond, whatever the bucket's `r`. Such a scan sees every published state. */
+  readonly atMajority?: boolean | undefined
 }
 
 export interface QuorumScanHost {
@@ -201,6 +204,7 @@ export class QuorumScan {
    */
   #hasQuorum({ route, responded }: PartitionProgress): boolean {
     const r = Math.min(this.#bucket.r, this.#bucket.n)
+    if (this.#range.atMajority && !isQuorum(route.readSets, responded, conditionalQuorum(this.#bucket))) return false
     return (
       isQuorum(route.readSets, responded, responsesNeeded(this.#bucket, r, route.n)) &&
       (!isMonotonic(this.#bucket, r) || intersectsReadQuorums(route.writeSets, responded, r))

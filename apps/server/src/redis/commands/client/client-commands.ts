@@ -86,7 +86,7 @@ export const clientCommands: readonly CommandSpec[] = [
     recordSpec: writeSpec,
   },
   {
-    ...baseSpec('scan', 7, 'readonly', 'Get the next records of a range'),
+    ...baseSpec('scan', -7, 'readonly', 'Get the next records of a range'),
     actsAs: ['scan'],
     aclChecks: scanAclChecks,
     runAsync: scan,

@@ -35,7 +35,7 @@ function rangesOf(args: CommandArguments): KeyRange[] {
   })
 }
 
-/** CASKADE.SCAN gte lt after limit forward|reverse keys|values */
+/** CASKADE.SCAN gte lt after limit forward|reverse keys|values [MAJORITY] */
 export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.scan', error))
 
@@ -43,7 +43,9 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const { node, database, user } = session
   checkDatabase(database)
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
-  const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys') }
+  const atMajority = args.count === 8 && args.is(7, 'majority')
+  if (args.count > 7 && !atMajority) throw new RangeError('after keys or values, CASKADE.SCAN takes only MAJORITY')
+  const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), atMajority }
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
   // The keys of a multi-master bucket have no order, and those of the default bucket lie in all parts.
