@@ -3,6 +3,7 @@ import type { MemberNumber } from '../port/identity.js'
 import {
   type Bucket,
   completeReplicasOf,
+  isDeleted,
   type Move,
   presentMembers,
   type Quorums,
@@ -16,13 +17,6 @@ import {
 
 type Replicas = readonly MemberNumber[]
 type MemberTest = (member: MemberNumber) => boolean
-
-/**
- * Whether clients have deleted this multi-master bucket: it was created for a key prefix, and no prefix refers to it
- * any more. Buckets that were created for a key prefix are recognizable by their numeric names.
- */
-export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
-  /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
 
 /** Returns the buckets that may have values. A deleted bucket holds only tombstones. */
 export const bucketsInUse = (topology: Topology): Bucket[] =>

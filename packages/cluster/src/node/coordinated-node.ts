@@ -283,6 +283,7 @@ export class CoordinatedNode {
     const wakeAtMs = Math.min(
       this.#node!.wakeAtMs,
       this.#health?.wakeAtMs ?? Number.POSITIVE_INFINITY,
+      this.#node!.changes.wakeAtMs,
       this.#heldUntilMs,
       this.#boot.wakeAtMs,
       this.#generations!.wakeAtMs,
@@ -717,6 +718,7 @@ export class CoordinatedNode {
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
     this.#node!.dispatchEarly(now)
+    this.#node!.changes.onTimer(now, this.#strong)
     this.#strong?.tick(now)
   }
 

@@ -1,4 +1,6 @@
 import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
+import { ChangeFeed } from '../multi-master/changes/change-feed.js'
+import { markType } from '../multi-master/changes/mark-format.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
 import { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import { PackedReads } from '../multi-master/packed/packed-reads.js'
@@ -78,6 +80,7 @@ export class MultiMasterNode {
   readonly hintReplay: HintReplay
   readonly repair: Repair
   readonly scans: BucketScans
+  readonly changes: ChangeFeed
   readonly rebalance: Rebalance
   readonly absences: AbsenceMonitor
   readonly outbox: Outbox
@@ -152,6 +155,8 @@ export class MultiMasterNode {
     this.scans = new BucketScans(this.#deps)
     this.absences = new AbsenceMonitor(this.#deps)
     this.register(Object.values(moveType), this.rebalance)
+    this.changes = new ChangeFeed(this.#deps, this.packedReads, this.send)
+    this.register(Object.values(markType), this.changes)
     this.#intake = new RequestIntake(this.#deps, this.gets, this.packedReads, this.forwarder)
   }
 
@@ -187,6 +192,7 @@ export class MultiMasterNode {
     this.#header.epoch = topology.epoch
     this.outbox.protocol = protocolOf(topology)
     this.#deps.peers.adopt(this.#deps.routes)
+    this.changes.adopt(before)
     this.repair.adopt(before)
     this.gets.onTopology(now)
     this.packedReads.onTopology(inWholeMs(now))

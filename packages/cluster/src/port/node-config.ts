@@ -26,6 +26,8 @@ export interface NodeConfig {
   readonly hintBytesMax: number
   /** Rate limit for hinted handoff, across all peers. */
   readonly hintReplayBytesPerSecond: number
+  /** Number of marks of unpublished changes that a node keeps in memory. Further ones are only on disk. */
+  readonly marksInMemoryMax: number
   /** Maximum interval between anti-entropy comparisons of a partition's live replicas. `Infinity` disables them. */
   readonly repairIntervalMs: number
   /**
@@ -77,6 +79,7 @@ export const defaultNodeConfig: NodeConfig = {
   resendIntervalMs: 200,
   hintBytesMax: 256 << 20,
   hintReplayBytesPerSecond: 8 << 20,
+  marksInMemoryMax: 32_768,
   repairIntervalMs: 600_000,
   pageRecordsMax: Number.POSITIVE_INFINITY,
   repairBytesPerSecond: 16 << 20,

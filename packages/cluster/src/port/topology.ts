@@ -267,6 +267,13 @@ export interface BucketChange extends Quorums {
 /** Returns how many of the bucket's replicas are known to have all its records. Those that a change adds may not. */
 export const completeReplicasOf = ({ n, change }: Bucket): number => change?.from?.n ?? change?.ownersMin ?? n
 
+/**
+ * Whether clients have deleted this multi-master bucket: it was created for a key prefix, and no prefix refers to it
+ * any more. Buckets that were created for a key prefix are recognizable by their numeric names.
+ */
+export const isDeleted = ({ prefixes = [] }: Topology, { name }: Bucket): boolean =>
+  /^\d+$/.test(name) && prefixes.every(({ multiMaster }) => multiMaster !== name)
+
 export interface Settings {
   /** Replication factor. A partition has fewer replicas if the cluster has fewer members. */
   readonly replicas: number

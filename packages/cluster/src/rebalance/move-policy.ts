@@ -1,10 +1,9 @@
 import { isAltering, isChangeStranded } from '../coordination/bucket-changes.js'
-import { haveSameBucketReplicas, isDeleted, usedReplicas } from '../coordination/bucket-replicas.js'
+import { haveSameBucketReplicas, usedReplicas } from '../coordination/bucket-replicas.js'
 import { movesWanted } from '../coordination/move-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
-import type { Move, Topology } from '../port/topology.js'
-import { isPlaced } from '../port/topology.js'
+import { isDeleted, isPlaced, type Move, type Topology } from '../port/topology.js'
 
 /** What the member that coordinates replica moves knows locally, in addition to the topology. */
 export interface MoveView {

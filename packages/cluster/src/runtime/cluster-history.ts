@@ -29,6 +29,7 @@ import {
   until,
   withSwitch,
 } from '@caskade/engine/internal'
+import { publishesChanges } from '../multi-master/changes/change-feed.js'
 import { gates } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { historyPageOf, historyRange } from '../strong/listing/history-pages.js'
@@ -38,6 +39,7 @@ import type { EngineStrongStore } from './engine-strong-store.js'
 import { FullDisks } from './full-disks.js'
 import { HistoryTimes } from './history-times.js'
 import type { NodeRequests } from './node-requests.js'
+import { PublicationLag } from './publication-lag.js'
 
 /** The parts of a member's record store that `ClusterHistory` uses. */
 export type HistoryRecords = Pick<EngineStrongStore, 'records' | 'removeRange' | 'derivedBytes'>
@@ -69,6 +71,7 @@ export class ClusterHistory implements StoreHistory {
   readonly sharedCatalog: ClusterCatalog
   readonly #times: HistoryTimes
   readonly #disks: FullDisks
+  readonly #lag: PublicationLag
   readonly #node: NodeRequests
   readonly #store: HistoryRecords
   readonly #tasks: Tasks
@@ -93,6 +96,7 @@ export class ClusterHistory implements StoreHistory {
     this.sharedCatalog = new ClusterCatalog(node)
     this.#times = new HistoryTimes(node, store.records, this.sharedCatalog)
     this.#disks = new FullDisks(node, store.records)
+    this.#lag = new PublicationLag(node)
     this.#space = new HistorySpace(store.records, (lower, upper) => node.isClosed || store.removeRange(lower, upper))
     this.#feed = new HistoryFeed(
       {
@@ -113,10 +117,18 @@ export class ClusterHistory implements StoreHistory {
     return this.sharedCatalog.value
   }
 
-  /** History stats: approximate disk usage in bytes, and the number of readers that wait for changes. */
-  get figures(): { readonly bytes: number; readonly readers: number } {
+  /**
+   * This node's history stats: approximate disk usage in bytes, the readers that wait for changes, the age of its oldest
+   * unpublished multi-master change, and the states of multi-master keys that it has published as a leader.
+   */
+  get figures(): Readonly<Record<'bytes' | 'readers' | 'unpublishedMs' | 'published', number>> {
     this.#space.writtenBytes = this.#store.derivedBytes
-    return { bytes: this.catalog?.history === undefined ? 0 : this.#space.bytes, readers: this.#feed.readers }
+    return {
+      bytes: this.catalog?.history === undefined ? 0 : this.#space.bytes,
+      readers: this.#feed.readers,
+      unpublishedMs: this.#lag.ownMs,
+      published: this.#node.changeFeed?.published ?? 0,
+    }
   }
 
   // Changing the cluster's shared metadata (the catalog), and switching the change history on or off
@@ -128,12 +140,13 @@ export class ClusterHistory implements StoreHistory {
 
   /**
    * Answers a peer's request for this node's clock and timestamp report (see `HistoryTimes`), for whether its disk is
-   * full, or for its catalog revision. Returns `undefined` for any other request.
+   * full, for its oldest unpublished change, or for its catalog revision. Returns `undefined` for any other request.
    */
   answer(request: Uint8Array): Uint8Array | undefined {
     return (
       this.#times.handleRequest(request) ??
       this.#disks.handleRequest(request) ??
+      this.#lag.handleRequest(request) ??
       this.sharedCatalog.handleRequest(request)
     )
   }
@@ -168,6 +181,9 @@ export class ClusterHistory implements StoreHistory {
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog
     if (begun === undefined || (begun.history?.since ?? begun.historyEnd) !== 0) return
+    // Every replica should mark its multi-master changes before the history begins. One that does not must scan for them.
+    const { topology } = this.#node
+    if (topology!.buckets.length > 0 && publishesChanges(topology!)) await this.sharedCatalog.spread().catch(() => {})
     const latest = await this.confirmCatalog()
     await this.changeCatalog((catalog) => {
       const { history, historyEnd, switched } = catalog
@@ -200,9 +216,12 @@ export class ClusterHistory implements StoreHistory {
   // Reading the change history from the partitions' leaders
 
   async status(): Promise<HistoryStatus> {
+    // Ask for the lag first, so that the closed timestamp usually includes all that has been published by then.
+    const multiMaster = await this.#lag.status()
     // Refresh the closed timestamp. If a partition has no leader, report the last known one.
     if (this.catalog?.history?.since) await this.#read(undefined, 0).catch(() => {})
-    return historyStatusOf(this.catalog, this.#closed, this.figures.bytes)
+    const status = historyStatusOf(this.catalog, this.#closed, this.figures.bytes)
+    return status.isOn && multiMaster !== undefined ? { ...status, multiMaster } : status
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {

@@ -2,6 +2,7 @@ import { type Runtime, until } from '@caskade/engine/internal'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ClusterClock } from '../health/cluster-clock.js'
+import type { ChangeFeed } from '../multi-master/changes/change-feed.js'
 import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -79,6 +80,11 @@ export abstract class NodeRequests {
   /** Scans of multi-master buckets, or `undefined` until this node is a member. */
   get scans(): BucketScans | undefined {
     return this.core?.node?.scans
+  }
+
+  /** The publication of multi-master changes, or `undefined` until this node is a member. */
+  get changeFeed(): ChangeFeed | undefined {
+    return this.core?.node?.changes
   }
 
   /** See `MultiMasterNode.stampFloorMs`. */

@@ -1,4 +1,3 @@
-import { isDeleted } from '../coordination/bucket-replicas.js'
 import { storedTopology } from '../coordination/topology-exchange.js'
 import { mergeRecords } from '../multi-master/record/merge-records.js'
 import { visibleSiblings } from '../multi-master/record/read-record.js'
@@ -6,7 +5,7 @@ import { isValidRecord } from '../multi-master/record/record-format.js'
 import type { Sibling } from '../multi-master/record/record-state.js'
 import { bucketOfKey, clientKeyOf } from '../multi-master/replication/stored-key.js'
 import type { Resolution } from '../port/resolution.js'
-import type { Topology } from '../port/topology.js'
+import { isDeleted, type Topology } from '../port/topology.js'
 import { metaKey, prefixBytes, recordKeysEnd } from '../store/engine-replica-store.js'
 import { SalvagedStore, type SalvageOptions, type StoredPair } from './salvaged-store.js'
 

@@ -4,6 +4,7 @@ import { keysPerPrefetch } from '@caskade/engine/internal'
 import {
   type DiscardedPage,
   type KeyedRecord,
+  marksPartition,
   type NamedBytes,
   type RecordLoad,
   type RecordVisitor,
@@ -35,7 +36,7 @@ const closedMark = Buffer.from('closed')
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 
 /** The engine keys of all records are below this key. */
-export const recordKeysEnd: Uint8Array = Uint8Array.of(ownPartition >>> 8, ownPartition & 0xff)
+export const recordKeysEnd: Uint8Array = Uint8Array.of(marksPartition >>> 8, marksPartition & 0xff)
 
 /** Returns the engine key of a metadata entry. */
 export const metaKey = (name: string): Uint8Array =>

@@ -141,5 +141,8 @@ export interface NamedBytes {
   bytes: Uint8Array
 }
 
+/** The reserved partition number under which a node stores the marks of unpublished changes. */
+export const marksPartition = 0xfffd
+
 /** Maximum key length, in bytes. The rest of the engine's limit is reserved for the partition prefix. */
 export const replicaKeyBytesMax = 65_530

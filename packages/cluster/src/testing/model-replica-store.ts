@@ -1,11 +1,12 @@
 import { firstIndex } from '../port/first-index.js'
-import type {
-  DiscardedPage,
-  KeyedRecord,
-  NamedBytes,
-  RecordLoad,
-  RecordVisitor,
-  ReplicaStore,
+import {
+  type DiscardedPage,
+  type KeyedRecord,
+  marksPartition,
+  type NamedBytes,
+  type RecordLoad,
+  type RecordVisitor,
+  type ReplicaStore,
 } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
@@ -57,7 +58,7 @@ export class ModelReplicaStore implements ReplicaStore {
    * Number of scans that would have blocked, because they began before `prepareScan` had finished sorting the store.
    */
   blockingScans = 0
-  /** Called after a record was written, but not for metadata. The bytes are not borrowed. */
+  /** Called after a record was written, but not for metadata or marks. The bytes are not borrowed. */
   onPut: ((partition: number, key: Uint8Array, record: Uint8Array) => void) | undefined
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
@@ -151,7 +152,7 @@ export class ModelReplicaStore implements ReplicaStore {
     this.#checkWritable()
     const stored = { key: copyOf(key), record: copyOf(record), isCorrupt: false }
     this.#set(++this.#lsn, partition, nameOf(key), stored)
-    if (partition !== metaPartition) this.onPut?.(partition, stored.key, stored.record)
+    if (partition < marksPartition) this.onPut?.(partition, stored.key, stored.record)
   }
 
   remove(partition: number, key: Uint8Array): void {

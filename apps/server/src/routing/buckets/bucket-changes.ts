@@ -20,7 +20,7 @@ const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
 /**
  * Asks whether a node has applied the topology of `epoch` or a later one. With `bucket`, the topology must also be
- * durable on that node, and no write to that bucket's keys with `prefix` may be in flight there.
+ * durable on that node, and no write to that bucket's keys with `prefix` may be in flight or unpublished there.
  */
 interface AdoptionRequest {
   readonly about: 'bucket-known'
@@ -269,10 +269,10 @@ export class BucketChanges {
     if ((node.topology?.epoch ?? 0) < epoch) return false
     // Confirm a fence only once the topology that forbids the writes is durable on this node.
     // Otherwise a restart could bring back the earlier topology, which allows those writes.
-    return (
-      bucket === undefined ||
-      (!node.requests.isWriting(bucket, Buffer.from(prefix)) && node.replicaStore!.durableTicket >= this.#adoptedLsn)
-    )
+    if (bucket === undefined) return true
+    const bytes = Buffer.from(prefix)
+    const isBusy = node.requests.isWriting(bucket, bytes) || node.changeFeed?.hasMarks(bucket, bytes) === true
+    return !isBusy && node.replicaStore!.durableTicket >= this.#adoptedLsn
   }
 
   #step(step: PrefixStep): Promise<void> {

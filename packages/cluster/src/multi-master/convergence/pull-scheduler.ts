@@ -308,9 +308,10 @@ export class PullScheduler {
     // Resurrected values are found by comparing the local records with each replica's, one replica at a time. Keys
     // received from a later replica have missed the comparison with the earlier ones, so they need a separate check.
     const checksNew = !pass.isFirstSource && (purpose === 'fill' || response.status === replyStatus.damaged)
-    for (const each of response.records) {
+    const unpublished = response.unpublished && new Set(response.unpublished)
+    for (const [i, each] of response.records.entries()) {
       const { ticket: lsn } = store
-      const status = this.#applyRecord(pass, each, now)
+      const status = this.#applyRecord(pass, each, unpublished && !unpublished.has(i), now)
       // Here `overloaded` means that the record was rejected because it has a resurrected sibling, which the sending
       // replica must remove itself. Continue with the other records of the response.
       if (status === replyStatus.overloaded) pass.isPartial ||= purpose !== 'scrub'
@@ -376,7 +377,13 @@ export class PullScheduler {
     }
   }
 
-  #applyRecord({ partition, purpose, query, n }: PassState, { key, record }: KeyedRecord, now: Now): ReplyStatus {
+  /** `isPublished` is what the source knows about the record. */
+  #applyRecord(
+    { partition, purpose, query, n }: PassState,
+    { key, record }: KeyedRecord,
+    isPublished: boolean | undefined,
+    now: Now,
+  ): ReplyStatus {
     const { local, clock, routes, self } = this.#deps
     checkRecord(record)
     const bucket = routes.bucketByNumber(query!.bucket)
@@ -386,7 +393,7 @@ export class PullScheduler {
     const route = routes.route(partition, n)
     const isMissingOldRecords =
       purpose === 'refetch' || (purpose === 'fill' && !(route.readSets[0]! & bitOf(route, self)))
-    if (isMissingOldRecords) return local.mergeAndStore(partition, key, record, bucket)
+    if (isMissingOldRecords) return local.copy(partition, key, record, bucket, isPublished)
     const status = local.applyRepair(partition, key, record, bucket)
     // During a partition move, merge a record even if it was rejected for a resurrected sibling (`overloaded`). The
     // sender would normally remove that sibling in periodic repair, but periodic repair skips moving partitions.

@@ -1,5 +1,6 @@
 import type { KeyedRecord, ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import type { ChangeMarks } from '../replication/local-replica.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
 import { keyPrefix } from '../replication/stored-key.js'
@@ -31,9 +32,17 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
   const error = storeErrorOf(() => {
     response = { ...response, ...recordsFor(pull, store, deps.config.pageRecordsMax) }
   })
-  if (error === undefined) return response
+  if (error === undefined) return withMarks(response, partition, local.marks)
   trees.damaged(partition)
   return retryLater
+}
+
+function withMarks(response: PullResponse, partition: number, marks: ChangeMarks | undefined): PullResponse {
+  if (marks === undefined) return response
+  const unpublished = response.records.flatMap(({ key, record }, i) =>
+    marks.isUnpublished(partition, key, record) ? i : [],
+  )
+  return { ...response, unpublished }
 }
 
 /**

@@ -137,8 +137,13 @@ export class Refetch {
   reportLoss(partitions: readonly number[], reason: string): void {
     for (const partition of partitions.filter((each) => !this.#lost.has(each))) {
       this.#lost.add(partition)
-      this.#deps.sink.event('writes-may-be-lost', { partition, reason })
+      this.#announceLoss(partition, reason)
     }
+  }
+
+  #announceLoss(partition: number, reason: string): void {
+    this.#deps.sink.event('writes-may-be-lost', { partition, reason })
+    this.#deps.local.marks?.reset()
   }
 
   onTimer(now: Now): void {
@@ -250,7 +255,7 @@ export class Refetch {
     queried: readonly PullSource[],
     incomplete: ReadonlySet<MemberNumber>,
   ): void {
-    const { routes, self, sink } = this.#deps
+    const { routes, self } = this.#deps
     const isMissing = (member: MemberNumber): boolean => !queried.some((each) => each.member === member)
     const mayMissWrites = routes.topology.buckets.some(({ n, w, change }) => {
       const route = routes.route(partition, n)
@@ -268,7 +273,7 @@ export class Refetch {
       missing === undefined
         ? 'the multi-master records of all replicas were damaged'
         : `multi-master records were damaged, and node ${missing.member} may have their only other copy, but is dead`
-    sink.event('writes-may-be-lost', { partition, reason })
+    this.#announceLoss(partition, reason)
   }
 
   /**
@@ -322,12 +327,12 @@ export class Refetch {
   #reportSoleReplicaLoss(partition: number, cause?: string): void {
     if (!this.#redundancyOf(partition).isSoleReplica) return
     this.#lost.add(partition)
-    this.#deps.sink.event('writes-may-be-lost', {
+    this.#announceLoss(
       partition,
-      reason: cause
+      cause
         ? `${cause}, and no other node has its multi-master records`
         : 'the only copy of multi-master records is damaged',
-    })
+    )
   }
 
   /** Returns the partition's other replicas, except dead members that are leaving the cluster. */

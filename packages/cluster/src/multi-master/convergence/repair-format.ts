@@ -41,6 +41,8 @@ export interface PullResponse {
   readonly records: readonly KeyedRecord[]
   /** Whether further records did not fit into this response. */
   readonly hasMore: boolean
+  /** The indexes of the records that the history may lack. Absent unless the sender marks its changes. */
+  readonly unpublished?: readonly number[] | undefined
 }
 
 /**
@@ -103,6 +105,7 @@ export const encodePullResponse = (message: PullResponse): Uint8Array =>
       writer.longBytes(record)
     })
     writer.u8(message.hasMore ? 1 : 0)
+    if (message.unpublished !== undefined) writeList(writer, message.unpublished, (index) => writer.u16(index))
   })
 
 export const decodePullResponse = (body: Uint8Array): PullResponse =>
@@ -112,6 +115,7 @@ export const decodePullResponse = (body: Uint8Array): PullResponse =>
     differing: readList(reader, () => reader.u16()),
     records: readList(reader, () => ({ key: reader.shortBytes(), record: reader.longBytes() })),
     hasMore: reader.u8() === 1,
+    ...(reader.remaining > 0 && { unpublished: readList(reader, () => reader.u16()) }),
   }))
 
 export const encodeRepairReport = (report: RepairReport): Uint8Array =>

@@ -114,6 +114,7 @@ export class Repair implements ColdReceiver {
    */
   findDamage(): void {
     this.#unscanned = [...this.#deps.routes.topology.claim.keys()]
+    this.#deps.local.marks?.onDamage(false)
   }
 
   /**
@@ -128,6 +129,7 @@ export class Repair implements ColdReceiver {
 
   /** Refetches all replicated partitions after the store has lost writes, which may belong to any partition. */
   refetchAll(): void {
+    this.#deps.local.marks?.onDamage(true)
     this.#refetch.onLostWrites()
     this.#drop.checkAll()
     // A hint that is counted but lost would block the collection of its partition's tombstones.

@@ -73,7 +73,10 @@ export class TombstoneCollection {
         const after = last !== undefined && leafOfKey(last) === leaf ? last : keyPrefix(bucket, leaf)
         const page = store.scan(partition, after, pageSize, keyPrefix(bucket))
         for (const { key, record } of page) {
-          if (local.watermarks.isCollectable(partition, record)) {
+          if (
+            local.watermarks.isCollectable(partition, record) &&
+            !local.marks?.isUnpublished(partition, key, record)
+          ) {
             local.purge(partition, key, record)
             this.collected++
           } else times.add(key, record)

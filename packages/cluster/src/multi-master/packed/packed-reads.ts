@@ -73,7 +73,7 @@ export class PackedReads {
   start(read: ClientRead, now: Now): void {
     const isOrdinary =
       read.session === undefined &&
-      read.isForUpdate !== true &&
+      (read.isForUpdate !== true || read.client.found !== undefined) &&
       (read.widensTo === undefined || !mayMissWrites(read.bucket))
     // If replicas usually take longer than a packed read waits, it would only delay the general one.
     if (isOrdinary && packsRequests(this.#deps) && this.#gets.meanLatencyMs < this.#deps.config.resendIntervalMs) {
@@ -84,7 +84,7 @@ export class PackedReads {
   }
 
   #startGeneral(read: ClientRead, now: Now): void {
-    this.#counts.general++
+    if (read.client.found === undefined) this.#counts.general++
     this.#gets.start(read, now)
   }
 
@@ -241,6 +241,7 @@ export class PackedReads {
     request.responded |= bitOf(route, member)
     if (!isQuorum(route.readSets, request.responded, request.needed)) return
     this.#end(request)
+    if (read.client.found !== undefined) return void read.client.found(read.id, record, 0)
     this.#counts.packed++
     read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, now.wallMs))
   }

@@ -27,7 +27,11 @@ import { partitionOf } from './stored-key.js'
 /** A validated client request to read one key. */
 export interface ClientRead {
   /** Receives the result, together with `id`. */
-  readonly client: { reply(id: number, result: KeyResult): void }
+  readonly client: {
+    reply(id: number, result: KeyResult): void
+    /** If present, it receives the record instead, and `reply` only errors. For `provenMs`, see `PendingRead`. */
+    found?(id: number, record: Uint8Array | undefined, provenMs: number): void
+  }
   readonly id: number
   readonly bucket: Bucket
   readonly key: Uint8Array
@@ -365,6 +369,12 @@ export class GetCoordinator {
   }
 
   #succeed(request: PendingRead, now: Now): void {
+    const { client, id } = request.read
+    if (client.found !== undefined) {
+      this.table.remove(request)
+      client.found(id, request.merged, request.provenMs)
+      return
+    }
     const repairedMs = request.read.isForUpdate ? request.provenMs : undefined
     this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs, repairedMs))
   }

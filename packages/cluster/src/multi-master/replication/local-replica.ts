@@ -39,6 +39,20 @@ export interface LeafSource {
   changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void
 }
 
+/** The marks of changes that the history lacks (docs/cluster/bucket-changes.md). */
+export interface ChangeMarks {
+  /** Set while a record is copied to a replica that may lack old records, with what its source knows about it. */
+  copied: { readonly record: Uint8Array; readonly isPublished: boolean } | undefined
+  /** @throws the store's errors, in which case the record must not be stored */
+  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array, mayUseReserve: boolean): void
+  /** Whether the history may lack this local record. It may read the store. */
+  isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean
+  /** Makes the readers of multi-master keys start again, because changes may be lost. */
+  reset(): void
+  /** Called when the store has found a corrupt block, or has lost writes. */
+  onDamage(hasLostWrites: boolean): void
+}
+
 /**
  * This node's access to its own multi-master records. It reads and merges them and applies client writes, on behalf of
  * the coordinators, `Replica` and repair. It converts most store errors into reply statuses.
@@ -54,6 +68,8 @@ export class LocalReplica {
   record: Uint8Array | undefined
   observer: RecordObserver | undefined
   leaves: LeafSource | undefined
+  /** Set while the history is on. */
+  marks: ChangeMarks | undefined
   /**
    * Called once, with a lower bound of all timestamps of this process, before its first write is stored. If it throws a
    * store error, the write fails.
@@ -187,6 +203,15 @@ export class LocalReplica {
     if (status !== replyStatus.ok) return status
     const merged = this.merge(before!, record, bucket)
     return merged === before ? replyStatus.ok : this.put(partition, key, before, merged)
+  }
+
+  /** Like `mergeAndStore`, for a replica that is being filled. It marks the record only if its source has a mark. */
+  copy(partition: number, key: Uint8Array, record: Uint8Array, bucket: Bucket, isPublished?: boolean): ReplyStatus {
+    const { marks } = this
+    if (marks !== undefined && isPublished !== undefined) marks.copied = { record, isPublished }
+    const status = this.mergeAndStore(partition, key, record, bucket)
+    if (marks !== undefined) marks.copied = undefined
+    return status
   }
 
   /**
@@ -332,10 +357,12 @@ export class LocalReplica {
   /** Writes a record to the store. On a full disk, a deletion uses the reserved space. */
   #write(partition: number, key: Uint8Array, record: Uint8Array): void {
     try {
+      this.marks?.beforeWrite(partition, key, record, false)
       this.#store.put(partition, key, record)
     } catch (error) {
       if (statusOf(error) !== replyStatus.diskFull || !isDeletion(record, this.#store.borrow(partition, key)))
         throw error
+      this.marks?.beforeWrite(partition, key, record, true)
       this.#store.putReserved(partition, key, record)
     }
   }

@@ -21,6 +21,7 @@ import {
   writtenAtOf,
 } from '@caskade/engine'
 import { Batches, kindOf, tagIs } from '@caskade/engine/internal'
+import type { HistoryWrite } from '../../port/history-journal.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { SealedEntry } from './entry.js'
 import type { RecordReader } from './journal-storage.js'
@@ -635,6 +636,15 @@ export class CommandView implements PartitionStore {
         0,
       )
     }
+  }
+
+  /** Writes a history record without changing any other. The command must write no values. */
+  writeHistory(writes: readonly HistoryWrite[]): void {
+    for (const { key, value, tag, version, isDeletion } of writes) {
+      this.addsValues ||= isDeletion === false
+      this.#derived!.record(key, 0, key.length, value, 0, value.length, 0, tag, version)
+    }
+    this.derive()
   }
 
   /**

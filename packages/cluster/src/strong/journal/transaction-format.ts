@@ -115,6 +115,8 @@ export type TransactionStep =
    * request belongs to no transaction.
    */
   | { readonly kind: 'reset' }
+  /** Commits states of multi-master keys that the leader itself holds under this id. See `HistoryAppends`. */
+  | { readonly kind: 'publish'; readonly id: AttemptId }
   | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
   /**
    * Reads a B-tree page of a collection that the transaction has locked, or all its pages if there are at most
@@ -159,6 +161,7 @@ const kinds = [
   'fetch',
   'stage',
   'commit',
+  'publish',
 ] as const
 /**
  * Added to the kind byte of an encoded `TransactionStep` if a timestamp, the optional `after` field, follows that byte.
@@ -285,6 +288,7 @@ function readFields(reader: ByteReader): TransactionStep {
   if (kind === 'pages') return { kind, pagesMax: reader.varint(), key: reader.shortBytes() }
   if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
   const id = reader.shortBytes()
+  if (kind === 'publish') return { kind, id }
   if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining), ...time }
   if (kind === 'fetch') return { kind, id, locked: reader.varint(), keys: readRemainingKeys(reader) }
   if (kind === 'stage') return { kind, id, locked: reader.varint(), writes: reader.bytes(reader.remaining) }

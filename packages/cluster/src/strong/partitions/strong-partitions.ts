@@ -1,5 +1,6 @@
 import { markedHash } from '@caskade/engine'
 import type { ColdReceiver } from '../../port/cold-messages.js'
+import type { HistoryJournal } from '../../port/history-journal.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness } from '../../port/liveness.js'
 import type { NodeSink } from '../../port/node-sink.js'
@@ -42,6 +43,7 @@ import { HistoryReader } from '../listing/history-reader.js'
 import { type ListedPage, Listing } from '../listing/listing.js'
 import type { PageRange, PageRequest, PageResponse } from '../listing/page-format.js'
 import { type CompilePattern, PageReader } from '../listing/page-reader.js'
+import { HistoryAppends } from '../transactions/history-appends.js'
 import type { LargeRunner } from '../transactions/large-run.js'
 import { runStep } from '../transactions/transaction-steps.js'
 import { type Transaction, Transactions } from '../transactions/transactions.js'
@@ -128,11 +130,12 @@ export interface DamageState {
  * commands to it. All methods are synchronous, and results that need other nodes arrive through callbacks. See
  * docs/cluster/strong.md.
  */
-export class StrongPartitions implements ColdReceiver {
+export class StrongPartitions implements ColdReceiver, HistoryJournal {
   readonly #options: StrongPartitionsOptions
   readonly #node: StrongNode
   readonly #router: CommandRouter
   readonly #transactions: Transactions
+  readonly #appends: HistoryAppends
   readonly #listing: Listing
   readonly #pages: PageReader
   readonly #history: HistoryReader
@@ -216,7 +219,8 @@ export class StrongPartitions implements ColdReceiver {
     this.#router.runInPlace = options.runInPlace
     this.#router.prefetch = options.prefetch
     this.#router.sharedReads.policy = options.readSharing
-    this.#router.runStep = (view, step, partition) => runStep(view, step, partition, run, config.messageBytes)
+    this.#router.runStep = (view, step, partition) =>
+      runStep(view, step, partition, run, config.messageBytes, this.#appends.run)
     const count = options.topology.rows.length
     const partitionOf = (key: Uint8Array, start: number, end: number) => store.partitionOf(key, start, end)
     this.#transactions = new Transactions({
@@ -231,6 +235,7 @@ export class StrongPartitions implements ColdReceiver {
       announce: (attempt) => sender.keepalive(attempt),
       now,
     })
+    this.#appends = new HistoryAppends(this.#transactions.steps, (partition) => this.leadsSince(partition))
     this.#stalls = new StallWatch(count, {
       awaited: () => [...this.#router.awaited, ...this.#transactions.awaited],
       progress: (partition) => this.#node.progress(partition),
@@ -440,6 +445,10 @@ export class StrongPartitions implements ColdReceiver {
    */
   transact(transaction: Transaction, now: Now): void {
     this.#transactions.submit(transaction, now)
+  }
+
+  appendHistory(...append: Parameters<HistoryJournal['appendHistory']>): void {
+    this.#appends.append(...append)
   }
 
   /**

@@ -6,6 +6,7 @@ import { type CommandView, notLent, sharedVersionOf } from '../journal/command-v
 import { hiddenKind, tokenMs } from '../journal/locks.js'
 import { defaultStrongConfig } from '../journal/strong-deps.js'
 import {
+  type AttemptId,
   type LockedKey,
   lockedKeys,
   type PartitionWrites,
@@ -51,9 +52,13 @@ export function runStep(
   partition: number,
   run: RunCommand,
   unlockBytes: number = defaultStrongConfig.messageBytes,
+  publish?: (view: CommandView, id: AttemptId) => boolean,
 ): Uint8Array {
   const { step, forgotten } = readStep(bytes)
-  const result = runAny(view, step, partition, run, unlockBytes)
+  const result =
+    step.kind === 'publish'
+      ? writeResult(publish?.(view, step.id) ? 'done' : 'busy')
+      : runAny(view, step, partition, run, unlockBytes)
   for (const id of forgotten) view.deleteHidden(hiddenKind.outcome, id)
   const isBlocked = view.blockedBy !== undefined
   // A blocking lock without keys is a dummy: the request is waiting for the disk or for a later event loop turn. That

@@ -1,0 +1,245 @@
+import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
+import type { HistoryJournal } from '../../port/history-journal.js'
+import type { MemberNumber, NodeId } from '../../port/identity.js'
+import type { Now } from '../../port/now.js'
+import { marksPartition } from '../../store/replica-store.js'
+import { storeErrorOf } from '../../store/store-error.js'
+import { hashRecord } from '../convergence/hash-tree.js'
+import type { PackedReads } from '../packed/packed-reads.js'
+import { hash } from '../record/bytes-hash.js'
+import { recordTimestampMs } from '../record/read-record.js'
+import type { ChangeMarks } from '../replication/local-replica.js'
+import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { replyStatus } from '../replication/reply-status.js'
+import type { RoutingTable } from '../replication/route.js'
+import { bucketOfKey, clientKeyHasPrefix } from '../replication/stored-key.js'
+import {
+  cellOf,
+  decodeMarkingState,
+  encodeMarkingState,
+  type MarkedRecord,
+  markType,
+  readConfirmations,
+  readMarkedRecords,
+  resetKey,
+  stateKey,
+  writeConfirmation,
+} from './mark-format.js'
+import { MarkMessages } from './mark-messages.js'
+import { markRecordsAfter } from './mark-scan.js'
+import { MarkSender } from './mark-sender.js'
+import { Marks } from './marks.js'
+import { Publisher } from './publisher.js'
+
+/** Interval of the upkeep: deleting unused slots, and repeating writes that have failed. */
+const upkeepMs = 1000
+const answerTimeoutMs = 500
+
+/**
+ * The publication of multi-master changes on one node, from when the history is switched on until it is switched off
+ * (docs/cluster/bucket-changes.md). It connects the marks with their sender and the publisher, answers the queries of
+ * other replicas, and keeps track of which records the marks cover.
+ */
+export class Publication implements ChangeMarks, ColdReceiver {
+  copied: ChangeMarks['copied']
+  readonly publisher: Publisher
+  readonly #deps: MultiMasterDeps
+  readonly #marks: Marks
+  readonly #sender: MarkSender
+  readonly #messages: readonly MarkMessages[]
+  readonly #confirmations: MarkMessages
+  /** See `MarkingState`. It is Infinity until the next tick knows the time. */
+  #trustedAfterMs = Number.POSITIVE_INFINITY
+  #scanAfterMs: number | undefined
+  #scan: Iterator<void> | undefined
+  #isStateStored = false
+  /** Whether the stored marks may be damaged or incomplete. */
+  #isInDoubt = false
+  #owesReset = false
+  #upkeepAtMs = 0
+
+  /** `scanAfterMs` applies if this node has not been marking: it may have unmarked changes after that time. */
+  constructor(deps: MultiMasterDeps, reads: PackedReads, send: SendCold, scanAfterMs: number | undefined) {
+    this.#deps = deps
+    const marks = new Marks(deps.store, deps.config.marksInMemoryMax)
+    const queries = new MarkMessages(deps, markType.query, send)
+    const requests = new MarkMessages(deps, markType.request, send)
+    this.#marks = marks
+    this.#confirmations = new MarkMessages(deps, markType.published, send)
+    this.#messages = [queries, requests, this.#confirmations]
+    this.publisher = new Publisher(deps, reads, this.#confirm)
+    this.#sender = new MarkSender(deps, { marks, publisher: this.publisher, reads, queries, requests })
+    this.#scanAfterMs = scanAfterMs
+    if (storeErrorOf(() => this.#load()) !== undefined) this.#isInDoubt = this.#owesReset = true
+  }
+
+  #load(): void {
+    const stored = this.#deps.store.get(marksPartition, stateKey)
+    this.#marks.load()
+    if (stored === undefined) return
+    const state = decodeMarkingState(stored)
+    this.#trustedAfterMs = state.trustedAfterMs
+    this.#scanAfterMs = state.scanAfterMs
+    this.#isStateStored = true
+  }
+
+  // What the local replica reports and asks
+
+  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array, mayUseReserve: boolean): void {
+    const marks = this.#marks
+    if (this.copied?.record !== record) marks.add(partition, key, record, mayUseReserve)
+    else if (!this.copied.isPublished || marks.find(partition, key) !== undefined)
+      marks.add(partition, key, record, mayUseReserve, Math.min(marks.wallMs, recordTimestampMs(record)))
+  }
+
+  isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean {
+    if (this.#scanAfterMs !== undefined && recordTimestampMs(record) > this.#scanAfterMs) return true
+    let isMarked = true
+    storeErrorOf(() => {
+      isMarked = this.#marks.has(partition, key)
+    })
+    return isMarked
+  }
+
+  reset(): void {
+    this.#owesReset = true
+    this.#markReset()
+  }
+
+  #markReset(): void {
+    this.#owesReset = storeErrorOf(() => this.#marks.add(0, resetKey, undefined, true)) !== undefined
+  }
+
+  onDamage(hasLostWrites: boolean): void {
+    this.#isInDoubt = true
+    this.#upkeepAtMs = 0
+    if (hasLostWrites) this.#onLostMarks()
+  }
+
+  #onLostMarks(): void {
+    this.#trustedAfterMs = Number.POSITIVE_INFINITY
+    this.#isStateStored = false
+    this.#owesReset ||= this.#marks.spilled.groups.size > 0
+  }
+
+  // Status
+
+  /** Wall-clock time of the oldest change that may be unpublished, or Infinity if there is none. */
+  get sinceMs(): number {
+    const resetMs = this.#owesReset ? this.#marks.wallMs : Number.POSITIVE_INFINITY
+    return Math.min(this.#marks.sinceMs, this.#scanAfterMs ?? resetMs, resetMs)
+  }
+
+  /** Whether changes of the bucket's keys with this prefix may be unpublished. */
+  hasMarks(bucket: number, prefix: Uint8Array): boolean {
+    const { all, spilled } = this.#marks
+    return (
+      this.#scanAfterMs !== undefined ||
+      [...spilled.groups.values()].some((group) => group.bucket === bucket) ||
+      all.some(({ key }) => bucketOfKey(key) === bucket && clientKeyHasPrefix(key, prefix))
+    )
+  }
+
+  // Messages
+
+  receive(_: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
+    if (member === 0) return
+    if (type === markType.published) return void readConfirmations(body, this.#sender.confirm)
+    for (const marked of readMarkedRecords(body, this.#deps.routes.topology.partitions))
+      if (type === markType.request) this.publisher.add(marked, member)
+      else this.#answer(member, marked, now.monotonicMs + answerTimeoutMs)
+  }
+
+  /** Confirms a queried record if this node has the same one, and has cleared its mark. */
+  #answer(member: MemberNumber, marked: MarkedRecord, deadlineMs: number): void {
+    const { loads, local } = this.#deps
+    const { partition, key, high, low } = marked
+    if (this.#isInDoubt || this.#marks.find(partition, key) !== undefined) return
+    if (loads.mustWait(partition, key))
+      return void loads.postpone(key, 0, deadlineMs, (now) => {
+        if (now.monotonicMs < deadlineMs) this.#answer(member, marked, deadlineMs)
+      })
+    if (local.read(partition, key) !== replyStatus.ok) return
+    const record = local.record!
+    hashRecord(key, record)
+    const isSame = hash[0] === high && hash[1] === low
+    if (isSame && recordTimestampMs(record) > this.#trustedAfterMs && !this.isUnpublished(partition, key, record))
+      this.#confirm(member, cellOf(partition, key), high, low)
+  }
+
+  readonly #confirm = (member: MemberNumber, cell: number, high: number, low: number): void => {
+    if (member === this.#deps.self) this.#sender.confirm(cell, high, low)
+    else writeConfirmation(this.#confirmations.to(member), cell, high, low)
+  }
+
+  // Timers and topologies
+
+  /** Forgets the marks in memory, so that the reads in flight end without an effect. */
+  close(): void {
+    for (const mark of this.#marks.all) this.#marks.clear(mark)
+  }
+
+  adopt(before: RoutingTable): void {
+    this.publisher.adopt()
+    this.#sender.adopt(before)
+  }
+
+  /** The time of the next `onTimer`. Without a journal, it does only the upkeep. */
+  wakeAtMs(hasJournal: boolean): number {
+    const needsUpkeep = !this.#isStateStored || this.#isInDoubt || this.#owesReset || this.#scanAfterMs !== undefined
+    if (this.#scan !== undefined || this.#messages.some(({ isEmpty }) => !isEmpty)) return 0
+    const upkeepAtMs = needsUpkeep || this.#marks.hasUnusedSlots ? this.#upkeepAtMs : Number.POSITIVE_INFINITY
+    return hasJournal ? Math.min(upkeepAtMs, this.#sender.wakeAtMs, this.publisher.wakeAtMs) : upkeepAtMs
+  }
+
+  onTimer(now: Now, journal: HistoryJournal | undefined): void {
+    this.#marks.wallMs = now.wallMs
+    if (now.monotonicMs >= this.#upkeepAtMs) {
+      this.#upkeepAtMs = now.monotonicMs + upkeepMs
+      storeErrorOf(() => this.#upkeep(now))
+    }
+    if (this.#scan !== undefined) this.#stepScan()
+    if (journal !== undefined) {
+      this.#sender.onTimer(now, journal)
+      this.publisher.onTimer(now, journal)
+    }
+    for (const messages of this.#messages) messages.flush()
+  }
+
+  #upkeep(now: Now): void {
+    const { store, config } = this.#deps
+    for (const group of this.#marks.spilled.groups.values()) group.sinceMs ||= now.wallMs
+    if (this.#isInDoubt || this.#marks.spilled.isDamaged) this.#repairMarks()
+    if (this.#owesReset) this.#markReset()
+    if (!Number.isFinite(this.#trustedAfterMs)) this.#trustedAfterMs = now.wallMs + config.clockSkewMaxMs
+    const state = { trustedAfterMs: this.#trustedAfterMs, scanAfterMs: this.#scanAfterMs }
+    if (!this.#isStateStored) store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
+    this.#isStateStored = true
+    if (this.#scanAfterMs !== undefined) this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs)
+    this.#marks.cleanSlots()
+  }
+
+  /** Discards the stored marks if some are unreadable, and stores those in memory again. */
+  #repairMarks(): void {
+    const { store } = this.#deps
+    // There may be too many spilled marks to read them at once, so their damage is found by the sweeps.
+    if (storeErrorOf(() => new Marks(store, 1).load()) !== undefined || this.#marks.spilled.isDamaged) {
+      this.#onLostMarks()
+      if (this.#owesReset) this.#markReset()
+      store.dropPartition(marksPartition)
+      this.#marks.spilled.forget()
+    }
+    this.#marks.rewrite()
+    this.#isInDoubt = false
+  }
+
+  #stepScan(): void {
+    const scan = this.#scan!
+    this.#scan = undefined
+    // After an error, the next upkeep begins the scan again.
+    storeErrorOf(() => {
+      if (scan.next().done !== true) this.#scan = scan
+      else [this.#scanAfterMs, this.#isStateStored] = [undefined, false]
+    })
+  }
+}

@@ -1,0 +1,51 @@
+import { asMultiMaster, asMultiMasterReset, encodeMultiMasterState } from '@caskade/engine/internal'
+import type { HistoryWrite } from '../../port/history-journal.js'
+import { isDeleted, type Topology } from '../../port/topology.js'
+import { contextOf } from '../record/context-format.js'
+import { recordVersion, visibleSiblings } from '../record/read-record.js'
+import { bucketOfKey, clientKeyHasPrefix, clientKeyOf } from '../replication/stored-key.js'
+
+const noBytes = new Uint8Array(0)
+/** A journal entry must fit into a frame. Only many concurrent writes of huge values reach this size. */
+const recordBytesMax = 128 << 20
+
+export const resetWrite: HistoryWrite = { key: noBytes, value: noBytes, tag: asMultiMasterReset, version: 0 }
+
+/** Returns the write with which the history lists a key's record. The first byte of a stored value is its tag. */
+export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, wallMs: number): HistoryWrite {
+  if (record !== undefined && record.length > recordBytesMax) return resetWrite
+  const siblings = (record === undefined ? [] : visibleSiblings(record, wallMs)).map(
+    ({ value, expiresAt, stampMs }) => ({
+      value: value.subarray(1),
+      tag: value[0] ?? 0,
+      expiresAt,
+      timestampMs: stampMs,
+    }),
+  )
+  return {
+    key: clientKeyOf(key),
+    value: encodeMultiMasterState({ context: record === undefined ? noBytes : contextOf(key, record), siblings }),
+    tag: asMultiMaster,
+    version: record === undefined ? 0 : recordVersion(record, wallMs),
+    isDeletion: siblings.length === 0,
+  }
+}
+
+/**
+ * Returns a test of whether clients see a stored key. They do not once its prefix has moved to another store. Only
+ * tombstones are left of such keys, whose events would delete the other store's keys in a mirror.
+ */
+export function visibleKeys(topology: Topology): (key: Uint8Array) => boolean {
+  const prefixes = (topology.prefixes ?? []).filter(({ state }) => state !== 'creating')
+  const bytesOf = ({ prefix }: { prefix: string }): Uint8Array => Buffer.from(prefix)
+  const longestFirst = prefixes
+    .map((each) => ({ bytes: bytesOf(each), bucket: topology.buckets.find(({ name }) => name === each.multiMaster) }))
+    .sort((a, b) => b.bytes.length - a.bytes.length)
+  const inUse = new Set(topology.buckets.filter((bucket) => !isDeleted(topology, bucket)).map(({ number }) => number))
+  const withPrefix = new Set(longestFirst.map(({ bucket }) => bucket?.number))
+  return (key) => {
+    const number = bucketOfKey(key)
+    if (!withPrefix.has(number)) return inUse.has(number)
+    return longestFirst.find(({ bytes }) => clientKeyHasPrefix(key, bytes))?.bucket?.number === number
+  }
+}
