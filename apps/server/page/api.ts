@@ -226,10 +226,12 @@ export interface Change {
    * put.
    */
   value: string | undefined
+  /** The number of values of a multi-master key that has several. */
+  siblingCount: number | undefined
 }
 
 function changeOf(line: string): Change {
-  const { type, cursor, key, collection, error } = JSON.parse(line)
+  const { type, cursor, key, collection, siblings, error } = JSON.parse(line)
   if (error !== undefined) throw new Error(`The node answered: ${error.message}.`)
   const value = type !== 'put' ? undefined : collection ? `(${collection})` : memberJson(line, 'value')
   return {
@@ -237,6 +239,7 @@ function changeOf(line: string): Change {
     cursor,
     key: key && keyOf(key),
     value: value && value.length > 100 ? `${value.slice(0, 100)}…` : value,
+    siblingCount: siblings?.length,
   }
 }
 
@@ -246,14 +249,16 @@ function changeOf(line: string): Change {
  */
 export async function followChanges(
   prefix: string,
+  multiMaster: boolean,
   countMax: number,
   signal: AbortSignal,
   onChanges: (changes: Change[]) => void,
   onStatus: (text: string) => void,
 ): Promise<void> {
+  const query = new URLSearchParams({ prefix, ...(multiMaster && { multiMaster: 'true' }) })
   while (!signal.aborted) {
     try {
-      const { body } = await request('GET', `api/v1/changes?${new URLSearchParams({ prefix })}`, undefined, signal)
+      const { body } = await request('GET', `api/v1/changes?${query}`, undefined, signal)
       onStatus('Waiting for changes.')
       const reader = body!.pipeThrough(new TextDecoderStream()).getReader()
       for (let rest = '', count = 0, second = 0; count < countMax; ) {

@@ -7,7 +7,7 @@ import {
   isOptionsObject,
   kindOf,
 } from '@caskade/engine'
-import type { KeyRange } from './database.js'
+import type { Condition, ContextOption, KeyRange, StreamOptions } from './database.js'
 
 // Argument checks shared by embedded and remote databases. They run before anything is read or written.
 
@@ -28,7 +28,7 @@ const optionNames = {
   keys: scan,
   entries: [...scan, 'encoding'],
   scan: [...scan, 'encoding'],
-  watch: ['prefix', 'signal', 'since'],
+  watch: ['prefix', 'signal', 'since', 'multiMaster'],
   diskUsage: [],
   compact: ['signal'],
 }
@@ -39,10 +39,29 @@ const operationNames = {
 }
 
 /** Throws a `TypeError` for options that would be ignored otherwise, such as a misspelt `ttl`. */
-export function checkOptions(call: keyof typeof optionNames, options: object | undefined): void {
+export function checkOptions(
+  call: keyof typeof optionNames,
+  options: object | undefined,
+  names: readonly string[] = optionNames[call],
+): void {
   if (options === undefined) return
   checkOptionsObject(call, options)
-  for (const name in options) checkOption(call, optionNames[call], name, options[name as never])
+  for (const name in options) checkOption(call, names, name, options[name as never])
+}
+
+const remoteNames = { put: [...optionNames.put, 'context'], del: [...optionNames.del, 'context'] }
+
+/** Checks the options of a write to a server, which may have a context. */
+export function checkRemoteWrite(call: 'put' | 'del', options: (Condition & ContextOption) | undefined): void {
+  checkOptions(call, options, remoteNames[call])
+  if (options?.context !== undefined && (options.ifVersion !== undefined || options.ifNotExists))
+    throw new TypeError(`${call} takes a context or a condition, not both`)
+}
+
+export function checkWatch(options: object): void {
+  checkOptions('watch', options)
+  if (!('since' in options) && (options as StreamOptions).multiMaster)
+    throw new TypeError("multiMaster needs a change stream: pass since, such as new Date() or 'snapshot'")
 }
 
 /**
@@ -101,7 +120,9 @@ function checkOption(call: string, names: readonly string[], name: string, value
   if (name === 'ttl') expiryAfter(value as number, 0)
   else if (name === 'encoding' && value !== 'bytes')
     throw new TypeError(`encoding is 'bytes' or absent, not ${String(value)}`)
-  else if (name === 'reverse' || name === 'conditional') checkBoolean(name, value)
+  else if (name === 'reverse' || name === 'conditional' || name === 'multiMaster') checkBoolean(name, value)
+  else if (name === 'context' && !(typeof value === 'string' && /^[\w-]*$/.test(value)))
+    throw new TypeError(`context is the context of a change, not ${String(value)}`)
   else if (name === 'signal') checkSignal(value as AbortSignal)
   else if (name === 'limit' && typeof value !== 'number')
     throw new TypeError(`limit is a number of records, not ${kindOf(value)}`)

@@ -1,4 +1,5 @@
 import { isDate } from 'node:util/types'
+import type { StoredRecord } from '@caskade/client'
 import {
   EventTurn,
   followHistory,
@@ -9,7 +10,7 @@ import {
   withoutHead,
 } from '@caskade/engine'
 import { checkOptions } from './call-options.js'
-import type { HistoryOptions, HistoryState, Key, StreamChange, StreamOptions } from './database.js'
+import type { Entry, HistoryOptions, HistoryState, Key, StreamChange, StreamOptions } from './database.js'
 import { encodeKey, type RecordDecoder } from './record-codec.js'
 
 // The history and change stream calls that embedded and remote databases share.
@@ -19,15 +20,21 @@ export async function changeHistory(history: StoreHistory, given?: HistoryOption
   return history.status()
 }
 
-/** Implements `watch` with `since`. `records` lists the existing records under a prefix, for `since: 'snapshot'`. */
+type EntryDecoder<K extends Key> = (record: StoredRecord) => Entry<unknown, K>
+
+/**
+ * Implements `watch` with `since`. `records` lists the existing records under a prefix, for `since: 'snapshot'`.
+ * `entryOf` decodes a multi-master record as a read does, which may merge its siblings.
+ */
 export function changeStream<K extends Key>(
   history: StoreHistory,
-  records: (prefix: Uint8Array) => AsyncIterable<readonly ListedRecord[]>,
+  records: (prefix: Uint8Array, multiMaster: boolean) => AsyncIterable<readonly ListedRecord[]>,
   decoder: RecordDecoder<K>,
   options: StreamOptions,
+  entryOf: EntryDecoder<K> = (record) => decoder.entry(record),
 ): AsyncIterable<StreamChange<unknown, K>> {
   checkOptions('watch', options)
-  const { since: given, signal } = options
+  const { since: given, signal, multiMaster } = options
   const since = isDate(given) ? Math.max(0, given.getTime()) : given
   if (isDate(given) ? Number.isNaN(since) : typeof since !== 'string')
     throw new TypeError(`since is a cursor, a valid Date or 'snapshot', not ${kindOf(given)}`)
@@ -41,15 +48,33 @@ export function changeStream<K extends Key>(
         prefix,
         database: 0,
         signal,
-        records: () => records(prefix),
+        multiMaster,
+        records: (hasMultiMaster) => records(prefix, hasMultiMaster),
       }))
         for (const event of events) {
           signal?.throwIfAborted()
-          yield changeOf(event, decoder)
+          yield event.multiMaster === undefined
+            ? changeOf(event, decoder)
+            : multiMasterChangeOf(event, decoder, entryOf)
           await turn.spend(1)
         }
     },
   }
+}
+
+function multiMasterChangeOf<K extends Key>(
+  event: StreamEvent,
+  decoder: RecordDecoder<K>,
+  entryOf: EntryDecoder<K>,
+): StreamChange<unknown, K> {
+  const { type, key, version, cursor, last } = event
+  if (type !== 'put' && type !== 'delete') return changeOf(event, decoder)
+  const state = event.multiMaster!
+  const context = Buffer.from(state.context).toString('base64url')
+  if (type === 'delete') return { type: 'del', key: decoder.key(key), version, context, cursor, last }
+  const siblings = state.siblings.length > 1 ? state.siblings : undefined
+  const values = siblings && { siblings: siblings.map((sibling) => decoder.recordValue(sibling)) }
+  return { type, ...entryOf({ ...event, siblings }), ...values, context, cursor, last }
 }
 
 function changeOf<K extends Key>(event: StreamEvent, decoder: RecordDecoder<K>): StreamChange<unknown, K> {

@@ -13,8 +13,23 @@ import {
   type StoredRecord,
 } from '@caskade/client'
 import { defaultTimeoutMs } from '@caskade/client/internal'
-import { checkOptionsObject, expiryAfter, type StoreHistory, type StoreIndexes } from '@caskade/engine'
-import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
+import {
+  checkOptionsObject,
+  expiryAfter,
+  type ListedRecord,
+  type StoreHistory,
+  type StoreIndexes,
+} from '@caskade/engine'
+import {
+  checkBatch,
+  checkExpire,
+  checkFunction,
+  checkGetMany,
+  checkOptions,
+  checkRemoteWrite,
+  checkWatch,
+  clearedRange,
+} from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
 import type {
   AsBytes,
@@ -22,6 +37,7 @@ import type {
   Change,
   CompactOptions,
   Condition,
+  ContextOption,
   Entry,
   HistoryOptions,
   HistoryState,
@@ -54,6 +70,7 @@ import type { RemoteDatabase, RemoteOptions, RemoteSession, RequestOptions } fro
 import { runTransaction, type TransactionKey } from './transaction.js'
 
 const conflictPauseMaxMs = 100
+const noBytes = new Uint8Array()
 
 /** Randomized exponential backoff after a write conflict, so that the same writers do not collide again. */
 const backOff = (conflicts: number): Promise<void> =>
@@ -149,15 +166,15 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
 
   // Writes, including read-modify-write calls that retry after a conflict.
 
-  async put(key: Key, value: V, options?: PutOptions & Condition): Promise<number> {
-    checkOptions('put', options)
+  async put(key: Key, value: V, options?: PutOptions & Condition & ContextOption): Promise<number> {
+    checkRemoteWrite('put', options)
     // The result is `undefined` only if a condition fails, and the overload with conditions declares that.
-    return (await this.#client.write([putOf(key, value, options)], this.#call)) as number
+    return (await this.#client.write([withContext(putOf(key, value, options), options)], this.#call)) as number
   }
 
-  async del(key: Key, options?: Pick<Condition, 'ifVersion'>): Promise<boolean> {
-    checkOptions('del', options)
-    return Boolean(await this.#client.write([deleteOf(key, options)], this.#call))
+  async del(key: Key, options?: Pick<Condition, 'ifVersion'> & ContextOption): Promise<boolean> {
+    checkRemoteWrite('del', options)
+    return Boolean(await this.#client.write([withContext(deleteOf(key, options), options)], this.#call))
   }
 
   /**
@@ -297,12 +314,15 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
   watch<T extends V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
   watch(options: WatchOptions | StreamOptions = {}): AsyncIterable<unknown> {
-    checkOptions('watch', options)
+    checkWatch(options)
     const { prefix = '', signal = this.#call.signal } = options
     const call = { ...this.#call, signal }
     if (!('since' in options)) return this.#changes(this.#client.watch(encodeKey(prefix), call))
-    const records = (prefix: Uint8Array) => strongOnly(this.#client.pages({ prefix }, call))
-    return changeStream(this.rawHistory, records, this.#decoder, { ...options, signal })
+    const records = (prefix: Uint8Array, atMajority: boolean) =>
+      listed(this.#client.pages({ prefix, atMajority }, call))
+    return changeStream(this.rawHistory, records, this.#decoder, { ...options, signal }, (record) =>
+      this.#entry(record),
+    )
   }
 
   async *#changes(changes: AsyncIterable<ClientChange>): AsyncGenerator<Change<unknown, K>, undefined> {
@@ -365,12 +385,25 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 }
 
-/**
- * Drops multi-master records from a change stream's initial snapshot, because the stream would not deliver their later
- * changes.
- */
-async function* strongOnly(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator<StoredRecord[], undefined> {
-  for await (const records of pages) yield records.filter(({ context }) => context === undefined)
+/** Converts the pages of a scan for a change stream's initial snapshot. */
+async function* listed(pages: AsyncIterable<StoredRecord[]>): AsyncGenerator<ListedRecord[], undefined> {
+  for await (const records of pages) yield records.map(listedRecordOf)
+}
+
+function listedRecordOf(record: StoredRecord): ListedRecord {
+  const { context } = record
+  if (context === undefined) return record
+  // A scan does not return the times of siblings, and the events of `watch` do not have them.
+  const siblings = (record.siblings ?? [record]).map(({ value, tag }) => ({ value, tag, expiresAt: 0, timestampMs: 0 }))
+  return { ...record, multiMaster: { context, siblings } }
+}
+
+/** Makes the operation replace only the values that a context covers. An empty context covers none. */
+function withContext(operation: Operation, { context }: ContextOption = {}): Operation {
+  if (context === undefined) return operation
+  // Of the record on which a write is based, only the context is sent.
+  const record = { key: noBytes, value: noBytes, tag: 0, version: 0, expiresAt: 0 }
+  return { ...operation, replaces: { ...record, context: Buffer.from(context, 'base64url') } }
 }
 
 function checkedKey(key: Key): Key {

@@ -46,6 +46,16 @@ export interface Condition {
   ifNotExists?: boolean
 }
 
+/** The option of `put` and `del` for a key in a multi-master bucket of a cluster. */
+export interface ContextOption {
+  /**
+   * The `context` of a change from `watch`. Under the rule `siblings`, the write replaces only the values of that change,
+   * and later ones remain as siblings. It cannot be combined with a condition.
+   * @default the write replaces all values
+   */
+  context?: string | undefined
+}
+
 /** A range of keys in bytewise order. A key must satisfy all given bounds; without bounds, the range has every key. */
 export interface KeyRange {
   /**
@@ -109,6 +119,17 @@ export type BatchOperation<V = unknown> =
   | ({ type: 'put'; key: Key; value: V } & PutOptions & Condition)
   | ({ type: 'del'; key: Key } & Pick<Condition, 'ifVersion'>)
 
+/** The further fields of a change to a key in a multi-master bucket. */
+export interface MultiMasterFields<V = unknown> {
+  /** The causal context. Pass it to `put` or `del` to replace exactly the values of this change. */
+  context?: string
+  /**
+   * All concurrent values, the latest first, if there are several. `value` is then the result of the `merge` option, or
+   * the latest one.
+   */
+  siblings?: V[]
+}
+
 /**
  * A write that `Database.watch` reports. Its `type` is one of:
  * - `put`: a record was written.
@@ -117,8 +138,8 @@ export type BatchOperation<V = unknown> =
  *   bound.
  */
 export type Change<V = unknown, K extends Key = string> =
-  | ({ type: 'put' } & Entry<V, K>)
-  | { type: 'del'; key: K; version: number }
+  | ({ type: 'put' } & Entry<V, K> & MultiMasterFields<V>)
+  | ({ type: 'del'; key: K; version: number } & Pick<MultiMasterFields, 'context'>)
   | { type: 'clear'; gte: Uint8Array; lt: Uint8Array | undefined; version: number }
 
 /** Options of `Database.watch`. */
@@ -147,6 +168,12 @@ export interface StreamOptions extends WatchOptions {
    * - `'snapshot'`: with a `put` for every existing record, followed by all later changes.
    */
   since: string | Date
+  /**
+   * Includes the keys of multi-master buckets. Their changes arrive at least once, and quick writes to a key may merge
+   * into one change.
+   * @default false, unless only multi-master keys can have the prefix
+   */
+  multiMaster?: boolean | undefined
 }
 
 /**
@@ -203,6 +230,11 @@ export type HistoryState =
        * Approximate disk space that the history uses, in bytes. In a cluster, this covers only the node that responds.
        */
       bytes: number
+      /**
+       * Present in a cluster whose history includes multi-master buckets. `unpublishedMs` is the age of the oldest change
+       * that is not in the history yet, among the nodes that respond. `unreachableNodes` counts the others.
+       */
+      multiMaster?: { unpublishedMs: number; unreachableNodes: number } | undefined
     })
 
 /**
@@ -473,7 +505,11 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * await db.put('session:1', 'ada', { ttl: 60_000 }) // expires in a minute
    * ```
    */
-  put(key: Key, value: V, options?: PutOptions & { ifVersion?: undefined; ifNotExists?: undefined }): Promise<number>
+  put(
+    key: Key,
+    value: V,
+    options?: PutOptions & ContextOption & { ifVersion?: undefined; ifNotExists?: undefined },
+  ): Promise<number>
   /**
    * Writes a record only if the conditions hold (compare-and-set). Resolves to the record's new version, or to
    * `undefined` if a condition fails.
@@ -502,7 +538,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * console.log(await db.del('session:1')) // true
    * ```
    */
-  del(key: Key, options?: Pick<Condition, 'ifVersion'>): Promise<boolean>
+  del(key: Key, options?: Pick<Condition, 'ifVersion'> & ContextOption): Promise<boolean>
   /**
    * Sets the expiry of an existing record to `ttl` milliseconds from now, without changing its value. `null` removes
    * the expiry. Resolves to the record's new version, or to `undefined` if the key does not exist or `ifVersion` does
@@ -647,7 +683,10 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Opens a resumable change stream (change data capture). It delivers every write after `since` exactly once, in a
    * total order, and keeps the events of a commit together. The stream survives leader changes and lost connections,
-   * and ends when the database is closed. It requires the history: see `history`.
+   * and ends when the database is closed. It requires the history: see `history`. For multi-master buckets, see
+   * `StreamOptions.multiMaster`.
+   * @throws `CASKADE_UPGRADE_NEEDED` from the iteration for multi-master keys, until a cluster of 0.4.0 has finished its
+   * upgrade.
    * @throws `CASKADE_HISTORY_OFF` from the iteration if the history is off.
    * @throws `CASKADE_BAD_CURSOR` from the iteration if the cursor is malformed or from another database.
    * @throws `CASKADE_TOO_OLD` from the iteration if the next change is no longer retained. Restart from `'snapshot'`.
@@ -666,7 +705,8 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * cluster, changes are ordered only per key. For a resumable stream, pass `since`.
    * @throws `CASKADE_TOO_OLD` from the iteration if the reader falls so far behind that a change is lost. With a
    * server, a lost connection or a leader change also causes this error. Watch again, then reread the records.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix is in a multi-master bucket.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix is in a multi-master bucket, which needs
+   * `since`.
    * @example
    * ```ts
    * const changes = db.watch({ prefix: 'user:' })

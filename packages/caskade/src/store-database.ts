@@ -37,7 +37,15 @@ import {
   yieldIfDue,
 } from '@caskade/engine/internal'
 import { caches, startEviction } from './cache-limit.js'
-import { checkBatch, checkExpire, checkFunction, checkGetMany, checkOptions, clearedRange } from './call-options.js'
+import {
+  checkBatch,
+  checkExpire,
+  checkFunction,
+  checkGetMany,
+  checkOptions,
+  checkWatch,
+  clearedRange,
+} from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
 import type {
   AsBytes,
@@ -403,7 +411,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   watch<T extends V>(options: StreamOptions): AsyncIterable<StreamChange<T, K>>
   watch<T extends V>(options?: WatchOptions): AsyncIterable<Change<T, K>>
   watch(options: WatchOptions | StreamOptions = {}): AsyncIterable<unknown> {
-    checkOptions('watch', options)
+    checkWatch(options)
     if ('since' in options)
       return changeStream(this.rawHistory, (prefix) => pagesUnder(this.#store, prefix), this.#decoder, options)
     const { prefix = '', signal } = options

@@ -254,12 +254,20 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async *pages(
-    options: Omit<ScanOptions, 'after' | 'onDamage'> = {},
+    options: Omit<ScanOptions, 'after' | 'onDamage'> & {
+      /**
+       * Reads multi-master buckets at a majority or more, and so sees every state that a change stream has delivered.
+       * It needs nodes of a release after 0.4.0.
+       * @default false
+       */
+      readonly atMajority?: boolean | undefined
+    } = {},
     call: CallOptions = {},
   ): AsyncGenerator<StoredRecord[], undefined> {
     checkCall(call)
     const bounds = boundsOf(options)
     const form = [options.reverse ? 'reverse' : 'forward', options.keysOnly ? 'keys' : 'values']
+    if (options.atMajority) form.push('MAJORITY')
     let left = Math.ceil(options.limit ?? Number.POSITIVE_INFINITY)
     for (let after: Argument = ''; bounds !== undefined && left > 0; ) {
       const reply = await this.#request(

@@ -50,7 +50,7 @@ export {
   positionOfStreamId,
 } from './database/history/cursor-format.js'
 export { type DerivedTarget, DerivedWrites } from './database/history/derived-writes.js'
-export { followHistory, type ListedRecord, type StreamEvent } from './database/history/follow.js'
+export { followHistory, type StreamEvent } from './database/history/follow.js'
 export { HistoryFeed, type SourcePage } from './database/history/history-feed.js'
 export {
   asDeletion,
@@ -66,6 +66,7 @@ export {
 export { historyOf } from './database/history/history-of.js'
 export { checkHistorySettings, historyOff, historyStatusOf, withHistory } from './database/history/history-policy.js'
 export { HistorySpace } from './database/history/history-records.js'
+export type { ListedRecord } from './database/history/snapshot-run.js'
 export { IndexBuilder } from './database/indexes/index-builder.js'
 export { isIndexKey, recordKeyOf } from './database/indexes/index-key-format.js'
 export { checkIndexDefinition, checkIndexName } from './database/indexes/index-policy.js'

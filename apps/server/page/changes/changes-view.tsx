@@ -36,6 +36,7 @@ export function ChangesView({ live }: { live: LiveState }) {
         </div>
       </Card>
     )
+  const multiMaster = history.multiMaster !== undefined
   return (
     <>
       <Tiles
@@ -46,7 +47,7 @@ export function ChangesView({ live }: { live: LiveState }) {
       />
       <Card
         title="Changes"
-        hint="Writes to strong buckets from now on. The newest come first. Under load, some are left out."
+        hint={`Writes ${multiMaster ? '' : 'to strong buckets '}from now on. The newest come first. Under load, some are left out.`}
         actions={
           maySwitch && (
             <ConfirmButton
@@ -58,13 +59,13 @@ export function ChangesView({ live }: { live: LiveState }) {
           )
         }
       >
-        <NewChanges />
+        <NewChanges multiMaster={multiMaster} />
       </Card>
     </>
   )
 }
 
-function NewChanges() {
+function NewChanges({ multiMaster }: { multiMaster: boolean }) {
   const [prefix, setPrefix] = useState('')
   const [isPaused, setPaused] = useState(false)
   const [changes, setChanges] = useState<Change[]>([])
@@ -74,9 +75,9 @@ function NewChanges() {
     if (isPaused) return
     const controller = new AbortController()
     const add = (more: Change[]) => setChanges((before) => [...more.toReversed(), ...before].slice(0, shownMax))
-    void followChanges(prefix, shownMax, controller.signal, add, setStatus)
+    void followChanges(prefix, multiMaster, shownMax, controller.signal, add, setStatus)
     return () => controller.abort()
-  }, [prefix, isPaused])
+  }, [prefix, multiMaster, isPaused])
   return (
     <>
       <div class="row">
@@ -97,12 +98,13 @@ function NewChanges() {
         {isPaused ? 'Paused.' : status}
       </p>
       <ol class="divided">
-        {changes.map(({ cursor, type, key, value }) => (
+        {changes.map(({ cursor, type, key, value, siblingCount }) => (
           <li key={cursor} class="row">
             <span class="hint">{clockText(Number.parseInt(cursor, 10))}</span>
             <span class={type === 'put' ? 'badge' : 'badge warning'}>{type}</span>
             {key !== undefined && <a href={linkTo('keys', key)}>{keyText(key)}</a>}
             {value !== undefined && <code>{value}</code>}
+            {siblingCount !== undefined && <span class="badge warning">{siblingCount} siblings</span>}
           </li>
         ))}
       </ol>

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryStatus } from '@caskade/engine'
 import { percentEncode } from '../keyspace/percent-bytes.js'
@@ -6,7 +7,7 @@ import type { Command, CommandContext, Output } from './command-context.js'
 import { durationOf } from './duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
 import { type HttpRequest, NodeClient } from './node-client.js'
-import { recordText } from './record-text.js'
+import { pageText, type RecordText, recordText } from './record-text.js'
 import { printable, warn } from './terminal-text.js'
 
 const path = '/api/v1/history'
@@ -82,18 +83,27 @@ interface Change {
   gte?: unknown
   lt?: unknown
   collection?: string
+  context?: string
+  siblings?: unknown[]
   error?: { code: string; message: string }
 }
 
-function changeText({ type, cursor, gte, lt, collection }: Change, line: string): string {
+function changeText({ type, cursor, gte, lt, collection, context, siblings }: Change, line: string): string {
   const start = `${cursor === 'snapshot' ? cursor : clockText(Number.parseInt(cursor, 10))}  ${type}`
   if (type === 'reset') return `${start}  changes may be missing here: read all records again`
   if (type === 'clear') return printable(`${start}  from ${JSON.stringify(gte)} to ${JSON.stringify(lt) ?? 'the end'}`)
   const bytes = Buffer.from(line)
-  const { key, value, text, encoding } = recordText(bytes, { start: 0, end: bytes.length, kind: 'other' })
-  if (collection !== undefined) return printable(`${start}  ${key}  (${collection})`)
-  return printable(`${start}  ${key}${type === 'put' ? `  ${encoding ? `base64 ${text}` : (text ?? value)}` : ''}`)
+  const record = recordText(bytes, { start: 0, end: bytes.length, kind: 'other' })
+  const head = `${start}  ${record.key}`
+  if (collection !== undefined) return printable(`${head}  (${collection})`)
+  if (siblings === undefined) return printable(type === 'put' ? `${head}  ${valueText(record)}` : head)
+  const values = pageText(bytes, 'siblings').items.map((slice) => `  ${valueText(recordText(bytes, slice))}`)
+  return [`${head}  ${values.length} siblings, to replace with --context ${context}`, ...values]
+    .map(printable)
+    .join('\n')
 }
+
+const valueText = ({ value, text, encoding }: RecordText): string => (encoding ? `base64 ${text}` : (text ?? value))
 
 /** Prints the change stream. If the connection drops, reconnects and resumes after the last printed change. */
 export const watch: Command = async (context) => {
@@ -118,10 +128,17 @@ export const watch: Command = async (context) => {
       else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
       if (type !== 'progress' && --remaining === 0) controller.abort()
     }
+    let omitted: unknown
+    const onHeaders = ({ 'caskade-omitted-buckets': buckets }: IncomingHttpHeaders) => {
+      if (buckets === undefined || buckets === omitted) return
+      omitted = buckets
+      const names = String(buckets).replace('""', '(default)')
+      warn(err, [`this stream omits the keys of the multi-master buckets ${names}: add --multi-master to include them`])
+    }
     while (remaining > 0) {
-      const path = `/api/v1/changes?prefix=${prefix}${since === undefined ? '' : `&since=${since}`}`
+      const path = `/api/v1/changes?prefix=${prefix}${config.boolean('multi-master') ? '&multiMaster=true' : ''}${since === undefined ? '' : `&since=${since}`}`
       await client
-        .ask({ path, onLine, signal: controller.signal, accept: state === 'new' ? [] : [503] })
+        .ask({ path, onLine, onHeaders, signal: controller.signal, accept: state === 'new' ? [] : [503] })
         .catch((error) => {
           if (!controller.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
         })

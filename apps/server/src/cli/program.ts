@@ -25,9 +25,13 @@ function addSetting(command: Command, setting: Setting): void {
     return
   }
   // Add both `--x` and `--no-x`, so that a flag can override the environment or config file either way. The help text
-  // shows only the form that changes the default.
+  // shows only the form that changes a fixed default.
   command.addOption(new Option(`${short}--${setting.name}`, help).hideHelp(setting.default === true))
-  command.addOption(new Option(`--no-${setting.name}`, `not: ${setting.help}`).hideHelp(setting.default !== true))
+  command.addOption(
+    new Option(`--no-${setting.name}`, `not: ${setting.help}`).hideHelp(
+      setting.default !== true && setting.unset === undefined,
+    ),
+  )
 }
 
 function typedFlags(command: Command): Record<string, unknown> {

@@ -39,7 +39,8 @@ export const verify: Command = async (context) => {
   const { length: nodes } = cluster.nodes()
   try {
     if (nodes > 1) await verification.addStrongBucket()
-    if (config.boolean('multi-master') && nodes >= 3) await verification.addMultiMaster(await cluster.replicaCount())
+    const hasBuckets = config.boolean('multi-master') || !config.has('multi-master')
+    if (hasBuckets && nodes >= 3) await verification.addMultiMaster(await cluster.replicaCount())
     if (verification.multiMaster && !verification.conditional)
       err.write('Conditional writes in multi-master buckets are not checked: they need "caskade upgrade finish".\n')
     await verification.addChangeStream()

@@ -1191,9 +1191,9 @@ export const settings = [
   {
     name: 'multi-master',
     type: 'boolean',
-    default: true,
-    help: 'also check multi-master buckets, if there are at least three nodes',
-    commands: ['verify'],
+    unset: 'verify: true, with at least three nodes; watch: only for a prefix without strong keys',
+    help: 'include multi-master buckets',
+    commands: ['watch', 'verify'],
   },
   {
     name: 'requests',

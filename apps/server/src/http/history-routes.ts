@@ -1,10 +1,19 @@
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import { collectionTypeOf, followHistory, type ListedRecord, type StreamEvent } from '@caskade/engine'
+import {
+  collectionTypeOf,
+  followHistory,
+  type HistoryRequest,
+  type ListedRecord,
+  type MultiMasterState,
+  type StreamEvent,
+} from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import { percentEncode } from '../keyspace/percent-bytes.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { historyChangeChecks } from '../redis/acl-checks.js'
 import type { EntryPage } from '../routing/buckets/bucket-listing.js'
+import type { BucketEntry } from '../routing/buckets/multi-master.js'
 import { pageBytesMax } from '../routing/response-limits.js'
 import type { Router } from '../routing/router.js'
 import { Type } from '../schema-type.js'
@@ -16,11 +25,13 @@ import { jsonBody, readJsonBody } from './json-body.js'
 import { type JsonWriter, jsonBytes } from './json-writer.js'
 import { jsonType, ndjsonType } from './kv-context.js'
 import { NoQuery, responseSchemas } from './kv-schema.js'
-import { writeKey, writeValue } from './record-json.js'
+import { writeKey, writeSiblings, writeValue } from './record-json.js'
 import type { OnFailure } from './response-rules.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
+/** Limits the header that names omitted buckets to about 2 KiB, which common proxies accept. */
+const omittedTextMax = 1300
 
 const text = (description: string) => Type.Optional(Type.String({ description }))
 const integer = (minimum: number, description: string) =>
@@ -38,11 +49,25 @@ const HistoryResponse = Type.Object({
   newest: text('The cursor from which only future changes come.'),
   keptMs: integer(0, 'The span that is really kept.'),
   bytes: integer(0, 'About so much disk space it takes at this node.'),
+  multiMaster: Type.Optional(
+    Type.Object(
+      {
+        unpublishedMs: Type.Number({ description: 'The age of the oldest change that is not in the history yet.' }),
+        unreachableNodes: Type.Integer({ description: 'Nodes that did not respond. They may have older changes.' }),
+      },
+      { description: 'In a cluster whose history includes multi-master buckets.' },
+    ),
+  ),
 })
 const ChangesQuery = Type.Object(
   {
     prefix: text('Only keys that start with these bytes, percent-encoded.'),
     since: text('A cursor, milliseconds since the epoch, or "snapshot": all records first. Default: now.'),
+    multiMaster: Type.Optional(
+      Type.Boolean({
+        description: 'true: also the keys of multi-master buckets. Not needed if the prefix has no others.',
+      }),
+    ),
   },
   { additionalProperties: false },
 )
@@ -51,6 +76,12 @@ const ChangeLine = Type.Object(
     type: Type.String({ description: 'put, del, clear, progress, reset or error.' }),
     cursor: text('As "since", it goes on after this change.'),
     last: Type.Optional(Type.Boolean({ description: 'It ends a commit.' })),
+    context: text('Of a multi-master key. A write with it replaces the values of this change.'),
+    siblings: Type.Optional(
+      Type.Array(Type.Object({ value: Type.Unknown() }), {
+        description: 'All values of a multi-master key that has several, the latest first.',
+      }),
+    ),
   },
   { description: 'Each line, or the data of each event. A put also has the members of a record.' },
 )
@@ -107,7 +138,8 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           summary: 'Follow all changes after a cursor',
           description:
             `The answer does not end. It has one change per line, or with "Accept: ${eventsType}" one per event. ` +
-            'The header Last-Event-ID takes the place of "since".',
+            'The header Last-Event-ID takes the place of "since". ' +
+            'The response header caskade-omitted-buckets names the multi-master buckets that the stream leaves out.',
           querystring: ChangesQuery,
           response: responseSchemas(ChangeLine, [400, 406, 409, 410]),
         },
@@ -125,14 +157,19 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           controller.abort()
         })
         if (port.isClosing || response.destroyed) controller.abort()
-        const records = () => strongRecords(router, prefix)
-        const batches = followHistory(history, { since, prefix, database: 0, signal, records }, env.runtime)
+        const multiMaster = request.query.multiMaster === true || history.hasOnlyMultiMaster(prefix)
+        const selection = { prefix, database: 0, multiMaster }
+        const records = (hasMultiMaster: boolean) => snapshotRecords(router, prefix, hasMultiMaster)
+        const batches = followHistory(history, { ...selection, since, signal, records }, env.runtime)
         try {
           // Read the change history once before sending the headers, so that an error still gets its HTTP status code.
           // For a stream without `since`, this also fixes its starting point, so it includes every write made after the
           // headers arrive.
-          const first = since === undefined ? (await batches.next()).value : await checkCanStream(router, since, prefix)
+          const first =
+            since === undefined ? (await batches.next()).value : await checkCanStream(router, since, selection)
           reply.hijack()
+          const omitted = multiMaster ? [] : history.omittedBuckets(prefix)
+          if (omitted.length > 0) response.setHeader('caskade-omitted-buckets', omittedText(omitted))
           const type = isEvents ? eventsType : ndjsonType
           // Without `x-accel-buffering`, nginx would buffer the changes.
           response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
@@ -161,33 +198,53 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
  * Throws if the stream cannot start. A partition without a leader is not an error, because the stream then waits for
  * one.
  */
-async function checkCanStream({ history }: Router, since: string, prefix: Uint8Array): Promise<undefined> {
-  const request = { since: since === 'snapshot' ? undefined : since, prefix, database: 0, limit: 1, waitMs: 1 }
+async function checkCanStream({ history }: Router, since: string, selection: HistoryRequest): Promise<undefined> {
+  const request = { ...selection, since: since === 'snapshot' ? undefined : since, limit: 1, waitMs: 1 }
   await history.read(request).catch((error: RequestError) => {
     if (error.code !== 'CASKADE_UNAVAILABLE') throw error
   })
 }
 
-/**
- * Yields the records for a change stream's initial snapshot. Multi-master buckets are skipped, because the change
- * history does not cover them.
- */
-async function* strongRecords(router: Router, prefix: Uint8Array): AsyncGenerator<ListedRecord[]> {
+/** Lists the prefixes of buckets, each percent-encoded and quoted. `...` stands for those that do not fit. */
+function omittedText(buckets: readonly { readonly bytes: Uint8Array }[]): string {
+  let list = ''
+  for (const { bytes } of buckets) {
+    if (list.length > omittedTextMax) return `${list}...`
+    list += `"${percentEncode(bytes).replaceAll('%3A', ':')}", `
+  }
+  return list.slice(0, -2)
+}
+
+/** Yields the records for a change stream's initial snapshot. */
+async function* snapshotRecords(
+  router: Router,
+  prefix: Uint8Array,
+  multiMaster: boolean,
+): AsyncGenerator<ListedRecord[]> {
   const range = {
     ...(prefix.length > 0 && { prefix }),
     database: 0,
     keysOnly: false,
     limit: 1000,
     bytesMax: pageBytesMax,
+    atMajority: true,
   }
   let after: Uint8Array | undefined
   do {
     const page = { ...range, ...(after && { after }) }
     const { partitions } = router
-    const { entries, last }: EntryPage = await (partitions?.buckets ? partitions.strongPage(page) : router.list(page))
-    yield entries
+    const skipsBuckets = !multiMaster && partitions?.buckets !== undefined
+    const { entries, last }: EntryPage = await (skipsBuckets ? partitions.strongPage(page) : router.list(page))
+    yield entries.map(listedRecordOf)
     after = last
   } while (after !== undefined)
+}
+
+function listedRecordOf(entry: BucketEntry): ListedRecord {
+  const { context } = entry
+  if (context === undefined) return entry
+  const siblings = (entry.siblings ?? [entry]).map((sibling) => ({ ...sibling, timestampMs: sibling.writtenAt }))
+  return { ...entry, multiMaster: { context, siblings } }
 }
 
 /**
@@ -237,4 +294,12 @@ function writeChange(json: JsonWriter, event: StreamEvent): void {
   }
   json.ascii(`,"version":${version}`)
   if (type === 'put' && expiresAt !== 0) json.ascii(`,"expiresAt":${expiresAt}`)
+  if (event.multiMaster !== undefined) writeState(json, event.multiMaster)
+}
+
+/** Writes the further members of a multi-master key, as a read has them. */
+function writeState(json: JsonWriter, { context, siblings }: MultiMasterState): void {
+  if (siblings.length > 0) json.ascii(`,"timestamp":${siblings[0]!.timestampMs}`)
+  const all = siblings.length > 1 ? siblings.map((each) => ({ ...each, writtenAt: each.timestampMs })) : undefined
+  writeSiblings(json, context, all, true)
 }

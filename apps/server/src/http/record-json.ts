@@ -61,9 +61,11 @@ export function writeValue(
   return encoding
 }
 
-function writeValueMembers(json: JsonWriter, before: string, entry: Entry): void {
+type TimedValue = Pick<Entry, 'value' | 'tag' | 'writtenAt' | 'expiresAt'>
+
+function writeValueMembers(json: JsonWriter, before: string, entry: TimedValue, isOnOneLine = false): void {
   json.ascii(before)
-  const encoding = writeValue(json, entry, false)
+  const encoding = writeValue(json, entry, isOnOneLine)
   if (encoding !== undefined) json.ascii(`,"encoding":"${encoding}"`)
 }
 
@@ -72,16 +74,17 @@ function writeNumber(json: JsonWriter, before: string, number: number): void {
   json.number(number)
 }
 
-function writeTimes(json: JsonWriter, { writtenAt, expiresAt }: Entry): void {
+function writeTimes(json: JsonWriter, { writtenAt, expiresAt }: TimedValue): void {
   if (writtenAt !== 0) writeNumber(json, ',"timestamp":', writtenAt)
   if (expiresAt !== 0) writeNumber(json, ',"expiresAt":', expiresAt)
 }
 
 /** Writes the `context` and `siblings` fields, which only records of multi-master buckets have. */
-function writeSiblings(
+export function writeSiblings(
   json: JsonWriter,
   context: Uint8Array | undefined,
-  siblings: readonly Entry[] | undefined,
+  siblings: readonly TimedValue[] | undefined,
+  isOnOneLine = false,
 ): void {
   if (context !== undefined) {
     json.ascii(',"context":"')
@@ -91,7 +94,7 @@ function writeSiblings(
   if (siblings === undefined) return
   json.ascii(',"siblings":[')
   for (const [index, sibling] of siblings.entries()) {
-    writeValueMembers(json, index === 0 ? '{"value":' : ',{"value":', sibling)
+    writeValueMembers(json, index === 0 ? '{"value":' : ',{"value":', sibling, isOnOneLine)
     writeTimes(json, sibling)
     json.ascii('}')
   }

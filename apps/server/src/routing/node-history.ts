@@ -62,6 +62,23 @@ export class NodeHistory implements StoreHistory {
     return this.#env.history.status().catch(asRequestError)
   }
 
+  /**
+   * Returns the multi-master buckets that a stream of database 0 omits unless it asks for them. A prefix without strong
+   * keys omits none.
+   */
+  omittedBuckets(prefix: Uint8Array): MultiMasterBucket[] {
+    return this.hasOnlyMultiMaster(prefix) ? [] : this.#bucketsUnder(prefix)
+  }
+
+  /** Whether no strong key of database 0 can have the prefix. */
+  hasOnlyMultiMaster(prefix: Uint8Array): boolean {
+    return enclosingBucket(this.#partitions, prefix) !== undefined
+  }
+
+  #bucketsUnder(prefix: Uint8Array): MultiMasterBucket[] {
+    return this.#partitions?.buckets?.stored.multiMasterIn(rangeUnder(prefix)) ?? []
+  }
+
   async read(request: HistoryRequest): Promise<HistoryPage> {
     const { prefix = new Uint8Array(), database, multiMaster } = request
     // The stored keys of the other databases, which backups follow too, begin with a zero byte.
@@ -70,13 +87,12 @@ export class NodeHistory implements StoreHistory {
   }
 
   #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
-    const partitions = this.#partitions
     if (multiMaster) {
-      if (partitions?.buckets?.stored.multiMasterIn(rangeUnder(prefix)).length)
-        requireGate(partitions, gates.bucketChanges, 'change streams over multi-master buckets')
+      if (this.#bucketsUnder(prefix).length > 0)
+        requireGate(this.#partitions!, gates.bucketChanges, 'change streams over multi-master buckets')
       return
     }
-    const bucket = enclosingBucket(partitions, prefix)
+    const bucket = enclosingBucket(this.#partitions, prefix)
     if (bucket !== undefined)
       throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
   }

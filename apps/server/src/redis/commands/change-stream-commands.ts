@@ -7,12 +7,14 @@ import {
   type HistoryChange,
   type HistoryPage,
   type HistoryRequest,
+  type MultiMasterState,
   positionOfStreamId,
 } from '@caskade/engine'
-import { cursorAfter, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
+import { bytesOfChange, cursorAfter, isCursorOf, isEndOfTime } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { storedKey, withoutDatabasePrefix } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import { contextText } from '../../routing/context-text.js'
 import { responseBytesMax } from '../../routing/response-limits.js'
 import { type AclCheck, keysUnder, readsAllKeys } from '../acl-checks.js'
 import type { Reply } from '../command.js'
@@ -25,6 +27,8 @@ import { indexesFrom } from './collections/arguments.js'
 import type { Variant } from './command-spec.js'
 
 const streamName = '__changes__:'
+/** The name of a change stream that always includes the keys of multi-master buckets. */
+const wideStreamName = '__all_changes__:'
 const limitMax = 10_000
 const streamsMax = 100
 const sequenceMax = 2n ** 64n - 1n
@@ -36,10 +40,13 @@ const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'res
  * Builds the request that reads the change stream named in argument `at`. The name `__changes__:PREFIX` selects the
  * changes to keys with that prefix in the session's database.
  */
-function selectionOf({ database }: Session, args: CommandArguments, at: number): HistoryRequest {
-  if (!args.text(at).startsWith(streamName))
+function selectionOf({ database, node }: Session, args: CommandArguments, at: number): HistoryRequest {
+  const name = streamNameAt(args, at)
+  if (name === undefined)
     throw new RangeError(`one command cannot read both change streams (${streamName}PREFIX) and keys`)
-  return { database, prefix: storedKey(database, args.view(at), streamName.length) }
+  const prefix = storedKey(database, args.view(at), name.length)
+  const multiMaster = database === 0 && (name === wideStreamName || node.router.history.hasOnlyMultiMaster(prefix))
+  return { database, prefix, multiMaster }
 }
 
 function integerAt(args: CommandArguments, at: number): number {
@@ -152,7 +159,7 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
       if (comparePositions(change, last) > 0 && !isOtherLineage) break
       if (after !== undefined && !isCursor && comparePositions(change, after) <= 0) continue
       changes.push(change)
-      bytes += entryBytes + change.key.length + change.value.length
+      bytes += entryBytes + bytesOfChange(change)
     }
     if (page.isNewest || comparePositions(page.end, last) >= 0) break
     if (bytes > responseBytesMax)
@@ -175,6 +182,7 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
     if (type === 'put') fields.push(collection === undefined ? 'value' : 'collection', collection ?? value)
     if (type !== 'reset') fields.push('version', `${version}`)
     if (expiresAt !== 0) fields.push('expiresAt', `${expiresAt}`)
+    if (change.multiMaster !== undefined && type !== 'reset') fields.push(...stateFields(change.multiMaster))
     fields.push('last', last ? '1' : '0')
     out.array(2)
     out.bulkText(cursorOf(id, change))
@@ -185,18 +193,29 @@ function writeEntries(out: ReplyWriter, database: number, id: string, changes: r
   }
 }
 
+/** Returns the further fields of a multi-master key. Their names are unique, because clients turn them into a map. */
+function stateFields({ context, siblings }: MultiMasterState): (string | Uint8Array)[] {
+  const fields: (string | Uint8Array)[] = ['context', contextText(context)]
+  if (siblings.length < 2) return fields
+  fields.push('siblings', `${siblings.length}`)
+  for (const [index, { value, expiresAt }] of siblings.entries()) {
+    fields.push(`value:${index}`, value)
+    if (expiresAt !== 0) fields.push(`expiresAt:${index}`, `${expiresAt}`)
+  }
+  return fields
+}
+
 /**
  * Returns an ACL check for each argument that names a change stream, in any position. If there are more such arguments
  * than a valid command can have, requires read access to all keys instead.
  */
 function streamAclChecks(args: CommandArguments): AclCheck[] {
   const aclChecks: AclCheck[] = []
-  for (let at = 1; at < args.count; at++)
-    if (
-      isChangeStream(args, at) &&
-      aclChecks.push(keysUnder(args.view(at).subarray(streamName.length))) > 2 * streamsMax
-    )
+  for (let at = 1; at < args.count; at++) {
+    const name = streamNameAt(args, at)
+    if (name !== undefined && aclChecks.push(keysUnder(args.view(at).subarray(name.length))) > 2 * streamsMax)
       return readsAllKeys()
+  }
   return aclChecks
 }
 
@@ -209,8 +228,14 @@ const variant = (run: typeof xread, applies: Variant['applies']): Variant => ({
     run(session, args).catch((error: unknown) => failureReply(session.node, run.name, error)),
 })
 
-const isChangeStream = (args: CommandArguments, at: number) =>
-  at < args.count && args.bytes[args.start(at)] === 0x5f && args.text(at).startsWith(streamName)
+/** Returns the part of a change stream's name before the prefix, or `undefined` if the argument names a key. */
+function streamNameAt(args: CommandArguments, at: number): string | undefined {
+  if (at >= args.count || args.bytes[args.start(at)] !== 0x5f) return undefined
+  const text = args.text(at)
+  return [streamName, wideStreamName].find((name) => text.startsWith(name))
+}
+
+const isChangeStream = (args: CommandArguments, at: number) => streamNameAt(args, at) !== undefined
 
 /** The variants of XREAD and XRANGE that read change streams, whose names are not keys. */
 export const changeStreamVariants: Readonly<Record<string, Variant>> = {

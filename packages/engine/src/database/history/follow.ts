@@ -1,10 +1,8 @@
 import { type Runtime, realRuntime } from '../../runtime.js'
 import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
-import { cursorOf, isBetweenCommits, positionBefore } from './cursor-format.js'
-
-/** An existing record, as sent at the beginning of a change stream that starts with a snapshot. */
-export type ListedRecord = Pick<HistoryChange, 'key' | 'value' | 'tag' | 'expiresAt' | 'version'>
+import { cursorOf, isBetweenCommits } from './cursor-format.js'
+import { type ListedRecord, SnapshotRun } from './snapshot-run.js'
 
 /**
  * An event of a change stream: a change, or a `progress` event that only advances the cursor. Pass its `cursor` as
@@ -23,10 +21,13 @@ export interface FollowOptions extends Pick<HistoryRequest, 'prefix' | 'database
    * records followed by their changes. `undefined` starts at the present.
    */
   readonly since: string | number | undefined
+  /** Also follows the keys of multi-master buckets. A prefix that has no other keys always does. */
+  readonly multiMaster?: boolean | undefined
   /**
    * Lists the records under the prefix, page by page, for `'snapshot'`. It must not hold any resources between pages.
+   * With `multiMaster`, it must read such keys at a majority, and not before their page is requested.
    */
-  records(): AsyncIterable<readonly ListedRecord[]>
+  records(multiMaster: boolean): AsyncIterable<readonly ListedRecord[]>
 }
 
 /** Interval at which an idle reader receives a `progress` event with a newer cursor, in milliseconds. */
@@ -43,41 +44,35 @@ const noBytes = new Uint8Array()
  * `progress` event marks the snapshot's end.
  */
 export async function* followHistory(
-  history: Pick<StoreHistory, 'read'>,
-  { since, prefix, database, signal, records }: FollowOptions,
+  history: Pick<StoreHistory, 'read'> & Partial<Pick<StoreHistory, 'status'>>,
+  { since, prefix, database, signal, records, multiMaster = false }: FollowOptions,
   runtime: Runtime = realRuntime,
 ): AsyncGenerator<StreamEvent[], undefined> {
-  const read = async (from: string | number | undefined, waitMs: number): Promise<HistoryPage> => {
+  const retrying = async <T>(call: () => Promise<T>): Promise<T> => {
     for (;;) {
       try {
-        return await history.read({ since: from, prefix, database, waitMs, signal })
+        return await call()
       } catch (error) {
-        if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
-        await runtime.sleep(retryMs)
+        // A prefix without strong keys needs no option.
+        if (!multiMaster && hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) multiMaster = true
+        else if (hasCode(error, 'CASKADE_UNAVAILABLE')) await runtime.sleep(retryMs)
+        else throw error
+        signal?.throwIfAborted()
       }
     }
   }
+  const read = (from: string | number | undefined, waitMs: number): Promise<HistoryPage> =>
+    retrying(() => history.read({ since: from, prefix, database, multiMaster, waitMs, signal }))
+  const status = () => retrying(async () => history.status?.())
   try {
     let from = since
     if (from === undefined || from === 'snapshot') from = endOf(await read(undefined, 0))
     if (since === 'snapshot') {
-      for await (const page of records()) {
-        signal?.throwIfAborted()
-        yield page.map((record) => eventOf('put', record, since, false))
-      }
-      let { latest } = await read(undefined, 0)
-      for (let isComplete = false; !isComplete; ) {
-        const page = await read(from, 0)
-        // A `reset` event tells the reader to reread all records. If this batch of changes starts with one, move the
-        // end of the initial snapshot (`latest`) far enough to include it. A reset caused by lost writes is returned
-        // only once, so it must not be filtered out below.
-        if (page.changes[0]?.type === 'reset') latest = Math.max(Math.min(latest, page.latest), page.changes[0].time)
-        const changes = page.changes.filter(({ time }) => time <= latest)
-        const later = page.changes[changes.length]
-        isComplete = later !== undefined || (page.end.time >= latest && page.isNewest)
-        from = later === undefined ? endOf(page) : cursorOf(page.id, positionBefore(later))
-        yield changes.map((change) => eventOf(change.type, change, since, false))
-      }
+      const snapshot = { read: (cursor?: string) => read(cursor, 0), status, runtime, signal, from: from as string }
+      const run = new SnapshotRun(snapshot)
+      for await (const changes of run.changes(records(multiMaster), multiMaster))
+        yield changes.map((change) => eventOf(change.type ?? 'put', change, since, false))
+      from = run.cursor
     }
     if (from !== since) yield [progressAt(from as string)]
     for (let reportedAtMs = runtime.nowMs(); ; ) {
@@ -102,7 +97,7 @@ const hasCode = (error: unknown, code: string): boolean => (error as { code?: un
 const endOf = ({ id, end }: HistoryPage): string => cursorOf(id, end)
 
 function eventOf(type: StreamEvent['type'], record: ListedRecord, cursor: string, last: boolean): StreamEvent {
-  const { key, value, tag, expiresAt, version } = record
+  const { key, value, tag, expiresAt, version, multiMaster } = record
   return {
     type,
     key,
@@ -112,6 +107,7 @@ function eventOf(type: StreamEvent['type'], record: ListedRecord, cursor: string
     version,
     cursor,
     last,
+    ...(multiMaster && { multiMaster }),
   }
 }
 

@@ -196,7 +196,11 @@ function readWrite(
 const noState: MultiMasterState = { context: noBytes, siblings: [] }
 
 /** Returns the size of a change's key and values. */
-export const bytesOfChange = ({ key, value, multiMaster }: HistoryChange): number =>
+export const bytesOfChange = ({
+  key,
+  value,
+  multiMaster,
+}: Pick<HistoryChange, 'key' | 'value' | 'multiMaster'>): number =>
   key.length + (multiMaster === undefined ? value.length : multiMasterStateBytes(multiMaster))
 
 export function resetAt(time: number, order: number): HistoryChange {
