@@ -137,6 +137,14 @@ groups:
           summary: Node {{ $labels.instance }} keeps deleted records of multi-master buckets, because another node is away.
           description: Start that node, or remove it. After --away-max-seconds it is removed automatically.
 
+      - alert: CaskadeChangesUnpublished
+        expr: caskade_history_unpublished_seconds > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} has multi-master changes that change streams and backups have not received for over a minute.
+          description: Run "caskade status", and follow the runbook for unpublished changes.
+
       - alert: CaskadeDamage
         expr: caskade_cluster_partitions_damaged > 0 or caskade_cluster_lasting_damage == 1
         labels: { severity: warning }

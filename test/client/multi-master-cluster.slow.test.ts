@@ -1,10 +1,10 @@
 import { createTestCluster } from '@caskade/server/testing'
 import { Queue, QueueEvents, Worker } from 'bullmq'
-import { open } from 'caskade'
+import { open, type RemoteDatabase, type StreamChange, type StreamOptions } from 'caskade'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { patient, urlOf } from './test-servers.js'
+import { patient, urlOf, withCode } from './test-servers.js'
 
 /* Uses a cluster whose default bucket is multi-master. */
 
@@ -43,6 +43,71 @@ test('the Node client reads, writes, lists and clears, and says how to get trans
   expect((await db.keys().toArray()).sort()).toEqual(['b', 'bull:x', 'bull:y', 'c'])
   await db.clear()
   expect(await db.keys().toArray()).toEqual([])
+})
+
+/** Returns the events of a change stream up to the first that satisfies `isLast`. */
+async function eventsOf(db: RemoteDatabase, options: StreamOptions, isLast: (event: StreamChange) => boolean) {
+  const events: StreamChange[] = []
+  for await (const event of db.watch(options)) if (events.push(event) && isLast(event)) break
+  return events
+}
+
+test('watch delivers siblings, and a context with which put and del replace only those', async () => {
+  await using db = await open(urlOf(cluster), patient)
+  const body = '{"kind": "multi-master", "rule": "siblings"}'
+  await fetch(`${cluster.url}/api/v1/buckets/cart:`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body,
+  })
+  const { newest: since } = (await db.history(true)) as { newest: string }
+  for (const item of ['tea', 'milk']) await db.put('cart:ada', [item], { context: '', ttl: 600_000 })
+  const changeWith = async (options: Partial<StreamOptions>, from = db) =>
+    (await eventsOf(from, { prefix: 'cart:', since, ...options }, (event) => 'siblings' in event)).at(-1)!
+  const expected = { type: 'put', ...(await db.getEntry('cart:ada')), siblings: [['milk'], ['tea']] }
+  const change = (await changeWith({})) as StreamChange & { context: string }
+  const { context } = change
+  expect(change).toEqual({
+    ...expected,
+    context: expect.stringMatching(/^[\w-]+$/),
+    cursor: expect.any(String),
+    last: expect.any(Boolean),
+  })
+  expect(await changeWith({ since: 'snapshot' })).toEqual({ ...change, cursor: 'snapshot', last: false })
+  const merging = db.with({ merge: (lists) => lists.flat() })
+  expect(await changeWith({ prefix: '', multiMaster: true }, merging)).toMatchObject({
+    ...expected,
+    value: ['milk', 'tea'],
+  })
+
+  await db.put('cart:ada', ['unseen'], { context: '' })
+  await db.put('cart:ada', ['merged'], { context })
+  expect(await merging.get('cart:ada')).toEqual(['merged', 'unseen'])
+  await db.del('cart:ada', { context })
+  expect(await merging.get('cart:ada')).toEqual(['merged', 'unseen'])
+  await db.del('cart:ada')
+  const deletion = await eventsOf(db, { prefix: 'cart:', since: change.cursor }, ({ type }) => type === 'del')
+  expect(deletion.at(-1)).toMatchObject({ key: 'cart:ada', context: expect.any(String) })
+
+  await expect(db.put('cart:ada', 1, { context: 'a b' })).rejects.toThrow('context is the context of a change')
+  await expect(db.del('cart:ada', { context, ifVersion: 1 })).rejects.toThrow('a context or a condition')
+  await expect(db.put('bull:a', 1, { context })).rejects.toMatchObject(withCode('BAD_REQUEST'))
+  expect(() => db.watch({ multiMaster: true } as object)).toThrow('pass since')
+  expect(() => db.watch({ since, multiMaster: 1 as never })).toThrow(TypeError)
+})
+
+test('a snapshot with strong and multi-master keys has the latter only on request', async () => {
+  await using db = await open(urlOf(cluster), patient)
+  await db.history(true)
+  const keys = Array.from({ length: 2500 }, (_, i) => `b${i}`)
+  await Promise.all([...keys, 'bull:1'].map((key) => db.put(key, 'x'.repeat(1000))))
+  const keysOf = async (multiMaster: boolean) => {
+    const events = await eventsOf(db, { prefix: 'b', since: 'snapshot', multiMaster }, ({ last }) => last)
+    return new Set(events.flatMap((event) => (event.type === 'put' ? [event.key] : [])))
+  }
+  expect(await keysOf(false)).toEqual(new Set(['bull:1']))
+  expect(await keysOf(true)).toEqual(new Set([...keys, 'bull:1']))
+  expect(await db.history()).toMatchObject({ multiMaster: { unreachableNodes: 0 } })
 })
 
 test('Redis clients use strings, scripts without keys, pub/sub and keyspace events', async () => {

@@ -58,6 +58,7 @@ const histories = {
   ],
   CaskadeHttpErrors: ['caskade_http_request_duration_seconds_count{status="503"}', '0+1x30 31+60x30'],
   CaskadeCollectionStopped: ['caskade_cluster_collection_stopped', '0x30 1x30'],
+  CaskadeChangesUnpublished: ['caskade_history_unpublished_seconds', '0.05x30 60+60x30'],
   CaskadeDamage: ['caskade_cluster_partitions_damaged', '0x30 5x30'],
   CaskadeWritesMayBeLost: ['caskade_cluster_partitions_with_losses', '0x30 1x30'],
   CaskadeNodeUnfit: ['caskade_cluster_unfit{member="2",reason="starved"}', '0x30 1x30'],

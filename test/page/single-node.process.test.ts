@@ -246,6 +246,17 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     expect(problems).toEqual([expect.stringContaining('412')])
   })
 
+  test('the changes of a multi-master bucket show, with the number of siblings', async () => {
+    const { url, put } = await start({ partitions: 4 })
+    await put('../buckets/cart:', '{"kind": "multi-master", "rule": "siblings"}')
+    await put('../history', '{}')
+    const { page, problems } = await openPage(browser, `${url}/#/changes`)
+    await page.getByText('Waiting for changes.').waitFor()
+    for (const value of ['tea', 'milk']) await put('cart:ada', JSON.stringify({ value }))
+    await card(page, 'Changes').getByText('2 siblings').first().waitFor()
+    expect(problems).toEqual([])
+  })
+
   test('a multi-master key is created before upgrade finish too, unless it exists', async () => {
     const { node, url, put, get } = await start({ partitions: 4, testCluster: { isFounder: true } })
     const { founder } = node.partitions!.node

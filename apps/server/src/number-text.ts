@@ -39,6 +39,12 @@ export const clockText = (ms: number): string => new Date(ms).toTimeString().sli
 export const historyText = (history: Record<'keptMs' | 'keepMs' | 'bytes' | 'bytesMax', number>): string =>
   `keeps ${durationText(history.keptMs)} in ${bytesText(history.bytes)}; at most ${durationText(history.keepMs)} and ${bytesText(history.bytesMax)}`
 
+/** Describes the age of the oldest multi-master change that is not in the history yet. */
+export const unpublishedText = (ms: number): string =>
+  ms === 0
+    ? 'all changes are published'
+    : `the oldest unpublished change is ${ms < 1000 ? `${Math.ceil(ms)} ms` : durationText(ms)} old`
+
 export function evictionText({
   maxmemory,
   policy,

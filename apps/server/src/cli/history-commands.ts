@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { HistoryStatus } from '@caskade/engine'
+import type { HistoryStatus, PublicationStatus } from '@caskade/engine'
 import { percentEncode } from '../keyspace/percent-bytes.js'
-import { clockText, historyText } from '../number-text.js'
+import { clockText, countOf, historyText, unpublishedText } from '../number-text.js'
 import type { Command, CommandContext, Output } from './command-context.js'
 import { durationOf } from './duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from './exit-code.js'
@@ -39,12 +39,19 @@ async function show({ config, out }: CommandContext, request: HttpRequest): Prom
     else if (!history.isOn) out.write('history is off\n')
     else
       out.write(
-        `history is on: ${historyText(history)}\noldest cursor  ${history.oldest}\nnewest cursor  ${history.newest}\n`,
+        `history is on: ${historyText(history)}\noldest cursor  ${history.oldest}\nnewest cursor  ${history.newest}\n${publicationLine(history.multiMaster)}`,
       )
     return exitCode.ok
   } finally {
     client.close()
   }
+}
+
+function publicationLine(status: PublicationStatus | undefined): string {
+  if (status === undefined) return ''
+  const { unpublishedMs, unreachableNodes } = status
+  const unknown = unreachableNodes === 0 ? '' : `, not counting ${countOf(unreachableNodes, 'unreachable node')}`
+  return `multi-master   ${unpublishedText(unpublishedMs)}${unknown}\n`
 }
 
 /** Parses a date or time. Without a zone, a date is in UTC and a time is local, so this warns if the two differ. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClusterReport, TaskReport } from '../admin/cluster-schema.js'
 import { layoutMessages } from '../admin/redundancy-summary.js'
 import type { TargetReport } from '../backup/target-state.js'
-import { bytesText, countOf, countText, evictionText, historyText } from '../number-text.js'
+import { bytesText, countOf, countText, evictionText, historyText, unpublishedText } from '../number-text.js'
 import type { EvictionStats } from '../routing/node-eviction.js'
 import type { NodeHistoryStats } from '../routing/node-history.js'
 import { type Command, type Output, write } from './command-context.js'
@@ -72,6 +72,14 @@ function backupRows({
   return [['backup', `${restorable}, last proven ${timeText(provenAt)}`], ...lines.map((line) => ['', printable(line)])]
 }
 
+function historyRows({ history, bucketKeysEstimate }: Status): string[][] {
+  if (history === undefined) return []
+  const rows = [['history', historyText(history)]]
+  if (bucketKeysEstimate !== undefined && history.unpublishedMs !== undefined)
+    rows.push(['', `multi-master keys of this node: ${unpublishedText(history.unpublishedMs)}`])
+  return rows
+}
+
 const tlsText = ({ ports, certificateExpiresAt }: NonNullable<Status['tls']>) =>
   `Redis port ${ports.resp}, HTTP port ${ports.http}, certificate valid until ${timeText(certificateExpiresAt)}`
 
@@ -95,7 +103,7 @@ function nodeText(node: Status): string {
     ['writes', countText(node.store.writes ?? node.store.sequence)],
     ['disk', bytesText(node.store.diskBytes)],
     ...(warmupBytesLeft === 0 ? [] : [['warm-up', `${bytesText(warmupBytesLeft)} left to load`]]),
-    ...(node.history === undefined ? [] : [['history', historyText(node.history)]]),
+    ...historyRows(node),
     ...(node.eviction === undefined ? [] : [['eviction', evictionText(node.eviction)]]),
     ['memory', `${bytesText(node.residentMemoryBytes)}, ${bytesText(node.store.memoryBytes)} of it for the store`],
     ...(node.backup === undefined ? [] : backupRows(node.backup)),

@@ -1,18 +1,22 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { createInterface } from 'node:readline'
+import { foundTogether } from '@caskade/cluster'
 import { openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
+import { clientsOf } from '../testing/nested-buckets.js'
 import { deployments, testNode } from '../testing/test-node.js'
 
 interface Line {
   type: string
   key: string
   value: unknown
+  version: number
+  context?: string
   cursor: string
   last: boolean
 }
@@ -172,7 +176,7 @@ test('caskade watch goes on without a gap after its node has restarted', async (
   expect((await watching).out).toMatch(/^\S+ {2}put {2}a .*\n\S+ {2}put {2}b {2}2\n$/)
 })
 
-test('multi-master buckets and Bitcask refuse, and a shorter prefix leaves a bucket out', async () => {
+test('Bitcask refuses, and a shorter prefix leaves a multi-master bucket out', async () => {
   const bitcask = await testNode({ store: 'bitcask' })
   expect(await caskade(['history', 'on', '--url', bitcask.url])).toMatchObject({
     code: 1,
@@ -184,10 +188,147 @@ test('multi-master buckets and Bitcask refuse, and a shorter prefix leaves a buc
   const redis = await redisAt(port)
   await redis.call('SET', 'cart:1', 'x')
   await redis.call('SET', 'cat', 'y')
-  expect(await refusal(url, 'prefix=cart:')).toMatch(/CASKADE_WRONG_BUCKET_KIND .*change stream/)
-  expect(await redis.call('XREAD', 'STREAMS', '__changes__:cart:', '0')).toMatch(/CASKADE_WRONG_BUCKET_KIND/)
+  expect(await read(url, `prefix=cart:&since=${oldest}`, 1)).toMatchObject([{ key: 'cart:1' }])
+  expect(await redis.call('CASKADE.HISTORY', 'READ', oldest, 'cart:', '0', '', '')).toMatch(
+    /CASKADE_WRONG_BUCKET_KIND .*change stream/,
+  )
+  const released = await redis.call('CASKADE.HISTORY', 'READ', oldest, '', '', '', '')
+  expect([released.includes('cat'), released.includes('cart:1')]).toEqual([true, false])
   for (const since of [oldest, 'snapshot'])
     expect(await read(url, `prefix=ca&since=${since}`, 1)).toMatchObject([{ key: 'cat' }])
+})
+
+describe('multi-master keys', () => {
+  async function start(options: TestClusterOptions = {}, settings: object = {}) {
+    const cluster = await clusterOf({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 }, ...options })
+    const clients = await clientsOf(cluster.node(1).server)
+    expect((await clients.http.create('cart:', { rule: 'siblings', ...settings })).status).toBe(200)
+    return { cluster, url: cluster.url, ...clients, ...(await switchOn(cluster.url)) }
+  }
+
+  /** Reads a stream up to the first change that satisfies `isWanted`, and returns that change. */
+  async function first(url: string, query: string, isWanted: (line: Line) => boolean): Promise<Line> {
+    for (const next = await follow(url, query); ; ) {
+      const line: Line = JSON.parse((await next(1))[0]!)
+      if (isWanted(line)) return line
+    }
+  }
+
+  const hasSiblings = (line: Line) => 'siblings' in line
+
+  test('an event is what a read returns, its context works in a write, and its cursor at any node', async () => {
+    const { cluster, url, http, oldest } = await start()
+    await http.put('cart:ada', '{"value": {\n"tea": 1}, "ttl": 3600}')
+    await http.put('cart:ada', 'bytes', { 'content-type': 'application/octet-stream' })
+    const record = (await http.get('cart:ada')).body
+    expect(record.siblings).toMatchObject([
+      { encoding: 'base64' },
+      { value: { tea: 1 }, expiresAt: expect.any(Number) },
+    ])
+    const { cursor, ...change } = await first(url, `prefix=cart:&since=${oldest}`, hasSiblings)
+    expect(change).toEqual({ type: 'put', ...record, last: expect.any(Boolean) })
+    expect(await first(url, 'prefix=cart:&since=snapshot', hasSiblings)).toEqual({
+      ...change,
+      cursor: 'snapshot',
+      last: false,
+    })
+    await http.set('cart:ada', 'merged', change.context)
+    const merged = await first(cluster.node(2).url, `prefix=cart:&since=${cursor}`, ({ value }) => value === 'merged')
+    expect(merged).toMatchObject((await http.get('cart:ada')).body)
+    expect(merged).not.toHaveProperty('siblings')
+    await http.del('cart:ada')
+    const events = await follow(cluster.node(3).url, 'prefix=cart:', {
+      accept: 'text/event-stream',
+      'last-event-id': merged.cursor,
+    })
+    await expect
+      .poll(async () => (await events(2))[1], pollOptions)
+      .toMatch(/^data: {"type":"del","key":"cart:ada","version":\d+,"context":"[\w-]*","cursor":/)
+  })
+
+  test('XREAD, XRANGE and caskade watch show siblings, and wider streams need the option', async () => {
+    const { url, http, redis, attempt, oldest } = await start()
+    await http.put('cart:ada', '{"value": "tea", "ttl": 3600}')
+    await http.set('cart:ada', 'milk')
+    const { cursor, context, version } = await first(url, `since=${oldest}&multiMaster=true`, hasSiblings)
+    await http.set('cat', 'strong')
+    const entry = new RegExp(
+      `type put key cart:ada value milk version ${version} context ${context} siblings 2 value:0 milk value:1 tea expiresAt:1 \\d+ last`,
+    )
+    for (const name of ['__changes__:cart:', '__all_changes__:', '__all_changes__:cart:a']) {
+      expect(await redis.last(`XREAD STREAMS ${name} 0`)).toMatch(entry)
+      expect(await redis.last(`XRANGE ${name} ${cursor} ${cursor}`)).toMatch(entry)
+    }
+    expect((await redis.last('XREAD STREAMS __changes__: 0')).match(/(?<= key )\S+/g)).toEqual(['cat'])
+    expect(await redis.last('XREAD STREAMS __all_changes__: 0')).toMatch(/key cat value strong version \d+ last/)
+
+    const siblings = `snapshot  put  cart:ada  2 siblings, to replace with --context ${context}\n  milk\n  tea\n`
+    expect(await attempt('watch --prefix cart: --since snapshot --limit 1')).toEqual({
+      code: 0,
+      out: siblings,
+      err: '',
+    })
+    expect(await attempt('watch --multi-master --since snapshot --limit 2')).toEqual({
+      code: 0,
+      out: `snapshot  put  cat  strong\n${siblings}`,
+      err: '',
+    })
+    expect(await attempt(`watch --since ${oldest} --limit 1`)).toEqual({
+      code: 0,
+      out: expect.stringMatching(/put {2}cat {2}strong\n$/),
+      err: 'warning: this stream omits the keys of the multi-master buckets "cart:": add --multi-master to include them\n',
+    })
+    expect((await attempt(`watch --prefix cat --since ${oldest} --limit 1`)).err).toBe('')
+  })
+
+  test('a snapshot reads a majority, although the bucket reads one replica', async () => {
+    const { cluster, http } = await start({}, { r: 1, w: 3 })
+    await http.set('cart:1', 'tea')
+    const scans = vi.spyOn(cluster.node(1).server.partitions!.bucketPages, 'next')
+    expect(await read(cluster.url, 'prefix=cart:&since=snapshot', 1)).toMatchObject([{ key: 'cart:1' }])
+    expect(scans.mock.calls[0]![1].atMajority).toBe(true)
+  })
+
+  test('the status and the metric show the write of an isolated node until it is published', async () => {
+    const { cluster, url, http, run, oldest } = await start()
+    expect(await run('history status')).toMatch(/\nmulti-master {3}all changes are published\n$/)
+    cluster.partition(1)
+    expect((await http.put('cart:1?consistency=one', '{"value": "alone"}')).status).toBe(200)
+    await vi.waitUntil(async () => (await metricOf(url, 'history_unpublished_seconds')) > 0, pollOptions)
+    expect((await caskade(['status', '--url', url])).out).toMatch(
+      /multi-master keys of this node: the oldest unpublished change is \d+ m?s old/,
+    )
+    expect(await run('history status')).toMatch(/change is \d+ m?s old, not counting 2 unreachable nodes\n$/)
+    cluster.heal()
+    expect(await read(cluster.node(2).url, `prefix=cart:&since=${oldest}`, 1)).toMatchObject([{ value: 'alone' }])
+    await expect
+      .poll(() => statusOf(url), pollOptions)
+      .toMatchObject({ multiMaster: { unpublishedMs: 0, unreachableNodes: 0 } })
+    expect(await metricOf(url, 'history_unpublished_seconds')).toBe(0)
+    const published = await Promise.all(cluster.nodes.map((node) => metricOf(node.url, 'history_published_total')))
+    expect(Math.max(...published)).toBeGreaterThan(0)
+  })
+
+  test('before protocol 10, a stream that asks for them says how to upgrade, and others work', async () => {
+    const { node, url } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
+    const { founder } = node.partitions!.node
+    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 2)
+    const { http, redis, run } = await clientsOf(node)
+    expect((await http.create('cart:')).status).toBe(200)
+    const { oldest } = await switchOn(url)
+    await redis.all('SET cart:1 x', 'SET other y')
+    const advice = /CASKADE_UPGRADE_NEEDED .*need protocol 10.*caskade upgrade finish/
+    for (const query of ['prefix=cart:', 'prefix=cart:&since=snapshot', 'multiMaster=true'])
+      expect(await refusal(url, query)).toMatch(advice)
+    for (const name of ['__changes__:cart:', '__all_changes__:'])
+      expect(await redis.last(`XREAD STREAMS ${name} 0`)).toMatch(advice)
+    for (const query of [`since=${oldest}`, 'since=snapshot&prefix=o&multiMaster=true'])
+      expect(await read(url, query, 1)).toMatchObject([{ key: 'other' }])
+    // Backups ask in this form, and learn from the status what they get.
+    expect(await redis.last(`CASKADE.HISTORY READ ${oldest}     MULTIMASTER`)).toContain('other')
+    expect(await run('history status')).not.toContain('multi-master')
+    expect(await run('status')).not.toContain('published')
+  })
 })
 
 test('a cursor of a directory stays valid while that becomes a cluster and loses a node', async () => {

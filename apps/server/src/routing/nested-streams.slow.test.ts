@@ -5,20 +5,20 @@ import { emptyCluster, nestedCluster } from '../testing/nested-buckets.js'
 const written = ['plain', 'a:1', 'lock:1', 'lock:cart:1', 'lock:z']
 const strong = ['lock:1', 'lock:z']
 
-/** Reads a change stream over HTTP up to the key `lock:z`, and returns its keys or its error code. */
-async function streamed(url: string, query: string): Promise<string[] | string> {
+/** Reads a change stream over HTTP until it has had all keys of `awaited`, and returns its keys or its error code. */
+async function streamed(url: string, query: string, awaited = ['lock:z']): Promise<string[] | string> {
   const response = await fetch(`${url}/api/v1/changes?${query}`)
   if (!response.ok) return ((await response.json()) as { error: { code: string } }).error.code
   let text = ''
   for await (const chunk of response.body!) {
     text += Buffer.from(chunk).toString()
-    if (text.includes('"lock:z"')) break
+    if (awaited.every((key) => text.includes(`"${key}"`))) break
   }
   return text.match(/(?<="key":")[^"]+/g)!
 }
 
-test('streams deliver the strong keys of their range, and are refused if it can have none', async () => {
-  const { server, http, redis } = await nestedCluster()
+test('streams deliver the strong keys of their range, and multi-master keys on request or if it has no others', async () => {
+  const { server, http, redis, attempt } = await nestedCluster()
   const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
   const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
   onTestFinished(() => client.close())
@@ -36,22 +36,37 @@ test('streams deliver the strong keys of their range, and are refused if it can 
     const read = async () => (await redis.last(`XREAD STREAMS __changes__:${prefix} 0`)).match(/(?<= key )\S+/g)
     await expect.poll(read, { timeout: 60_000 }).toEqual(strong)
   }
+  const expectAll = async (prefix: string, option: string, name: string) => {
+    const keys = written.filter((key) => key.startsWith(prefix))
+    for (const since of [oldest, 'snapshot'])
+      expect(new Set(await streamed(http.url, `prefix=${prefix}&since=${since}${option}`, keys))).toEqual(new Set(keys))
+    expect(new Set((await redis.last(`XREAD STREAMS ${name}:${prefix} 0`)).match(/(?<= key )\S+/g))).toEqual(
+      new Set(keys),
+    )
+  }
+  for (const prefix of ['', 'l', 'lock:']) await expectAll(prefix, '&multiMaster=true', '__all_changes__')
+  expect((await attempt('watch --since snapshot --limit 1')).err).toContain(
+    'buckets (default), "a:", "lock:cart:": add',
+  )
   for (const prefix of ['p', 'a:', 'lock:cart:']) {
-    expect(await streamed(http.url, `prefix=${prefix}&since=snapshot`)).toBe('CASKADE_WRONG_BUCKET_KIND')
-    expect(await redis.last(`XREAD STREAMS __changes__:${prefix} 0`)).toContain('needs a strong bucket')
+    await expectAll(prefix, '', '__changes__')
+    expect(await redis.last(`CASKADE.HISTORY READ  ${prefix} 0  `)).toContain('needs a strong bucket')
     expect(await redis.last(`CASKADE.WATCH ${prefix} 0`)).toMatch(/^-WRONGBUCKET/)
   }
 })
 
-test('a cluster without strong keys in database 0 streams only its other databases', async () => {
+test('a cluster without strong keys in database 0 streams its default bucket, and its other databases apart', async () => {
   const { http, redis } = await emptyCluster({ defaultBucket: 'multi-master' })
   const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
-  for (const query of ['', 'since=snapshot', `since=${oldest}`])
-    expect(await streamed(http.url, query)).toBe('CASKADE_WRONG_BUCKET_KIND')
-  expect(await redis.last('XREAD STREAMS __changes__: 0')).toContain('multi-master default bucket')
+  await redis.last('SET zero 1')
+  for (const query of ['since=snapshot', `since=${oldest}`])
+    expect(await streamed(http.url, query, ['zero'])).toContain('zero')
+  expect(await redis.last('XREAD STREAMS __changes__: 0')).toContain('key zero')
+  expect(await redis.last('CASKADE.HISTORY READ   0  ')).toContain('multi-master default bucket')
   expect(await redis.last('CASKADE.WATCH  0')).toMatch(/^-WRONGBUCKET/)
   await redis.all('SELECT 3', 'SET three 1')
   await expect.poll(() => redis.last('XREAD STREAMS __changes__: 0'), { timeout: 60_000 }).toContain('key three')
+  expect(await redis.last('XREAD STREAMS __all_changes__: 0')).not.toContain('key zero')
 })
 
 test('an index covers only strong keys, whichever of index and bucket comes first', async () => {

@@ -14,12 +14,19 @@ import { asRequestError, type NodeEnv } from './node-env.js'
 import type { Partitions } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
 
-export interface NodeHistoryStats extends HistorySettings {
-  /** The time span that the change history currently covers. */
-  readonly keptMs: number
+interface HistoryFigures {
   /** Size of the change history on this node. */
   readonly bytes: number
   readonly readers: number
+  /** In a cluster: the age of this node's oldest multi-master change that is not in the history yet, or 0. */
+  readonly unpublishedMs?: number
+  /** In a cluster: the number of multi-master states that this node has published as a leader. */
+  readonly published?: number
+}
+
+export interface NodeHistoryStats extends HistorySettings, HistoryFigures {
+  /** The time span that the change history currently covers. */
+  readonly keptMs: number
 }
 
 /** Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. */
@@ -49,9 +56,10 @@ export class NodeHistory implements StoreHistory {
   stats(nowMs: number): NodeHistoryStats | undefined {
     const history = this.#env.catalog?.history
     if (!history?.since) return undefined
-    const { bytes, readers } = (this.#partitions?.node.history ?? this.#env.store.catalog)!.figures
+    const { bytes, readers, unpublishedMs, published }: HistoryFigures = (this.#partitions?.node.history ??
+      this.#env.store.catalog)!.figures
     const { keepMs, bytesMax, since } = history
-    return { keepMs, bytesMax, keptMs: Math.max(0, nowMs - wallMsOf(since)), bytes, readers }
+    return { keepMs, bytesMax, keptMs: Math.max(0, nowMs - wallMsOf(since)), bytes, readers, unpublishedMs, published }
   }
 
   async set(settings: Partial<HistorySettings> | false): Promise<void> {

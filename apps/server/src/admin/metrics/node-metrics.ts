@@ -289,8 +289,19 @@ export function createMetrics(sources: MetricSources): Metrics {
     ['keep_seconds', 'The span that the history is to keep. 0: it is off.', 'keepMs', 1000],
     ['bytes', 'About so much disk space the history takes at this node.', 'bytes', 1],
     ['readers', 'Readers of change streams that wait for changes at this node.', 'readers', 1],
+    [
+      'unpublished_seconds',
+      'The age of the oldest multi-master change at this node that is not in the history yet.',
+      'unpublishedMs',
+      1000,
+    ],
   ] as const)
     gauge(`caskade_history_${name}`, help, () => (sources.history()?.[field] ?? 0) / perUnit)
+  counter(
+    'caskade_history_published_total',
+    'States of multi-master keys that this node has written to the history.',
+    () => sources.history()?.published ?? 0,
+  )
 
   const { eviction } = sources
   gauge(

@@ -7,7 +7,8 @@ import type { QuorumRequest, QuorumRun } from './quorum-run.js'
 
 /*
  * Combines a connection's consecutive commands on one key (docs/server/internals.md#commands-on-one-multi-master-key).
- * All of them had arrived before the first began, so its result is as fresh as any of them needs.
+ * All of them had arrived before the first began, so its result is as fresh as any of them needs. Combined writes
+ * are one change in the history, which promises only the states that replicas have stored.
  */
 
 /** Limit on the value bytes that commands see in one step. It bounds the time of the step, and the replies that it holds. */
