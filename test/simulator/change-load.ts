@@ -19,8 +19,8 @@ const foreverMs = 2 ** 50
 export const hasChangeMessage = (frame: Uint8Array): boolean =>
   messageTypesIn(frame).some((type) => type >= 122 && type <= 124)
 
-const unpublishedMsOf = ({ process }: SimulatedNode): number | undefined =>
-  (process?.node as { changes?: { unpublishedMs: number } } | undefined)?.changes?.unpublishedMs
+const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
+  node.process?.node?.changes.unpublishedMsAt(node.wallMs)
 
 /** Switches the history, follows it with a mirror, and checks the publication of multi-master changes. */
 export class ChangeLoad {

@@ -5,7 +5,8 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from './random-stream.js'
 import { wallClockBeginsMs } from './simulated-node.js'
 import type { World } from './world.js'
-import { textOf, type WriteWatch } from './write-watch.js'
+import { probeKeyPrefix } from './write-probe.js'
+import { storedValueOf, textOf, type WriteWatch } from './write-watch.js'
 
 interface Value {
   readonly value: string
@@ -121,9 +122,9 @@ export class ChangeMirror {
   }
 
   #apply({ key: bytes, type, time, multiMaster }: HistoryChange): void {
-    if (multiMaster === undefined) return
     const key = textOf(bytes)
-    const siblings = multiMaster.siblings.map((each) => ({ ...each, value: textOf(each.value) }))
+    if (multiMaster === undefined || key.startsWith(probeKeyPrefix)) return
+    const siblings = multiMaster.siblings.map((each) => ({ ...each, value: storedValueOf(each) }))
     const problem = this.#states.add({ key, atMs: wallMsOf(time), context: multiMaster.context, siblings })
     if (problem !== undefined) this.violations.push(problem)
     this.#values.set(key, siblings)

@@ -95,7 +95,7 @@ export function changesPlan(seed: number): Plan {
     faults: plan.faults.filter(({ kind }) => kind !== allClocksWrong.name).map(withSmallJump),
     hasHealth: plan.hasHealth ?? random.chance(0.8),
     ...(plan.repair === undefined && random.chance(0.3) && { repair: frequentRepair }),
-    changes: { switchesAtMs, config: marksInMemoryMax === undefined ? {} : ({ marksInMemoryMax } as object) },
+    changes: { switchesAtMs, config: marksInMemoryMax === undefined ? {} : { marksInMemoryMax } },
     features: [
       ...plan.features.filter((each) => each !== 'history'),
       `switches=${switches}`,

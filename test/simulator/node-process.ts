@@ -25,6 +25,7 @@ export interface NodeProcess {
   readonly node?:
     | Pick<
         NonNullable<CoordinatedNode['node']>,
+        | 'changes'
         | 'disconnected'
         | 'repair'
         | 'scans'

@@ -66,7 +66,7 @@ export interface ConditionsPlan {
   readonly timeoutMs: number
 }
 
-/** The history publishes the changes of the multi-master buckets, each of which has its name and a colon as its prefix. */
+/** The history publishes the changes of the multi-master buckets. Their keys begin with the bucket's name. */
 export interface ChangesPlan {
   /** The times at which the history is switched. It is on after the last one. */
   readonly switchesAtMs: readonly number[]

@@ -9,11 +9,14 @@ const retryMs = 500
 /** Starts a write through a node, and calls `ok` if it is acknowledged. */
 type Write = (node: SimulatedNode, ok: () => void) => void
 
+/** These keys are the same in all buckets. */
+export const probeKeyPrefix = 'write-probe'
+
 /** For each partition a key that no client uses. */
 function keysOf(partitions: number): Buffer[] {
   const keys = new Map<number, Buffer>()
   for (let i = 0; keys.size < partitions; i++) {
-    const key = Buffer.from(`write-probe${i}`)
+    const key = Buffer.from(`${probeKeyPrefix}${i}`)
     keys.set(partitionOfSlot(slotOfKey(key, 0, key.length), partitions), key)
   }
   return Array.from({ length: partitions }, (_, partition) => keys.get(partition)!)

@@ -7,9 +7,11 @@ import {
   joinVectors,
   type VersionVector,
 } from '@caskade/cluster/testing'
+import type { HistorySibling } from '@caskade/engine'
 import type { ModelDisk } from './disk.js'
 import type { SimulatedNode } from './simulated-node.js'
 import type { World } from './world.js'
+import { probeKeyPrefix } from './write-probe.js'
 
 /** A write to a multi-master key, as one node has stored it. */
 export interface StoredWrite {
@@ -25,6 +27,9 @@ export interface StoredWrite {
 }
 
 export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+
+/** The history has the first byte of a stored value as its tag. */
+export const storedValueOf = ({ tag, value }: HistorySibling): string => String.fromCharCode(tag) + textOf(value)
 
 /** Compares the writes that the nodes store with the states that the leaders commit to the history. */
 export class WriteWatch {
@@ -76,6 +81,7 @@ export class WriteWatch {
     this.#stored.set(node, writes)
     ;(node.disk as ModelDisk).store.onPut = (partition, storedKey, record) => {
       const key = textOf(clientKeyOf(storedKey))
+      if (key.startsWith(probeKeyPrefix)) return
       const { nowMs, trace } = world
       this.buckets.set(key, world.topology!.buckets.find(({ number }) => number === bucketOfKey(storedKey))!.name)
       for (const { actor, counter, tombstone, value, stampMs } of decodeRecord(record).siblings) {
@@ -95,7 +101,7 @@ export class WriteWatch {
     for (; this.#changesTaken < strongLog.history.length; this.#changesTaken++) {
       const { type, key: bytes, multiMaster } = strongLog.history[this.#changesTaken]!
       const key = textOf(bytes)
-      const values = multiMaster?.siblings.map(({ value }) => textOf(value).slice(0, 30))
+      const values = multiMaster?.siblings.map((each) => storedValueOf(each).slice(0, 30))
       if (trace.isLogged) trace.log(nowMs, `the history gets ${type} ${key} [${values}]`)
       if (type === 'reset') this.owedSinceMs = Math.max(this.owedSinceMs, nowMs)
       if (type === 'reset' && multiMaster !== undefined) this.resetsAtMs.push(nowMs)
