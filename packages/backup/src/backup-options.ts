@@ -1,6 +1,14 @@
 import { availableParallelism } from 'node:os'
 import type { TargetOptions } from './repository.js'
 
+/** How recent the keys of multi-master buckets are at a recovery point. */
+export interface MultiMasterAge {
+  /** The keys include all writes up to this time, and may include later ones. */
+  readonly multiMasterAt: Date
+  /** Present if nodes were unreachable then. Earlier writes that only those nodes had are missing. */
+  readonly unreachableNodes?: number
+}
+
 /** An event that `backup` passes to `onEvent`. Switch on `type`. */
 export type BackupEvent =
   /** The backup has started. `place` is the URL or absolute path at which it is stored. */
@@ -13,10 +21,15 @@ export type BackupEvent =
   | { readonly type: 'progress'; readonly records: number; readonly fraction?: number; readonly bucket?: string }
   /** A base backup with `records` records is complete. `at` is its earliest recovery point. */
   | { readonly type: 'base'; readonly records: number; readonly at: Date }
-  /** Reports `at`, the newest recovery point that can be restored. */
-  | { readonly type: 'restorable'; readonly at: Date }
+  /** Reports `at`, the newest recovery point that can be restored, and how recent its multi-master keys are, if any. */
+  | ({ readonly type: 'restorable'; readonly at: Date } & Partial<MultiMasterAge>)
   /** Changes are missing from the backup, so there are no further recovery points until the next base backup. */
   | { readonly type: 'gap'; readonly reason: string }
+  /**
+   * Changes of multi-master keys are missing from the backup, so a base backup begins. Until it is complete, new
+   * recovery points have older multi-master keys.
+   */
+  | { readonly type: 'multi-master-gap' }
   /** Changes are still archived, but a wrong clock prevents an exact restore to the current time. */
   | { readonly type: 'unsure'; readonly reason: string }
   /** Pruning has deleted `objects` objects from the backup storage. */

@@ -17,6 +17,12 @@ const kinds = ['put', 'delete', 'deleteRange', 'sibling', 'settings'] as const
 const hasTime = 8
 const headerBytes = 25
 
+/**
+ * Values of the first byte of an incremental backup object. The byte says whether the object continues the previous
+ * incremental backup, or begins a new gapless series.
+ */
+export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
+
 export interface BackupRecord {
   readonly kind: (typeof kinds)[number]
   /** The key as stored, including its database prefix. In a `deleteRange` record, the inclusive start of the range. */
@@ -39,6 +45,20 @@ export const recordOf = (entry: Entry, kind: 'put' | 'sibling' = 'put'): BackupR
   expiresAt: entry.expiresAt,
   stamp: kind === 'sibling' || entry.version < versionMin ? entry.writtenAt : entry.version,
   time: 0,
+})
+
+/**
+ * Returns the record of a multi-master key's whole state at `time`: a put whose value is the encoded list of its
+ * siblings, or a deletion if it has none.
+ */
+export const stateRecord = (key: Uint8Array, siblings: Uint8Array, time: number): BackupRecord => ({
+  kind: siblings.length === 0 ? 'delete' : 'put',
+  key,
+  value: siblings,
+  tag: 0,
+  expiresAt: 0,
+  stamp: 0,
+  time,
 })
 
 export const bytesOfRecord = ({ key, value, time }: BackupRecord): number =>

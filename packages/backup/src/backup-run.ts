@@ -4,13 +4,31 @@ import { hasTemporaryHistory } from '@caskade/engine/internal'
 import type { BackupOptions, BackupTuning } from './backup-options.js'
 import { type ScannedBase, scanBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isHeldByOtherCopy } from './chain-policy.js'
-import { basesInChain, endOfMs, exactSpans, exactUpTo, lastCompleteMs, restorableSpans } from './coverage-policy.js'
+import {
+  ageOf,
+  basesInChain,
+  bestPoint,
+  endOfMs,
+  exactSpans,
+  exactUpTo,
+  lastCompleteMs,
+  restorableSpans,
+} from './coverage-policy.js'
 import { BackupError, TransientRefusal } from './errors.js'
+import { furthest, multiMasterPointOf } from './multi-master-policy.js'
+import { MultiMasterWriter } from './multi-master-writer.js'
 import { temporaryKeepMs } from './node-side.js'
-import { type Base, type RepositoryContents, type TimelinePoint, takeoverName } from './object-name-format.js'
+import {
+  type Base,
+  type Publication,
+  type RepositoryContents,
+  type TimelinePoint,
+  takeoverName,
+} from './object-name-format.js'
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
+import { PublicationMonitor } from './publication-monitor.js'
 import { type DatabaseSettings, formats, multiMasterPrefixes, type Repository } from './repository.js'
 import type { RunnerReport } from './runner-report.js'
 import type { Source } from './source.js'
@@ -32,6 +50,11 @@ const lastPiecePollMs = 20
  * backup keeps waiting.
  */
 const clockAheadWaitMs = 12_000
+/**
+ * Maximum time that a fully scanned base backup waits for the publication of multi-master changes to pass its end. It is
+ * then committed anyway, for the sake of the strong keys.
+ */
+const publicationWaitMs = 2000
 /** Delay before a failed prune is retried, as a multiple of `pieceEveryMs`. */
 const pruneRetryPieces = 120
 
@@ -65,6 +88,9 @@ export class BackupRun {
   #lineage!: SourceLineage
   #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
+  #multiMaster!: MultiMasterWriter
+  /** How recent the multi-master keys of the newest recovery point are. */
+  #publication: Publication | undefined
   /**
    * The newest complete base (full) backup whose start and end lie within the current gapless series of incremental
    * backups.
@@ -79,7 +105,6 @@ export class BackupRun {
   #pruning: Promise<unknown> | undefined
   #prunesAtMs = Number.POSITIVE_INFINITY
   #proofsAtMs = 0
-  #hasMultiMaster = false
   #wake = (): void => {}
 
   constructor(
@@ -121,18 +146,25 @@ export class BackupRun {
     // time must then have come from another copy of the database.
     const now = await history.read({ signal: this.#signal })
     const settings = await this.#lineage.revalidate()
-    this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     await this.#takeOver(contents)
     const chain = this.#chainToContinue(contents, now)
-    const bases = chain === undefined ? [] : basesInChain(contents, chain).map(({ base }) => base)
-    this.#base = bases.findLast(({ isComplete }) => isComplete)
-    this.#finishedFrom = Math.max(0, ...bases.map(({ from }) => from))
+    const bases = chain === undefined ? [] : basesInChain(contents, chain)
+    const complete = bases.filter(({ base }) => base.isComplete)
+    this.#base = complete.at(-1)?.base
+    this.#finishedFrom = Math.max(0, ...bases.map(({ base }) => base.from))
+    if (chain && this.#base) this.#publication = multiMasterPointOf(contents, bestPoint(contents, complete, chain.to))
     const end = chain
       ? endOf(chain)
       : this.#lineage.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
     const clocksAgreedUpTo = chain === undefined ? Math.min(end.time, hybridTimeOf(this.#source.clockMs())) : end.time
     this.#unsure = new UnsureSpanWriter(repository, this.#lineage.newestTimeline.id, contents, chain, clocksAgreedUpTo)
-    const deps = { source: this.#source, lineage: this.#lineage, repository, unsure: this.#unsure }
+    const monitor = new PublicationMonitor(this.#source, status.isOn ? status : await history.status())
+    const multiMaster = new MultiMasterWriter(repository, monitor, end.time)
+    multiMaster.hasBuckets = multiMasterPrefixes(settings).length > 0
+    const isEmpty = !multiMaster.hasBuckets && this.#base?.settingsHash === settingsHashOf(settings)
+    if (chain !== undefined) multiMaster.resume(contents, chain, isEmpty ? this.#base : undefined)
+    this.#multiMaster = multiMaster
+    const deps = { source: this.#source, lineage: this.#lineage, repository, unsure: this.#unsure, multiMaster }
     this.#pieces = new PieceWriter(deps, chain?.from ?? end.time, end, (reason) => this.#reportGap(reason))
   }
 
@@ -184,6 +216,7 @@ export class BackupRun {
 
   #reportGap(reason: string): void {
     this.#base = undefined
+    this.#publication = undefined
     this.#runningBase?.stop.abort()
     this.#options.onEvent?.({ type: 'gap', reason })
   }
@@ -230,12 +263,14 @@ export class BackupRun {
 
   async #beginBaseIfDue(): Promise<void> {
     const settings = await this.#lineage.revalidate()
-    this.#hasMultiMaster = multiMasterPrefixes(settings).length > 0
     const base = this.#base
     const isRecent =
       base !== undefined &&
       lastCompleteMs(this.#pieces.written.time) - lastCompleteMs(base.to) < this.#tuning.baseEveryMs
-    if (isRecent && base.settingsHash === settingsHashOf(settings) && !this.#options.once) return
+    if (isRecent && base.settingsHash === settingsHashOf(settings) && !this.#options.once) {
+      if (!this.#multiMaster.hasGapAfter(base)) return
+      this.#options.onEvent?.({ type: 'multi-master-gap' })
+    }
     const running: RunningBase = { stop: new AbortController(), ended: Promise.resolve() }
     running.ended = this.#scanBase(settings, running.stop.signal)
       .then(
@@ -287,6 +322,8 @@ export class BackupRun {
     // Delay committing the base backup while it has no recovery point that can be restored exactly. If the database's
     // timestamps are no longer ahead of the clock, there will soon be such a point.
     if (!hasWaited && !this.#unsure.isAheadOfClock && this.#restorableFrom(listed.base) === undefined) return undefined
+    if (performance.now() - atMs < publicationWaitMs && this.#multiMaster.isCatchingUpWith(listed.base))
+      return undefined
     await this.#repository.write(listed.base.name, Buffer.from(JSON.stringify(listed.summary)))
     this.#base = listed.base
     this.#finishedFrom = listed.base.from
@@ -306,7 +343,8 @@ export class BackupRun {
   }
 
   async #checkTarget(): Promise<void> {
-    const check = () => this.#monitor.check(this.#lineage.newestTimeline.id, this.#base, this.#pieces.written)
+    const series = { from: this.#multiMaster.seriesStart, to: this.#multiMaster.written }
+    const check = () => this.#monitor.check(this.#lineage.newestTimeline.id, this.#base, this.#pieces.written, series)
     const status = await (this.#options.once ? check() : this.#report.runNonFatal('target', this.#signal, check))
     if (status === 'taken') throw new RestartRun()
     if (status !== 'lost') return
@@ -352,8 +390,12 @@ export class BackupRun {
     if (time !== undefined) report.restorableAt = lastCompleteMs(time)
     else if (report.restorableAt !== 0)
       report.restorableAt = lastCompleteMs(exactUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
-    if (time !== undefined) report.multiMasterAt = this.#hasMultiMaster ? lastCompleteMs(this.#base!.from) : undefined
+    if (time !== undefined) {
+      this.#publication = furthest(this.#publication, this.#multiMaster.publicationWith(this.#base!))
+      report.multiMasterAge = this.#multiMaster.hasBuckets ? ageOf(this.#publication) : undefined
+    }
     await report.runNonFatal('report', this.#signal, () => report.send())
-    if (time !== undefined) this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt) })
+    if (time !== undefined)
+      this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt), ...report.multiMasterAge })
   }
 }

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { databaseOfKey } from '@caskade/engine'
+import type { RecordCursor } from './backup-record-format.js'
 import type { BucketSettings } from './repository.js'
 
 /* What backups and restores need to know about nested buckets. The longest prefix decides a key's bucket. */
@@ -25,6 +26,9 @@ export const isSameBucket = (a: Layout[number], b: Layout[number] | undefined): 
 export type SiblingFilter = readonly { readonly prefix: Uint8Array; readonly isOmitted: boolean }[]
 
 export const noSiblings: SiblingFilter = [{ prefix: new Uint8Array(), isOmitted: true }]
+
+export const isOmitted = (filter: SiblingFilter, record: RecordCursor): boolean =>
+  filter.find(({ prefix }) => record.hasPrefix(prefix))?.isOmitted === true
 
 const longestFirst = (a: string, b: string): number => b.length - a.length
 

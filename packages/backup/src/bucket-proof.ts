@@ -2,50 +2,42 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { compareToPrefix, scanWindows } from './base-listing.js'
-import { survivingSiblings } from './bucket-layout.js'
+import { scanWindows } from './base-listing.js'
 import { loadCommands } from './load-commands.js'
-import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
-import type { RestoreProgress } from './recovery-point-reader.js'
-import type { BaseSummary, DatabaseSettings, Repository } from './repository.js'
+import { type RecoveryPointOptions, RecoveryPointReader } from './recovery-point-reader.js'
+import type { DatabaseSettings } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientSource, type RawClient } from './source.js'
 
-interface BucketProofOptions {
-  readonly repository: Repository
-  readonly summary: BaseSummary
-  /** Database settings at the recovery point. */
-  readonly settings: DatabaseSettings
-  readonly signal: AbortSignal | undefined
-  readonly onProgress: ((progress: RestoreProgress) => void) | undefined
-}
-
 /**
- * Test-restores the multi-master keys of a base backup to an empty node, scans them back, and compares the result with
- * the base.
+ * Test-restores the multi-master keys of a recovery point to an empty node, scans them back, and compares the result
+ * with the backup. `settings` are those at the recovery point.
  */
 export async function proveBuckets(
   client: RawClient,
-  { repository, summary, settings, signal, onProgress }: BucketProofOptions,
+  settings: DatabaseSettings,
+  options: RecoveryPointOptions,
 ): Promise<{ records: number; isEqual: boolean }> {
+  const { recoveryPoint, signal, onProgress } = options
   const startMs = Date.now()
   const [expected, actual] = [new SiblingDigest(startMs), new SiblingDigest(startMs)]
-  const filter = survivingSiblings(summary.buckets, settings.buckets)
-  const isRestored = ({ kind, key }: BackupRecord) =>
-    kind === 'sibling' && !filter.find(({ prefix }) => compareToPrefix(key, prefix) === 0)?.isOmitted
   await using destination = new ServerDestination(client, { workDirectory: '', bytesPerSecond: 0, signal })
   await destination.createBuckets(settings)
-  let [done, records] = [0, 0]
-  for await (const part of readAhead(summary.parts, 2, ({ name, sha256 }) => repository.read(name, sha256))) {
+  let records = 0
+  // `time` limits only the changes of strong keys, which this test does not need.
+  const reader = new RecoveryPointReader({
+    ...options,
+    recoveryPoint: { ...recoveryPoint, time: recoveryPoint.base.from },
+  })
+  for await (const { window, progress } of reader.windows({ slices: 0 })) {
     const siblings: BackupRecord[] = []
-    for (const record of decodeRecords(part)) if (isRestored(record)) siblings.push(record)
+    for (const record of decodeRecords(mergeWindow(window))) if (record.kind === 'sibling') siblings.push(record)
     for (const sibling of siblings) expected.add(sibling)
     const batch = loadCommands(encodeRecords(siblings), destination.leaders())
     await destination.write([batch])
     records += batch.records
-    onProgress?.({ done: ++done, total: summary.parts.length, records })
-    signal?.throwIfAborted()
+    onProgress?.({ ...progress, records })
   }
   await destination.finish({ buckets: settings.buckets, catalog: undefined })
   const listing = { buckets: settings.buckets, windowBytes: 1 << 20, pace: async () => {} }

@@ -105,8 +105,12 @@ export const timelineIn = ({ pieces }: Chain, time: number): string | undefined 
  * Greedily selects a small set of incremental backups that together hold all commits in (`from`, `to`]. The chain must
  * cover that span.
  */
-export function piecesBetween({ pieces }: Chain, from: number, to: number): Chain['pieces'] {
-  const chosen: Piece[] = []
+export function piecesBetween<T extends TimeSpan>(
+  { pieces }: { readonly pieces: readonly T[] },
+  from: number,
+  to: number,
+): T[] {
+  const chosen: T[] = []
   for (let at = from, i = 0; at < to; at = chosen.at(-1)!.to) {
     let best = pieces[i]!
     for (; i < pieces.length && pieces[i]!.from <= at; i++) if (pieces[i]!.to > best.to) best = pieces[i]!

@@ -63,9 +63,9 @@ export class ChangeRuns {
   /**
    * Sorts the changes of these incremental backups into run files, then merges the files until at most `fanIn` remain.
    */
-  async add(pieces: AsyncIterable<PieceChanges>): Promise<void> {
+  async add(pieces: AsyncIterable<PieceChanges> | PieceChanges[]): Promise<void> {
     const { fanIn } = this.#options
-    await this.#sort(pieces)
+    await this.sort(pieces)
     for (let at = 0; this.#runs.length > fanIn; at++) {
       if (at >= this.#runs.length - 1) at = 0
       const group = this.#runs.slice(at, at + Math.min(fanIn, this.#runs.length - fanIn + 1))
@@ -73,7 +73,8 @@ export class ChangeRuns {
     }
   }
 
-  async #sort(all: AsyncIterable<PieceChanges>): Promise<void> {
+  /** Sorts changes like `add`, but leaves the merging to a later `add`. */
+  async sort(all: AsyncIterable<PieceChanges> | PieceChanges[]): Promise<void> {
     const { pool, key, jobBytes, signal } = this.#options
     await using sorts = new OrderedTasks(pool.size)
     const sort = (pieces: PieceChanges[], inputBytes: number) => {
@@ -119,8 +120,13 @@ export class ChangeRuns {
     return span
   }
 
+  /** The paths of all runs, oldest first. */
+  get paths(): string[] {
+    return this.#runs.map(this.#pathOf)
+  }
+
   /** Opens all runs in `reader`, for the keys after `after`. */
   openReader(reader: ChangeRunReader, after: Uint8Array): Promise<void> {
-    return reader.open(this.#runs.map(this.#pathOf), this.#options.key, after)
+    return reader.open(this.paths, this.#options.key, after)
   }
 }

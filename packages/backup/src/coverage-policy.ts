@@ -1,8 +1,10 @@
 import { hybridTimeOf, type TimeSpan, wallMsOf } from '@caskade/engine'
 import { mergeSpans } from '@caskade/engine/internal'
+import type { MultiMasterAge } from './backup-options.js'
 import { type Chain, chainsOf, timelineIn } from './chain-policy.js'
 import { BackupError } from './errors.js'
-import { type Base, pieceName, type RepositoryContents } from './object-name-format.js'
+import { multiMasterPointOf } from './multi-master-policy.js'
+import { type Base, type Publication, pieceName, type RepositoryContents } from './object-name-format.js'
 
 /*
  * Determines from object names alone which recovery points can be restored and which objects can be pruned. Times are
@@ -32,6 +34,11 @@ export const endOfMs = (wallMs: number): number => hybridTimeOf(wallMs + 1) - 1
 /** Returns the last millisecond that ends at or before this hybrid timestamp. */
 export const lastCompleteMs = (time: number): number => wallMsOf(time + 1) - 1
 export const isoTimeOf = (time: number): string => new Date(lastCompleteMs(time)).toISOString()
+
+export const ageOf = ({ upTo, unreachableNodes }: Publication): MultiMasterAge => ({
+  multiMasterAt: new Date(lastCompleteMs(upTo)),
+  ...(unreachableNodes > 0 && { unreachableNodes }),
+})
 
 /**
  * Returns the base (full) backups whose start and end times lie within this gapless series of incremental backups,
@@ -120,8 +127,20 @@ export function chooseRecoveryPoint(
     )
   // Prefer a complete base backup. If there is none, use an incomplete one, so that the restore reports which object is
   // missing.
-  const { base, chain } = covering.findLast((each) => each.chain === last.chain && each.base.isComplete) ?? last
-  return { base, chain, time }
+  const complete = covering.filter((each) => each.chain === last.chain && each.base.isComplete)
+  return bestPoint(contents, complete.length > 0 ? complete : [last], time)
+}
+
+/**
+ * Chooses among the bases of one chain that can restore `time`, given oldest first. It is the newest one, unless the one
+ * before it gives more recent multi-master keys, as it does until publication has caught up with the newest.
+ */
+export function bestPoint(contents: RepositoryContents, usable: readonly UsableBase[], time: number): RecoveryPoint {
+  const upTo = (point: RecoveryPoint): number => multiMasterPointOf(contents, point).upTo
+  return usable
+    .slice(-2)
+    .map(({ base, chain }) => ({ base, chain, time }))
+    .reduce((older, newer) => (upTo(older) > upTo(newer) ? older : newer))
 }
 
 function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: readonly UsableBase[]): boolean {

@@ -16,7 +16,10 @@ export interface RestorePlan extends RestorePosition {
    */
   readonly id: string
   readonly databaseId: string
-  /** Name of the base backup's summary object, which lists its data objects. */
+  /**
+   * Name of the base backup's summary object, which lists its data objects. If changes of multi-master keys are applied,
+   * `+` and their end time follow. Release 0.4.0, which would lose these keys, then refuses to resume.
+   */
   readonly base: string
   /** The recovery point, as a hybrid timestamp. */
   readonly time: number

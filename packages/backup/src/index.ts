@@ -1,5 +1,5 @@
 export { backup } from './backup.js'
-export type { BackupEvent, BackupOptions } from './backup-options.js'
+export type { BackupEvent, BackupOptions, MultiMasterAge } from './backup-options.js'
 export { BackupError, type BackupErrorCode } from './errors.js'
 export {
   type BackupList,

@@ -11,15 +11,17 @@ import {
   type TimeSpan,
 } from '@caskade/engine'
 import { mergeSpans, recordIs } from '@caskade/engine/internal'
-import { checkNonNegative, jobsOf } from './backup-options.js'
-import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
-import { noSiblings } from './bucket-layout.js'
+import { checkNonNegative, jobsOf, type MultiMasterAge } from './backup-options.js'
+import { type BackupRecord, decodeRecords, encodeRecords, pieceStart } from './backup-record-format.js'
 import { proveBuckets } from './bucket-proof.js'
 import {
+  ageOf,
   basesInChain,
+  bestPoint,
   chooseRecoveryPoint,
   completeBases,
   gapAfter,
+  isoTimeOf,
   lastCompleteMs,
   restorableSpans,
   usableBases,
@@ -27,12 +29,12 @@ import {
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
+import { multiMasterPointOf } from './multi-master-policy.js'
 import type { RepositoryContents } from './object-name-format.js'
-import { pieceStart } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
 import { readAhead } from './read-ahead.js'
 import { mergeWindow } from './record-merge.js'
-import { type RestoreProgress, recoveryPointWindows, settingsAt } from './recovery-point-reader.js'
+import { RecoveryPointReader, type RestoreProgress, settingsAt } from './recovery-point-reader.js'
 import { multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { restoreTo } from './restore-run.js'
 import { clientOf, type Database } from './source.js'
@@ -51,10 +53,12 @@ export interface BackupList {
   /** The earliest recovery point of each complete base (full) backup. */
   readonly bases: readonly Date[]
   /**
-   * Start time of the newest base backup, or `undefined` if there is none. Keys of multi-master buckets, if any,
-   * include the writes up to this time.
+   * At the newest recovery point, the keys of multi-master buckets, if any, include all writes up to this time. It is
+   * `undefined` if there is no base backup.
    */
   readonly multiMasterAt: Date | undefined
+  /** Present if nodes were unreachable at `multiMasterAt`. Earlier writes that only those nodes had are missing. */
+  readonly unreachableNodes?: number
   /** When `verifyBackup` last completed a test restore of this target, or `undefined` if it never has. */
   readonly provenAt: Date | undefined
 }
@@ -81,12 +85,14 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   await repository.attach('names')
   const contents = await repository.contents()
   const provenAt = await repository.lastProof()
-  const newest = completeBases(contents).at(-1)?.base
+  const complete = completeBases(contents)
+  const newest = complete.filter(({ chain }) => chain === complete.at(-1)!.chain)
+  const point = newest[0] && bestPoint(contents, newest, newest[0].to)
   return {
     spans: datesOf(restorableSpans(contents)),
-    bases: [...new Set(completeBases(contents).map(({ base }) => base))].map(({ to }) => dateOf(to)),
+    bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
-    multiMasterAt: newest && dateOf(newest.from),
+    ...(point ? ageOf(multiMasterPointOf(contents, point)) : { multiMasterAt: undefined }),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
 }
@@ -153,18 +159,17 @@ export interface Verified {
   readonly objects: number
   /** One message for each problem found, naming the affected object. Empty if the backup is intact. */
   readonly problems: readonly string[]
-  /** Result of the test restore. Present only if the `restore` option was set and no problem was found. */
-  readonly restored?: {
+  /**
+   * Result of the test restore. Present only if the `restore` option was set and no problem was found. It has
+   * `multiMasterAt` only if multi-master buckets were restored.
+   */
+  readonly restored?: Partial<MultiMasterAge> & {
     /** The recovery point that was restored. */
     readonly at: Date
     /** Number of records restored. */
     readonly records: number
     /** Number of base backups, 1 or 2, from which the recovery point was reconstructed with identical results. */
     readonly bases: number
-    /**
-     * Time up to which the restored multi-master keys include all writes. Present only if such buckets were restored.
-     */
-    readonly multiMasterAt?: Date
     /** Prefixes of the multi-master buckets that were skipped because `startNode` was not given. */
     readonly uncheckedBuckets?: readonly string[]
   }
@@ -221,6 +226,22 @@ async function wasPruned({ target }: Repository, { bases }: RepositoryContents):
   return bases.some(({ name }) => !present.includes(name))
 }
 
+/** Describes, by the name of each piece that follows a gap, the changes in that gap. */
+function gapsBefore(contents: RepositoryContents): Map<string, string> {
+  const { bases, pieces, multiMasterPieces } = contents
+  const gaps = new Map<string, string>()
+  const chains = mergeSpans(pieces)
+  const chainGaps = new Map(chains.slice(1).map(({ from }, i) => [from, gapAfter(contents, chains[i]!.to)]))
+  for (const { name, from } of pieces) if (chainGaps.has(from)) gaps.set(name, chainGaps.get(from)!)
+  // Multi-master pieces from before the oldest base may have been pruned.
+  let end = bases[0]?.from ?? Number.POSITIVE_INFINITY
+  for (const { name, from, to } of multiMasterPieces) {
+    if (from > end) gaps.set(name, `the multi-master changes between ${isoTimeOf(end)} and ${isoTimeOf(from)}`)
+    end = Math.max(end, to)
+  }
+  return gaps
+}
+
 async function readAll(
   repository: Repository,
   contents: RepositoryContents,
@@ -232,15 +253,15 @@ async function readAll(
     problems.push((error as Error).message)
   }
   const usable = usableBases(contents).map(({ base }) => base)
-  const objects = new Map<string, string | undefined>(contents.pieces.map(({ name }) => [name, undefined]))
+  const pieces = [...contents.pieces, ...contents.multiMasterPieces]
+  const objects = new Map<string, string | undefined>(pieces.map(({ name }) => [name, undefined]))
   for (const base of contents.bases) {
     if (!usable.includes(base)) problems.push(`the base ${base.name} lacks ${gapAfter(contents, base.from)}`)
     for (const { name, sha256 } of (await repository.summaryOf(base).catch(recordProblem))?.parts ?? [])
       objects.set(name, sha256)
   }
   if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
-  const chains = mergeSpans(contents.pieces)
-  const gapBefore = new Map(chains.slice(1).map(({ from }, i) => [from, gapAfter(contents, chains[i]!.to)]))
+  const gapBefore = gapsBefore(contents)
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({
     name,
@@ -248,8 +269,8 @@ async function readAll(
   })
   for await (const { name, content } of readAhead([...objects], 4, read)) {
     options.signal?.throwIfAborted()
-    const isPiece = name.startsWith('changes/')
-    const gap = isPiece ? gapBefore.get(Number(name.slice(8, 24))) : undefined
+    const isPiece = !name.startsWith('parts/')
+    const gap = gapBefore.get(name)
     if (gap !== undefined && content?.[0] === pieceStart.followsAnother) problems.push(`${gap} are missing`)
     if (content !== undefined)
       for (const record of decodeRecords(content.subarray(Number(isPiece))))
@@ -310,19 +331,31 @@ async function prove(
   const { problems, restored } = await proveStrong(repository, contents, workPath, options)
   const recoveryPoint = chooseRecoveryPoint(contents, undefined)
   const summary = await repository.summaryOf(recoveryPoint.base)
-  const settings = await settingsAt(repository, recoveryPoint, summary)
+  const multiMaster = multiMasterPointOf(contents, recoveryPoint)
+  const settings = await settingsAt(repository, recoveryPoint, summary, multiMaster)
   const prefixes = multiMasterPrefixes(settings)
   if (problems.length > 0 || prefixes.length === 0) return { problems, restored }
-  const { startNode, signal, onProgress } = options
+  const { startNode, key, signal, onProgress } = options
   if (startNode === undefined) return { problems, restored: { ...restored, uncheckedBuckets: prefixes } }
   const node = await startNode(join(workPath, 'node'), throwawayKeys(options))
   try {
     const client = clientOf(node.database)
     if (client === undefined) throw new TypeError("the database of startNode is what open('caskade://…') has returned")
-    const { records, isEqual } = await proveBuckets(client, { repository, summary, settings, signal, onProgress })
+    await using pool = new JobPool(jobsOf())
+    const { records, isEqual } = await proveBuckets(client, settings, {
+      repository,
+      recoveryPoint,
+      summary,
+      pool,
+      directory: join(workPath, 'multi-master'),
+      secret: key,
+      multiMaster: { ...multiMaster, buckets: settings.buckets },
+      signal,
+      onProgress,
+    })
     return {
-      problems: isEqual ? [] : [`a restore has other multi-master records than ${recoveryPoint.base.name}`],
-      restored: { ...restored, records: restored.records + records, multiMasterAt: dateOf(recoveryPoint.base.from) },
+      problems: isEqual ? [] : [`a restore has other multi-master records than ${recoveryPoint.base.name} gives`],
+      restored: { ...restored, records: restored.records + records, ...ageOf(multiMaster) },
     }
   } finally {
     await node.close()
@@ -368,11 +401,10 @@ async function proveStrong(
     pool,
     directory: join(workPath, 'changes'),
     secret: key,
-    siblingFilter: noSiblings,
     signal,
     onProgress,
   }
-  for await (const { window } of recoveryPointWindows(readOptions, { slices: 0 }))
+  for await (const { window } of new RecoveryPointReader(readOptions).windows({ slices: 0 }))
     for (const record of decodeRecords(mergeWindow(window))) expected.add(record)
   const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
   if (actual.end() !== expected.end())

@@ -27,6 +27,20 @@ export interface Piece extends NamedSpan {
   readonly parent: string
 }
 
+/** How far the writes to multi-master buckets had reached the history, which receives them asynchronously. */
+export interface Publication {
+  /** All writes that the reachable nodes had stored by this time are included. */
+  readonly upTo: number
+  /** Number of nodes that did not respond. They may have had earlier writes that no other node had. */
+  readonly unreachableNodes: number
+}
+
+/** An object with all changes of multi-master keys in (`from`, `to`]. `timeline` is that of `to`. */
+export interface MultiMasterPiece extends NamedSpan {
+  /** What the history had by `to`, if that is known. */
+  readonly publication: Publication | undefined
+}
+
 /**
  * A base (full) backup. Its scan began after `from`, and it holds no version later than `to`. `timeline` is the id of
  * the period between two database restarts that contains `to`.
@@ -52,6 +66,7 @@ export interface Takeover {
 export interface RepositoryContents {
   readonly bases: readonly Base[]
   readonly pieces: readonly Piece[]
+  readonly multiMasterPieces: readonly MultiMasterPiece[]
   readonly takeovers: readonly Takeover[]
   /**
    * Time spans (`from`, `to`] in which a recovery point may miss writes acknowledged before it. `timeline` identifies
@@ -70,6 +85,11 @@ const spanText = (from: number, to: number) => `${timeText(Math.max(0, from))}-$
 export function pieceName(from: number, to: number, timeline = '', parent: string = timeline): string {
   const ids = parent !== timeline ? [timeline, parent] : timeline === '' ? [] : [timeline]
   return [`changes/${spanText(from, to)}`, ...ids.map(idText)].join('-')
+}
+
+export function multiMasterPieceName(from: number, to: number, timeline: string, publication?: Publication): string {
+  const name = `multi-master/${spanText(from, to)}-${idText(timeline)}`
+  return publication === undefined ? name : `${name}-${timeText(publication.upTo)}-${publication.unreachableNodes}`
 }
 
 export const baseName = (from: number, to: number, settingsHash: string, timeline = '', parts = 0): string =>
@@ -105,6 +125,11 @@ export function contentsOf(names: readonly string[]): RepositoryContents {
       ...spanOf(match),
       timeline: timelineIn(match[3]),
       parent: timelineIn(match[4] ?? match[3]),
+    })),
+    multiMasterPieces: matches(/^multi-master\/(\d{16})-(\d{16})-(\w{12})(?:-(\d{16})-(\d+))?$/).map((match) => ({
+      ...spanOf(match),
+      timeline: timelineIn(match[3]),
+      publication: match[4] === undefined ? undefined : { upTo: Number(match[4]), unreachableNodes: Number(match[5]) },
     })),
     takeovers: matches(/^takeovers\/(\d{16})-(\w{12})$/).map(([name, number, id]) => ({
       name,

@@ -1,10 +1,11 @@
 import { Buffer } from 'node:buffer'
 import { cursorOf, type HistoryChange } from '@caskade/engine'
 import { isEndOfTime } from '@caskade/engine/internal'
-import { type BackupRecord, bytesOfRecord, encodeRecords } from './backup-record-format.js'
+import { type BackupRecord, bytesOfRecord, encodeRecords, pieceStart } from './backup-record-format.js'
 import { codeOf } from './errors.js'
+import type { MultiMasterWriter } from './multi-master-writer.js'
 import { pieceName, type TimelinePoint } from './object-name-format.js'
-import type { DatabaseSettings, Repository } from './repository.js'
+import { type DatabaseSettings, multiMasterPrefixes, type Repository } from './repository.js'
 import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
@@ -14,12 +15,6 @@ import type { UnsureSpanWriter } from './unsure-span-writer.js'
  * buffered.
  */
 const pieceBytes = 8 << 20
-
-/**
- * Values of the first byte of an incremental backup object. The byte says whether the object continues the previous
- * incremental backup, or begins a new gapless series.
- */
-export const pieceStart = { followsAnother: 0, beginsChain: 1 } as const
 
 export const gapReasons = {
   tooOld: 'the history no longer has the next changes',
@@ -32,6 +27,7 @@ interface PieceWriterDeps {
   readonly lineage: SourceLineage
   readonly repository: Repository
   readonly unsure: UnsureSpanWriter
+  readonly multiMaster: MultiMasterWriter
 }
 
 /**
@@ -76,18 +72,22 @@ export class PieceWriter {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { source, lineage, unsure } = this.#deps
-    const settings = await lineage.revalidate()
-    await this.#deps.repository.raiseFormatFor(settings)
+    const { source, lineage, unsure, multiMaster } = this.#deps
     const start = this.written.time
+    // Measure publication first, so that the settings have the buckets of all writes that it counts as published.
+    await multiMaster.beginRead(start, lineage.isCluster, signal)
+    const settings = await lineage.revalidate()
+    multiMaster.hasBuckets = multiMasterPrefixes(settings).length > 0
+    await this.#deps.repository.raiseFormatFor(settings)
     let since = lineage.cursorOf(this.written)
     this.#setBuffered([])
     for (let targetTime: number | undefined; ; ) {
-      const page = await source.history.read({ since, limit: 10_000, signal })
+      const page = await source.history.read({ since, limit: 10_000, multiMaster: multiMaster.isFollowing, signal })
       const clockMs = source.clockMs()
       targetTime ??= page.latest
       for (const change of page.changes) {
-        if (change.type === 'reset') await this.#endChain(change, start)
+        if (change.multiMaster !== undefined) multiMaster.add(change)
+        else if (change.type === 'reset') await this.#endChain(change, start)
         else if (change.time > this.written.time) {
           this.#changes.push(recordOfChange(change))
           this.#bytes += bytesOfRecord(this.#changes.at(-1)!)
@@ -95,7 +95,7 @@ export class PieceWriter {
       }
       const closedTime = isEndOfTime(page.end) ? page.end.time : page.end.time - 1
       const isDone = page.isNewest || closedTime >= targetTime
-      if (isDone || this.#bytes >= pieceBytes) {
+      if (isDone || this.#bytes + multiMaster.bytes >= pieceBytes) {
         await unsure.compareClocks(page.latest, clockMs)
         await this.#writeUpTo(closedTime, isDone ? [recordOfSettings(settings)] : [])
       }
@@ -129,7 +129,7 @@ export class PieceWriter {
    * object.
    */
   async #writeUpTo(end: number, first: readonly BackupRecord[] = []): Promise<void> {
-    const { lineage, unsure, repository } = this.#deps
+    const { lineage, unsure, repository, multiMaster } = this.#deps
     await lineage.revalidate()
     for (const span of lineage.spansAheadOfClock) await unsure.add(span)
     while (this.written.time < end) {
@@ -137,6 +137,8 @@ export class PieceWriter {
       const to = lineage.pointAt(Math.min(end, lineage.endOfTimelineAt(from.time + 1)))
       const records = [...(to.time === end ? first : []), ...this.#changes.filter(({ time }) => time <= to.time)]
       const start = from.time === this.chainStart ? pieceStart.beginsChain : pieceStart.followsAnother
+      // Write the multi-master piece first: the next run resumes at the end of the other one.
+      await multiMaster.writeUpTo(to)
       await repository.write(
         pieceName(from.time, to.time, to.timeline, from.timeline),
         Buffer.concat([Uint8Array.of(start), encodeRecords(records)]),
@@ -155,6 +157,7 @@ export class PieceWriter {
     this.#setBuffered([])
     this.chainStart = time
     this.written = this.#deps.lineage.pointAt(time)
+    this.#deps.multiMaster.beginSeries(time)
     this.#onGap(reason)
   }
 }

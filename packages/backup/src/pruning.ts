@@ -5,7 +5,7 @@ import type { Repository } from './repository.js'
 /** Deletes the objects that only recovery points before `oldestMs` need. Resolves to the number of deleted objects. */
 export async function pruneRepository(repository: Repository, oldestMs: number): Promise<number> {
   const contents = await repository.contents()
-  const { bases, pieces, unsure, takeovers } = contents
+  const { bases, pieces, multiMasterPieces, unsure, takeovers } = contents
   const before = pruneBefore(contents, hybridTimeOf(oldestMs))
   if (before === 0) return 0
   const parts = await repository.target.list('parts')
@@ -16,7 +16,7 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
   const groups = [
     namesOf(bases.filter(({ from }) => from < before)),
     parts.filter((name) => Number(/^parts\/(\d{16})\//.exec(name)?.[1]) < before),
-    namesOf([...pieces, ...unsure].filter(({ to }) => to <= before)),
+    namesOf([...pieces, ...multiMasterPieces, ...unsure].filter(({ to }) => to <= before)),
     namesOf(takeovers.slice(0, -1).filter(({ timeline }) => !keptTimelines.has(timeline))),
   ]
   for (const names of groups) await repository.remove(names)

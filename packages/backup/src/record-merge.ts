@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { compareBytes, copyBytes } from '@caskade/engine'
 import { compareSlices } from '@caskade/engine/internal'
 import { RecordCursor } from './backup-record-format.js'
-import type { SiblingFilter } from './bucket-layout.js'
+import { isOmitted, type SiblingFilter } from './bucket-layout.js'
 
 /** A deleted key range. An empty `lt` means that the range has no upper bound. */
 export interface DeletedRange {
@@ -30,6 +30,8 @@ export interface MergeWindow {
   readonly after?: Uint8Array | undefined
   readonly last?: Uint8Array | undefined
   readonly keepsDeletions?: boolean
+  /** Whether the records are states of multi-master keys (see `stateRecord`). The result then has their siblings. */
+  readonly holdsStates?: boolean
   readonly siblingFilter?: SiblingFilter
 }
 
@@ -93,16 +95,17 @@ function siftDown(heap: MergeHead[], head: MergeHead): void {
  * multi-master values (siblings).
  */
 export function mergeWindow(window: MergeWindow): Uint8Array {
-  const { layers, after, last, keepsDeletions = false, siblingFilter = [] } = window
+  const { layers, after, last, keepsDeletions = false, holdsStates = false, siblingFilter = [] } = window
   const merged = Buffer.allocUnsafe(bytesOfWindow(window))
   let length = 0
-  const emit = ({ bytes, start, end }: RecordCursor): void => {
-    length = copyBytes(bytes, start, end, merged, length)
+  const emit = (cursor: RecordCursor): void => {
+    if ((holdsStates || cursor.kind === 'sibling') && isOmitted(siblingFilter, cursor)) return
+    length = copyBytes(cursor.bytes, holdsStates ? cursor.keyEnd : cursor.start, cursor.end, merged, length)
   }
   const advance = (cursor: RecordCursor): boolean => {
     while (cursor.next()) {
       if (cursor.kind !== 'sibling') return last === undefined || cursor.compareKey(last) <= 0
-      if (!siblingFilter.find(({ prefix }) => cursor.hasPrefix(prefix))?.isOmitted) emit(cursor)
+      emit(cursor)
     }
     return false
   }

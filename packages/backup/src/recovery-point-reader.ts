@@ -1,13 +1,22 @@
 import { Buffer } from 'node:buffer'
 import { hkdfSync } from 'node:crypto'
 import { decodeRecords } from './backup-record-format.js'
-import { isMultiMasterKey, noSiblings, type SiblingFilter, withBucketOfKey } from './bucket-layout.js'
+import {
+  isMultiMasterKey,
+  noSiblings,
+  type SiblingFilter,
+  survivingSiblings,
+  withBucketOfKey,
+} from './bucket-layout.js'
 import { type Chain, piecesBetween } from './chain-policy.js'
 import { ChangeRunReader } from './change-run-reader.js'
-import { ChangeRuns } from './change-runs.js'
+import { ChangeRuns, type RunOptions } from './change-runs.js'
 import type { PieceChanges } from './change-sort.js'
 import type { RecoveryPoint } from './coverage-policy.js'
 import type { JobPool } from './job-pool.js'
+import { MultiMasterMerge } from './multi-master-merge.js'
+import type { MultiMasterPoint } from './multi-master-policy.js'
+import type { NamedSpan } from './object-name-format.js'
 import { readAhead } from './read-ahead.js'
 import type { MergeWindow } from './record-merge.js'
 import {
@@ -35,7 +44,7 @@ export interface RestoreProgress {
 
 /**
  * How far a restore has read. The key space is divided into slices: one key range per data object of the base backup,
- * and a last one for all keys after those.
+ * and one for all keys after those. The changed multi-master keys, if any, are a last slice.
  */
 export interface RestorePosition {
   /** Number of completely restored key ranges, one per data object of the base backup. */
@@ -53,7 +62,8 @@ export interface RecoveryPointOptions {
   readonly directory: string
   /** Secret from which the restore derives the key that encrypts its temporary sort files. */
   readonly secret: string | Uint8Array | undefined
-  readonly siblingFilter: SiblingFilter
+  /** The multi-master keys to read, and the buckets at the recovery point. Without it, these keys are left out. */
+  readonly multiMaster?: (MultiMasterPoint & Pick<DatabaseSettings, 'buckets'>) | undefined
   readonly signal: AbortSignal | undefined
   readonly onProgress: ((progress: RestoreProgress) => void) | undefined
 }
@@ -85,96 +95,174 @@ async function firstSettings(
   return undefined
 }
 
+/** Yields the keys that these pieces put in (`from`, `to`]. */
+async function* keysPut(
+  repository: Repository,
+  pieces: readonly NamedSpan[],
+  from: number,
+  to: number,
+): AsyncGenerator<Uint8Array, undefined> {
+  for (const piece of pieces.filter((each) => each.to > from))
+    for (const { kind, key, time } of decodeRecords((await repository.read(piece.name)).subarray(1)))
+      if (kind === 'put' && from < time && time <= Math.min(to, piece.to)) yield key
+}
+
 /**
  * Returns the last database settings stored up to the recovery point, or else those of the base backup.
  *
- * Only strong keys have changes. So if a multi-master key was written after these settings, its bucket had changed by
- * then, and the next stored settings tell how.
+ * If a key was written after these settings as another kind than they give it, strong or multi-master, its bucket had
+ * changed by then, and the next stored settings tell how.
  */
 export async function settingsAt(
   repository: Repository,
   { base, chain, time }: RecoveryPoint,
   summary: DatabaseSettings,
+  multiMaster: MultiMasterPoint,
 ): Promise<DatabaseSettings> {
   const ended = piecesBetween(chain, base.from, time).filter(({ to }) => to <= time)
   const { settings = summary, to: from = base.from } = (await firstSettings(repository, ended.reverse())) ?? {}
-  if (multiMasterPrefixes(settings).length === 0) return settings
   let { buckets } = settings
   let next: DatabaseSettings | undefined
-  for (const { name, to } of piecesBetween(chain, from, time))
-    for (const { kind, key, time: writtenAt } of decodeRecords((await repository.read(name)).subarray(1))) {
-      if (kind !== 'put' || writtenAt <= from || writtenAt > Math.min(time, to) || !isMultiMasterKey(buckets, key))
-        continue
+  async function admit(keys: AsyncIterable<Uint8Array>, isMultiMaster: boolean): Promise<void> {
+    for await (const key of keys) {
+      if (isMultiMasterKey(buckets, key) === isMultiMaster) continue
       next ??= (await firstSettings(repository, piecesBetween(chain, time, chain.to)))?.settings ?? settings
-      if (!isMultiMasterKey(next.buckets, key)) buckets = withBucketOfKey(buckets, next.buckets, key)
+      if (isMultiMasterKey(next.buckets, key) === isMultiMaster) buckets = withBucketOfKey(buckets, next.buckets, key)
     }
+  }
+  await admit(keysPut(repository, multiMaster.pieces, from, multiMaster.changesTo), true)
+  if (multiMasterPrefixes({ ...settings, buckets }).length > 0)
+    await admit(keysPut(repository, piecesBetween(chain, from, time), from, time), false)
   return { ...settings, buckets }
 }
 
 /**
- * Sorts the changes since the base backup into sorted run files. Also returns the number of incremental backup objects
- * that hold these changes.
+ * Yields the records of a recovery point as merge inputs (`MergeWindow`), slice by slice. The slice of a data object of
+ * the base backup holds its records, and the later changes in its range of strong keys.
  */
-async function sortedChanges(options: RecoveryPointOptions): Promise<{ runs: ChangeRuns; pieces: number }> {
-  const { repository, recoveryPoint, summary, pool, directory, secret = 'none', signal, onProgress } = options
-  const { base, chain, time } = recoveryPoint
-  const salt = `${repository.databaseId}/${base.name}/${time}`
-  const key = new Uint8Array(hkdfSync('sha256', secret, salt, 'caskade change run', 32))
-  const runs = new ChangeRuns({ directory, key, pool, jobBytes, fanIn, signal })
-  const pieces = piecesBetween(chain, base.from, time)
-  async function* changesAfter(start: number): AsyncGenerator<PieceChanges, undefined> {
-    const left = pieces.filter(({ to }) => Math.min(time, to) > start)
-    let [from, done] = [start, pieces.length - left.length]
-    for await (const piece of readAhead(left, pool.size + 3, ({ name }) => repository.readInJob(pool, name))) {
-      const to = Math.min(time, pieces[done++]!.to)
-      yield { records: piece.subarray(1), from, to }
-      from = to
-      onProgress?.({ done, total: pieces.length + summary.parts.length + 1, records: 0 })
+export class RecoveryPointReader {
+  readonly #options: RecoveryPointOptions
+  readonly #runOptions: RunOptions
+  /** The pieces with the changes of strong keys. */
+  readonly #pieces: readonly NamedSpan[]
+  readonly #siblingFilter: SiblingFilter
+  /** Absent if there are no changes of multi-master keys to apply. */
+  readonly #merge: MultiMasterMerge | undefined
+  /** Number of pieces of both kinds. */
+  readonly #pieceCount: number
+  readonly #sliceCount: number
+  #sortedPieces = 0
+
+  constructor(options: RecoveryPointOptions) {
+    const { repository, recoveryPoint, summary, multiMaster, pool, directory, secret = 'none', signal } = options
+    const { base, chain, time } = recoveryPoint
+    const salt = `${repository.databaseId}/${base.name}/${time}`
+    const key = new Uint8Array(hkdfSync('sha256', secret, salt, 'caskade change run', 32))
+    this.#options = options
+    this.#runOptions = { directory, key, pool, jobBytes, fanIn, signal }
+    this.#pieces = piecesBetween(chain, base.from, time)
+    this.#siblingFilter = multiMaster ? survivingSiblings(summary.buckets, multiMaster.buckets) : noSiblings
+    this.#merge = multiMaster?.pieces.length ? new MultiMasterMerge(this.#runOptions) : undefined
+    this.#pieceCount = this.#pieces.length + (multiMaster?.pieces.length ?? 0)
+    this.#sliceCount = summary.parts.length + (this.#merge ? 2 : 1)
+  }
+
+  /** Yields the windows from `start` on. Call it only once. */
+  async *windows(start: RestorePosition): AsyncGenerator<RecoveryPointWindow, undefined> {
+    if (start.slices >= this.#sliceCount) return
+    const { parts } = this.#options.summary
+    await this.#sortMultiMaster(start)
+    const isInParts = start.slices <= parts.length
+    const bytes = isInParts ? yield* this.#partWindows(start) : 0
+    if (this.#merge === undefined) return
+    const { buckets } = this.#options.multiMaster!
+    const after = Buffer.from((!isInParts && start.after) || '', 'base64')
+    for await (const { window, fraction } of this.#merge.windows(after, survivingSiblings(buckets, buckets))) {
+      const slices = parts.length + (window.last === undefined ? 2 : 1)
+      yield this.#windowAt(window, slices, bytes + fraction * this.#merge.bytes, bytes + this.#merge.bytes)
     }
   }
-  await runs.add(changesAfter(await runs.resume(base.from)))
-  return { runs, pieces: pieces.length }
-}
 
-/**
- * Yields the records of a recovery point as merge inputs (`MergeWindow`) for consecutive key ranges, beginning at
- * `start`. Each holds one data object of the base backup, and the later changes in that key range.
- */
-export async function* recoveryPointWindows(
-  options: RecoveryPointOptions,
-  start: RestorePosition,
-): AsyncGenerator<RecoveryPointWindow, undefined> {
-  const { repository, summary, pool, siblingFilter, signal } = options
-  const slices = [...summary.parts, undefined]
-  if (start.slices >= slices.length) return
-  const { runs, pieces } = await sortedChanges(options)
-  await using changes = new ChangeRunReader()
-  await runs.openReader(changes, Buffer.from(start.after ?? slices[start.slices - 1]?.lastKey ?? '', 'base64'))
-  const total = pieces + slices.length
-  let done = start.slices
-  const read = async (part: BasePart | undefined) => ({
-    records: part ? await repository.readInJob(pool, part.name, part.sha256) : noKey,
-    limit: part && Buffer.from(part.lastKey, 'base64'),
-  })
-  for await (const { records, limit } of readAhead(slices.slice(done), 2 + (pool.size >> 1), read))
-    for (let isSliceDone = false; !isSliceDone; ) {
-      signal?.throwIfAborted()
-      const { layers, after, last } = await changes.take(jobBytes, limit)
-      isSliceDone = last === limit
-      if (isSliceDone) done++
-      const merged = (done * jobBytes + changes.bytesRead) / (slices.length * jobBytes + changes.bytes)
-      yield {
+  /** Sorts the changes of multi-master keys, and sets aside their keys in the parts that were restored before `start`. */
+  async #sortMultiMaster(start: RestorePosition): Promise<void> {
+    const merge = this.#merge
+    if (merge === undefined) return
+    const { recoveryPoint, summary, multiMaster } = this.#options
+    const { pieces, changesTo } = multiMaster!
+    await merge.sort(recoveryPoint.base.from, (from) => this.#changesIn(pieces, from, changesTo))
+    for await (const { records } of this.#read(summary.parts.slice(merge.partsDone, start.slices)))
+      await merge.withoutChanged(merge.partsDone, records, this.#siblingFilter)
+  }
+
+  /** Yields the changes in (`from`, `end`] from those of the pieces that have any. */
+  async *#changesIn(pieces: readonly NamedSpan[], from: number, end: number): AsyncGenerator<PieceChanges, undefined> {
+    const { repository, pool, onProgress } = this.#options
+    const left = pieces.filter(({ to }) => Math.min(end, to) > from)
+    this.#sortedPieces += pieces.length - left.length
+    const read = async ({ name, to }: NamedSpan) => ({ to, piece: await repository.readInJob(pool, name) })
+    for await (const { to, piece } of readAhead(left, pool.size + 3, read)) {
+      yield { records: piece.subarray(1), from, to: Math.min(end, to) }
+      from = to
+      onProgress?.({ done: ++this.#sortedPieces, total: this.#pieceCount + this.#sliceCount, records: 0 })
+    }
+  }
+
+  #read(
+    parts: readonly (BasePart | undefined)[],
+  ): AsyncIterable<{ records: Uint8Array; limit?: Uint8Array | undefined }> {
+    const { repository, pool } = this.#options
+    return readAhead(parts, 2 + (pool.size >> 1), async (part) => ({
+      records: part ? await repository.readInJob(pool, part.name, part.sha256) : noKey,
+      limit: part && Buffer.from(part.lastKey, 'base64'),
+    }))
+  }
+
+  /** Yields the slices of the parts and the one after them. Returns the size of the sorted changes of strong keys. */
+  async *#partWindows(start: RestorePosition): AsyncGenerator<RecoveryPointWindow, number> {
+    const { recoveryPoint, summary, signal } = this.#options
+    const slices = [...summary.parts, undefined]
+    const runs = new ChangeRuns(this.#runOptions)
+    await runs.add(this.#changesIn(this.#pieces, await runs.resume(recoveryPoint.base.from), recoveryPoint.time))
+    await using changes = new ChangeRunReader()
+    await runs.openReader(changes, Buffer.from(start.after ?? slices[start.slices - 1]?.lastKey ?? '', 'base64'))
+    let done = start.slices
+    for await (const { records: part, limit } of this.#read(slices.slice(done))) {
+      const records = (await this.#merge?.withoutChanged(done, part, this.#siblingFilter)) ?? part
+      for (let isSliceDone = false; !isSliceDone; ) {
+        signal?.throwIfAborted()
+        const { layers, after, last } = await changes.take(jobBytes, limit)
+        isSliceDone = last === limit
+        if (isSliceDone) done++
         // A data object of the base backup may be merged in several batches, each for a part of its key range. Its
         // multi-master values are not filtered by key range, so include them only in the last batch, or they would be
         // written repeatedly.
-        window: {
-          layers: [{ lists: [records] }, ...layers],
-          after,
-          last,
-          siblingFilter: isSliceDone ? siblingFilter : noSiblings,
-        },
-        position: { slices: done, after: isSliceDone ? undefined : Buffer.from(last!).toString('base64') },
-        progress: { done: pieces + done, total, fraction: (pieces + merged * slices.length) / total },
+        const siblingFilter = isSliceDone ? this.#siblingFilter : noSiblings
+        const window = { layers: [{ lists: [records] }, ...layers], after, last, siblingFilter }
+        const bytes = changes.bytes + (this.#merge?.bytes ?? 0)
+        yield this.#windowAt(window, done, changes.bytesRead, bytes, isSliceDone)
       }
     }
+    return changes.bytes
+  }
+
+  /** Adds the position and the progress to a window, after which `slices` are done and `bytesRead` of changes are read. */
+  #windowAt(
+    window: MergeWindow,
+    slices: number,
+    bytesRead: number,
+    bytes: number,
+    isSliceDone: boolean = window.last === undefined,
+  ): RecoveryPointWindow {
+    const total = this.#pieceCount + this.#sliceCount
+    const merged = (slices * jobBytes + bytesRead) / (this.#sliceCount * jobBytes + bytes)
+    return {
+      window,
+      position: { slices, after: isSliceDone ? undefined : Buffer.from(window.last!).toString('base64') },
+      progress: {
+        done: this.#pieceCount + slices,
+        total,
+        fraction: (this.#pieceCount + merged * this.#sliceCount) / total,
+      },
+    }
+  }
 }

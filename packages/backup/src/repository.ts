@@ -210,7 +210,12 @@ export class Repository implements Disposable {
     const newer = (folder: string) =>
       target.list(folder, from === undefined ? undefined : `${folder}/${timeText(from)}`)
     // List in the reverse order of writing, so that no object is listed without the objects that it depends on.
-    const lists = [await target.list('bases'), await newer('parts'), await newer('changes')]
+    const lists = [
+      await target.list('bases'),
+      await newer('parts'),
+      await newer('changes'),
+      await newer('multi-master'),
+    ]
     if (from === undefined) lists.push(await target.list('unsure'), await target.list('takeovers'))
     return contentsOf(lists.flat())
   }

@@ -5,10 +5,10 @@ import { resolve } from 'node:path'
 import { isDate } from 'node:util/types'
 import type { EncryptionOptions } from '@caskade/engine'
 import { copyRules } from '@caskade/engine/internal'
-import { checkNonNegative, jobsOf } from './backup-options.js'
-import { noSiblings, survivingSiblings } from './bucket-layout.js'
+import { checkNonNegative, jobsOf, type MultiMasterAge } from './backup-options.js'
 import { timelineIn } from './chain-policy.js'
 import {
+  ageOf,
   chooseRecoveryPoint,
   exactUpTo,
   isoTimeOf,
@@ -21,13 +21,14 @@ import { DirectoryDestination } from './directory-destination.js'
 import { BackupError } from './errors.js'
 import { JobPool } from './job-pool.js'
 import type { RestoreBatch } from './load-commands.js'
+import { baseAlone, type MultiMasterPoint, multiMasterPointOf } from './multi-master-policy.js'
 import type { RepositoryContents } from './object-name-format.js'
 import { OrderedTasks } from './ordered-tasks.js'
 import { bytesOfWindow } from './record-merge.js'
 import {
   type RecoveryPointOptions,
+  RecoveryPointReader,
   type RestoreProgress,
-  recoveryPointWindows,
   settingsAt,
 } from './recovery-point-reader.js'
 import { type DatabaseSettings, multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
@@ -78,9 +79,9 @@ export interface RestoreOptions extends TargetOptions {
   onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
 
-/** The result of `restore`. */
-export interface Restored {
-  /** The restored point in time. All writes acknowledged up to this time are included. */
+/** The result of `restore`. It has `multiMasterAt` only if multi-master buckets were restored. */
+export interface Restored extends Partial<MultiMasterAge> {
+  /** The restored point in time. All writes to strong buckets acknowledged up to this time are included. */
   readonly at: Date
   /**
    * Present only if a wrong clock or lost writes made the restore inexact. The restored data then also includes writes
@@ -89,11 +90,6 @@ export interface Restored {
   readonly inexactUpTo?: Date
   /** Number of records restored. */
   readonly records: number
-  /**
-   * Start time of the base backup, present only if multi-master buckets were restored. Their keys include the writes up
-   * to this time.
-   */
-  readonly multiMasterAt?: Date
   /** Prefixes of the buckets that were omitted because the destination is a directory. */
   readonly omittedBuckets: readonly string[]
   /**
@@ -161,11 +157,11 @@ export async function restoreTo(
   await using pool = new JobPool(jobsOf(jobs))
   const { databaseId } = repository
   const interrupted = await destination.unfinishedPlan()
-  const recoveryPoint = interrupted
-    ? recoveryPointOf(interrupted, databaseId, contents, at)
-    : chooseRecoveryPoint(contents, at?.getTime(), inexact)
+  const resumed = interrupted && recoveryPointOf(interrupted, databaseId, contents, at)
+  const recoveryPoint = resumed ?? chooseRecoveryPoint(contents, at?.getTime(), inexact)
+  const multiMaster = resumed?.multiMaster ?? multiMasterPointOf(contents, recoveryPoint)
   const summary = await repository.summaryOf(recoveryPoint.base)
-  const settings = await settingsAt(repository, recoveryPoint, summary)
+  const settings = await settingsAt(repository, recoveryPoint, summary, multiMaster)
   const omittedBuckets =
     copyRules[destination.copyMethod].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
   if (omittedBuckets.length > 0 && buckets)
@@ -175,9 +171,10 @@ export async function restoreTo(
         '--no-buckets, their settings and the keys of multi-master buckets are left out',
     )
   const { base, chain, time } = recoveryPoint
+  const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   const plan: RestorePlan = {
     databaseId,
-    base: base.name,
+    base: hasMultiMaster && multiMaster.pieces.length > 0 ? `${base.name}+${multiMaster.changesTo}` : base.name,
     time,
     timeline: timelineIn(chain, time),
     slices: 0,
@@ -196,7 +193,7 @@ export async function restoreTo(
     pool,
     directory,
     secret: key?.trim() ?? fileEncryption?.keys[0],
-    siblingFilter: destination.leaders ? survivingSiblings(summary.buckets, settings.buckets) : noSiblings,
+    multiMaster: hasMultiMaster ? { ...multiMaster, buckets: settings.buckets } : undefined,
     signal,
     onProgress,
   }).catch(async (error: unknown) => {
@@ -210,10 +207,9 @@ export async function restoreTo(
   const exactTime = exactUpTo(chain.unsure, time)
   const inexactFields = exactTime < time && { inexactUpTo: new Date(lastCompleteMs(time)) }
   const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
-  const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   return {
     at: new Date(lastCompleteMs(exactTime)),
-    ...(hasMultiMaster && { multiMasterAt: new Date(lastCompleteMs(base.from)) }),
+    ...(hasMultiMaster && ageOf(multiMaster)),
     ...inexactFields,
     records,
     omittedBuckets,
@@ -242,7 +238,11 @@ async function writeRecords(
   await using merges = new OrderedTasks(pool.size)
   const pendingBatches: RestoreBatch[] = []
   let { records } = plan
-  for await (const { window, position, progress } of recoveryPointWindows(options, plan)) {
+  let isInStates = false
+  for await (const { window, position, progress } of new RecoveryPointReader(options).windows(plan)) {
+    // A strong record that expired before its key became multi-master must not arrive after the key's new state.
+    if (window.holdsStates && !isInStates) await merges.finish().then(() => writes.finish())
+    isInStates = window.holdsStates === true
     const write = (batches: readonly RestoreBatch[]) =>
       writes.add(
         () => destination.write(batches),
@@ -279,8 +279,9 @@ function recoveryPointOf(
   databaseId: string,
   contents: RepositoryContents,
   at: Date | undefined,
-): RecoveryPoint {
+): RecoveryPoint & { readonly multiMaster: MultiMasterPoint } {
   const { time, timeline = '' } = plan
+  const [baseName, changesTo] = plan.base.split('+')
   const refusal = (why: string) =>
     new BackupError(
       'CASKADE_BAD_DESTINATION',
@@ -289,8 +290,13 @@ function recoveryPointOf(
   if (plan.databaseId !== databaseId) throw refusal('from another target')
   if (at !== undefined && at.getTime() !== lastCompleteMs(time)) throw refusal('which is another moment')
   const usable = usableBases(contents).find(
-    ({ base, chain }) => base.name === plan.base && timelineIn(chain, time) === timeline,
+    ({ base, chain }) => base.name === baseName && timelineIn(chain, time) === timeline,
   )
   if (usable === undefined) throw refusal('and the target no longer has that moment')
-  return { base: usable.base, chain: usable.chain, time }
+  const { base, chain } = usable
+  if (changesTo === undefined) return { base, chain, time, multiMaster: baseAlone(base) }
+  const multiMaster = multiMasterPointOf(contents, { base, chain, time: Number(changesTo) })
+  if (multiMaster.changesTo !== Number(changesTo))
+    throw refusal('and the target no longer has its multi-master changes')
+  return { base, chain, time, multiMaster }
 }

@@ -1,4 +1,4 @@
-import type { BackupEvent } from './backup-options.js'
+import type { BackupEvent, MultiMasterAge } from './backup-options.js'
 import type { BackupState, Source } from './source.js'
 
 type RunnerTask = 'backup' | 'target' | 'format' | 'prune' | 'proofs' | 'report' | 'clocks'
@@ -11,7 +11,7 @@ export class RunnerReport {
   /** Newest recovery point, in milliseconds since the epoch, or 0 if there is none. */
   restorableAt = 0
   provenAt = 0
-  multiMasterAt: number | undefined
+  multiMasterAge: MultiMasterAge | undefined
   readonly #source: Source
   readonly #onEvent: ((event: BackupEvent) => void) | undefined
   /** The error message of each task whose last attempt failed. */
@@ -68,10 +68,12 @@ export class RunnerReport {
     const { restorableAt, provenAt } = this
     // Omit an earlier failure to send the report: if this report arrives, reporting works.
     const problems = [...this.#problems].filter(([task]) => task !== 'report').map(([, reason]) => reason)
+    const age = restorableAt === 0 ? undefined : this.multiMasterAge
     return this.#source.report({
       restorableAt,
       provenAt,
-      multiMasterAt: restorableAt === 0 ? undefined : this.multiMasterAt,
+      multiMasterAt: age?.multiMasterAt.getTime(),
+      unreachableNodes: age?.unreachableNodes,
       problems,
       failures: this.#failures,
       lastFailure: this.#lastFailure,

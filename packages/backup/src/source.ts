@@ -33,6 +33,7 @@ export interface RawClient {
     slot?: number,
   ): Promise<unknown>
   rawLeaders(): number[]
+  rawReadsMultiMaster?(): boolean
 }
 
 export interface DumpPage {
@@ -53,6 +54,8 @@ export interface BackupState {
   readonly provenAt: number
   /** Time up to which the backup includes writes to multi-master buckets. Absent if there are no such buckets. */
   readonly multiMasterAt?: number | undefined
+  /** Number of nodes that were unreachable at `multiMasterAt`, if any. */
+  readonly unreachableNodes?: number | undefined
   /** Error messages of the backup's tasks, such as uploading or pruning, that are currently failing. */
   readonly problems: readonly string[]
   /** Number of failures since this `backup` call started. */
@@ -108,6 +111,16 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
   throw new TypeError('a backup is made of what open() of the package caskade has returned')
 }
 
+/**
+ * A client of release 0.4.0 or earlier passes on a status that promises multi-master changes, but never asks for them.
+ * This hides the promise, so that the backup does not claim to have them.
+ */
+const withoutMultiMaster = (history: StoreHistory): StoreHistory => ({
+  set: (settings) => history.set(settings),
+  read: (request) => history.read(request),
+  status: async () => ({ ...(await history.status()), multiMaster: undefined }),
+})
+
 export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
   const call = callOptionsWith(signal)
   async function dump(slot: number | undefined, args: readonly (string | Uint8Array)[]): Promise<DumpPage> {
@@ -127,7 +140,7 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
     }
   }
   return {
-    history: client.history(call),
+    history: client.rawReadsMultiMaster?.() ? client.history(call) : withoutMultiMaster(client.history(call)),
     clockMs: () => Date.now(),
     settings,
     dump: (after) => dump(undefined, [after]),

@@ -1,5 +1,7 @@
+import type { TimeSpan } from '@caskade/engine'
 import { piecesBetween, timelineIn } from './chain-policy.js'
 import { completeBases } from './coverage-policy.js'
+import { seriesIn } from './multi-master-policy.js'
 import { type Base, contentsOf, type TimelinePoint } from './object-name-format.js'
 import type { Repository } from './repository.js'
 
@@ -33,8 +35,15 @@ export class TargetMonitor {
    * - `lost` if objects needed to restore the point `written` are missing,
    * - `taken` if the newest takeover marker object names another timeline as the backup's source,
    * - `held` otherwise.
+   *
+   * `series` is the span for which this backup has written multi-master pieces.
    */
-  async check(timeline: string, base: Base | undefined, written: TimelinePoint): Promise<'held' | 'lost' | 'taken'> {
+  async check(
+    timeline: string,
+    base: Base | undefined,
+    written: TimelinePoint,
+    series: TimeSpan,
+  ): Promise<'held' | 'lost' | 'taken'> {
     const { takeovers } = contentsOf(await this.#repository.target.list('takeovers'))
     const isTakenOver = (takeovers.at(-1)?.timeline ?? '') !== timeline
     const listed = this.#listed
@@ -43,19 +52,30 @@ export class TargetMonitor {
       const atMs = performance.now()
       // First list only the objects since `listed.from`, where the needed objects began in the previous check. List the
       // entire backup only if those objects cannot restore the point `written`.
-      const from = (listed && (await this.#neededFrom(written, listed.from))) ?? (await this.#neededFrom(written))
+      const from =
+        (listed && (await this.#neededFrom(written, series, listed.from))) ?? (await this.#neededFrom(written, series))
       if (from === undefined || !(await this.#repository.probe(async () => this.#repository.databaseId))) return 'lost'
       this.#listed = { base, atMs, from }
     }
     return isTakenOver ? 'taken' : 'held'
   }
 
-  async #neededFrom({ time, timeline }: TimelinePoint, listedFrom?: number): Promise<number | undefined> {
-    const usable = completeBases(await this.#repository.contents(listedFrom)).findLast(
+  async #neededFrom(
+    { time, timeline }: TimelinePoint,
+    series: TimeSpan,
+    listedFrom?: number,
+  ): Promise<number | undefined> {
+    const contents = await this.#repository.contents(listedFrom)
+    const usable = completeBases(contents).findLast(
       // Accept any complete base backup of the same database history, not only the one that this process wrote. A
       // standby backup process may have replaced that one with a later base backup.
       ({ chain }) => (time <= chain.from ? chain.timeline : timelineIn(chain, time)) === timeline,
     )
-    return usable && piecesBetween(usable.chain, usable.base.from, usable.base.to)[0]!.from
+    if (usable === undefined) return undefined
+    const { base, chain } = usable
+    const { from } = piecesBetween(chain, base.from, base.to)[0]!
+    if (base.from < series.from || series.to <= base.from) return from
+    const stored = seriesIn(contents, chain).find((each) => each.from <= base.from && series.to <= each.to)
+    return stored && Math.min(from, piecesBetween(stored, base.from, series.to)[0]!.from)
   }
 }

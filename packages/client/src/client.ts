@@ -344,6 +344,11 @@ export class Client implements AsyncDisposable {
     return this.#map.hello.owners?.map(([leader]) => leader!) ?? []
   }
 
+  /** Tells `@caskade/backup` that history reads honour `multiMaster`, which earlier releases ignore. */
+  rawReadsMultiMaster(): boolean {
+    return true
+  }
+
   #request(
     args: readonly Argument[] | Uint8Array,
     kind: 'read' | 'write',

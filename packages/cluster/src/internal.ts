@@ -7,6 +7,7 @@ export { bucketNames } from './coordination/bucket-replicas.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
+export { publishesChanges } from './multi-master/changes/change-feed.js'
 export type {
   QuorumScanHost,
   QuorumScanRange,

@@ -1,5 +1,6 @@
 import { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from '@caskade/backup/node-side'
 import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
+import { conditionalQuorum, publishesChanges } from '@caskade/cluster/internal'
 import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
@@ -12,18 +13,30 @@ import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
 
 /**
+ * Whether a base of a continuous backup must read more replicas than the bucket's R. It has to see every state that the
+ * history has, and those are only sure to be on a majority.
+ */
+function needsMajority(partitions: Partitions, { replication }: MultiMasterBucket): boolean {
+  const { n, r, change } = replication
+  const overlapsEveryMajority = change === undefined && r + conditionalQuorum(replication) > n
+  return publishesChanges(partitions.node.topology!) && !overlapsEveryMajority
+}
+
+/**
  * Returns the next batch of records to back up from all databases, including the B-tree pages of collections. Keys keep
  * their database prefixes. Records of strong buckets are in ascending key order.
  */
 export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
+  const { partitions } = router
   const range = {
+    atMajority: partitions?.buckets?.multiMaster.some((bucket) => needsMajority(partitions, bucket)) === true,
     ...(after.length > 0 && { after }),
     keysOnly: false,
     purpose: 'copied' as const,
     limit: 5000,
     bytesMax: 1 << 20,
   }
-  const { entries, last } = await (withMultiMaster ? router.list(range) : router.partitions!.strongPage(range))
+  const { entries, last } = await (withMultiMaster ? router.list(range) : partitions!.strongPage(range))
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
@@ -73,13 +86,14 @@ export async function partitionsPage(
 
 /**
  * Returns the next page of records of the selected partitions of a multi-master bucket. If `after` is outside the
- * bucket, the page starts at the bucket's beginning.
+ * bucket, the page starts at the bucket's beginning. `isForBase` says that a continuous backup asks.
  */
 export async function bucketPage(
   partitions: Partitions,
   after: Uint8Array,
   prefix: Uint8Array,
   selected: readonly number[],
+  isForBase = false,
 ): Promise<DumpPage> {
   const bucket = bucketWith(partitions, prefix)
   const { found, last } = await partitions.bucketPages.next(bucket, {
@@ -87,6 +101,7 @@ export async function bucketPage(
     ...bucketPageLimits,
     partitions: selected,
     after: startIn(prefix, after),
+    atMajority: isForBase && needsMajority(partitions, bucket),
   })
   return { records: encodeSiblings(found), last }
 }

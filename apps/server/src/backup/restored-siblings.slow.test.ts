@@ -98,7 +98,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
-const age = /multi-master keys date from the base of \S+, \d+ s before the recovery point\n/
+const age = /multi-master keys have all writes up to \S+, \d+ s before the recovery point\n/
 
 test('a continuous backup restores them to fewer nodes, and says how old they are', async () => {
   const target = join(directory, 'target')

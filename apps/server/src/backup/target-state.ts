@@ -28,23 +28,32 @@ export class TargetState {
 
   /** Stores a client's report and forwards it to the other nodes. Throws a `RangeError` if the report is malformed. */
   async report(report: TargetReport): Promise<void> {
-    const { restorableAt, provenAt, multiMasterAt = 0, problems = [], failures = 0, lastFailure } = report
+    const {
+      restorableAt,
+      provenAt,
+      multiMasterAt = 0,
+      unreachableNodes = 0,
+      problems = [],
+      failures = 0,
+      lastFailure,
+    } = report
     const isValid =
       [restorableAt, provenAt, multiMasterAt, lastFailure ? lastFailure.at : 0].every(isTime) &&
       Array.isArray(problems) &&
-      Number.isSafeInteger(failures) &&
-      failures >= 0
+      [failures, unreachableNodes].every((count) => Number.isSafeInteger(count) && count >= 0)
     if (!isValid) throw new RangeError('this is not the report of a backup')
     this.#adopt(report)
     await this.#partitions?.callOthers({ about: 'backup-target', ...this.reported })
   }
 
-  #adopt({ restorableAt, provenAt, multiMasterAt, problems = [], failures = 0, lastFailure }: TargetReport): true {
+  #adopt(report: TargetReport): true {
+    const { restorableAt, provenAt, multiMasterAt, unreachableNodes, problems = [], failures = 0, lastFailure } = report
     const last = lastFailure && { lastFailure: { at: lastFailure.at, reason: reasonOf(lastFailure.reason) } }
     this.reported = {
       restorableAt,
       provenAt,
       ...(multiMasterAt !== undefined && { multiMasterAt }),
+      ...(unreachableNodes !== undefined && { unreachableNodes }),
       problems: problems.slice(0, problemsMax).map(reasonOf),
       failures,
       ...last,

@@ -1,9 +1,10 @@
-import { durationText } from '../number-text.js'
+import { countOf, durationText } from '../number-text.js'
 
-/**
- * Describes how old the keys of multi-master buckets are in a continuous backup. Writes to those buckets are not in the
- * change history, so the keys date from the last full backup, before the recovery point `atMs`.
- */
-export const multiMasterAgeText = (multiMasterAtMs: number, atMs: number): string =>
-  `multi-master keys date from the base of ${new Date(multiMasterAtMs).toISOString()}, ` +
-  `${durationText(Math.max(0, atMs - multiMasterAtMs))} before the recovery point`
+/** Describes how far the keys of multi-master buckets are behind the recovery point `atMs` of a continuous backup. */
+export function multiMasterAgeText(multiMasterAtMs: number, atMs: number, unreachableNodes = 0): string {
+  const text =
+    `multi-master keys have all writes up to ${new Date(multiMasterAtMs).toISOString()}, ` +
+    `${durationText(Math.max(0, atMs - multiMasterAtMs))} before the recovery point`
+  if (unreachableNodes === 0) return text
+  return `${text}, except any that were only on ${countOf(unreachableNodes, 'unreachable node')}`
+}

@@ -57,6 +57,7 @@ function backupRows({
   restorableAt,
   provenAt,
   multiMasterAt,
+  unreachableNodes,
   problems = [],
   failures = 0,
   lastFailure,
@@ -64,7 +65,7 @@ function backupRows({
   if (restorableAt + problems.length + failures === 0) return []
   const restorable = restorableAt === 0 ? 'no moment is restorable' : `restorable up to ${timeText(restorableAt)}`
   const lines = problems.map((problem) => `problem: ${problem}`)
-  if (multiMasterAt !== undefined) lines.unshift(multiMasterAgeText(multiMasterAt, restorableAt))
+  if (multiMasterAt !== undefined) lines.unshift(multiMasterAgeText(multiMasterAt, restorableAt, unreachableNodes))
   if (lastFailure !== undefined) {
     const reason = problems.includes(lastFailure.reason) ? '' : `: ${lastFailure.reason}`
     lines.push(`${countOf(failures, 'failure')}, the last at ${timeText(lastFailure.at)}${reason}`)

@@ -3,6 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import {
   type BackupEvent,
+  type BackupList,
   backup,
   listBackup,
   newKeys,
@@ -88,6 +89,8 @@ function eventText(event: BackupEvent): string | undefined {
       return `a base of ${countOf(event.records, 'record')} is complete: moments from ${event.at.toISOString()} on can be restored`
     case 'gap':
       return `${event.reason}, so the moments until the next base cannot be restored`
+    case 'multi-master-gap':
+      return 'the target lacks changes of multi-master keys, so these keys fall behind until the next base, which begins now'
     case 'unsure':
       return event.reason
     case 'pruned':
@@ -121,15 +124,19 @@ export const run: Command = async (context) => {
       if (event.type === 'begun') return void escapingOutput(err).write(`backing up to ${event.place}\n`)
       const text = eventText(event)
       if (text === undefined) return
-      if (['failure', 'gap', 'unsure'].includes(event.type)) escapingOutput(err).write(`warning: ${text}\n`)
+      if (['failure', 'gap', 'multi-master-gap', 'unsure'].includes(event.type))
+        escapingOutput(err).write(`warning: ${text}\n`)
       else print(context, event, [text])
     },
   })
   return exitCode.ok
 }
 
-const ageLines = (multiMasterAt: Date | undefined, at: Date | undefined): string[] =>
-  multiMasterAt && at ? [multiMasterAgeText(multiMasterAt.getTime(), at.getTime())] : []
+const ageLines = (
+  { multiMasterAt, unreachableNodes }: Partial<Pick<BackupList, 'multiMasterAt' | 'unreachableNodes'>>,
+  at: Date | undefined,
+): string[] =>
+  multiMasterAt && at ? [multiMasterAgeText(multiMasterAt.getTime(), at.getTime(), unreachableNodes)] : []
 
 export const list: Command = async (context) => {
   const listing = await listBackup(context.args[0]!, await targetOptions(context, 'stopped'))
@@ -139,7 +146,7 @@ export const list: Command = async (context) => {
       ({ from, to }) =>
         `not exact between ${from.toISOString()} and ${to.toISOString()}: a clock was wrong, or writes were lost`,
     ),
-    ...ageLines(listing.multiMasterAt, listing.spans.at(-1)?.to).map((line) => `any ${line}`),
+    ...ageLines(listing, listing.spans.at(-1)?.to).map((line) => `any ${line}`),
     `${countOf(listing.bases.length, 'base')}; last proven: ${listing.provenAt?.toISOString() ?? 'never'}`,
   ])
   return listing.spans.length > 0 ? exitCode.ok : exitCode.failed
@@ -170,7 +177,7 @@ export const verify: Command = async (context) => {
   print(context, result, [
     ...problems,
     `${countOf(objects, 'object')}, ${problems.length === 0 ? 'all verified' : countOf(problems.length, 'problem')}`,
-    ...ageLines(restored?.multiMasterAt, restored?.at),
+    ...ageLines(restored ?? {}, restored?.at),
     ...(restored
       ? [`proven: ${restored.at.toISOString()} was restored, with ${countOf(restored.records, 'record')}`]
       : []),
@@ -229,7 +236,7 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
         `with times up to ${result.inexactUpTo.toISOString()}\n`,
     )
   print(context, { ...result, directory }, [
-    ...ageLines(result.multiMasterAt, result.at),
+    ...ageLines(result, result.at),
     `${result.at.toISOString()} is restored${directory ? ` in ${directory}` : ''}: ${countOf(result.records, 'record')}`,
   ])
   return exitCode.ok

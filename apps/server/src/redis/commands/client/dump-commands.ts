@@ -53,8 +53,10 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
     if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
   }
-  if (args.count === 5 && args.is(2, 'bucket') && partitions?.hasBucketJobs === true)
-    return bucketPage(partitions, after, copyOf(args, 3), [wholeNumber(args, 4, 'the partition', partitions.count - 1)])
+  if (args.count === 5 && args.is(2, 'bucket') && partitions?.hasBucketJobs === true) {
+    const partition = wholeNumber(args, 4, 'the partition', partitions.count - 1)
+    return bucketPage(partitions, after, copyOf(args, 3), [partition], true)
+  }
   throw new RangeError(
     'after its key, CASKADE.DUMP takes FRACTION, or in a cluster PARTITIONS digits, BUCKET prefix partition (from protocol 9 on), ' +
       'KEYS prefix or SIBLINGS keys',

@@ -1,0 +1,74 @@
+import type { TimeSpan } from '@caskade/engine'
+import { type Chain, piecesBetween } from './chain-policy.js'
+import type { Base, MultiMasterPiece, Publication, RepositoryContents } from './object-name-format.js'
+
+/*
+ * Determines from object names alone how recent the multi-master keys of a recovery point are. Times are hybrid
+ * timestamps. See docs/operations/backup-formats.md#multi-master-pieces.
+ */
+
+/** Multi-master pieces that cover (`from`, `to`] without a gap, ordered by `from`. */
+export interface Series extends TimeSpan {
+  readonly pieces: readonly MultiMasterPiece[]
+}
+
+/** The multi-master keys of a recovery point: those of its base, with the changes in (`base.from`, `changesTo`]. */
+export interface MultiMasterPoint extends Publication {
+  readonly changesTo: number
+  /** The pieces that hold these changes. There are none if the keys come from the base alone. */
+  readonly pieces: readonly MultiMasterPiece[]
+}
+
+/** Returns the series of multi-master pieces that belong to the chain's branch of the history, oldest first. */
+export function seriesIn({ multiMasterPieces }: RepositoryContents, chain: Chain): Series[] {
+  const ends = new Map<string, number>()
+  for (const { timeline, to } of chain.pieces) ends.set(timeline, Math.max(to, ends.get(timeline) ?? 0))
+  const series: { from: number; to: number; pieces: MultiMasterPiece[] }[] = []
+  for (const stored of multiMasterPieces) {
+    const end = ends.get(stored.timeline) ?? 0
+    if (stored.from >= end) continue
+    const piece = stored.to > end ? { ...stored, to: end, publication: undefined } : stored
+    if (series.length === 0 || series.at(-1)!.to < piece.from) series.push({ from: piece.from, to: 0, pieces: [] })
+    const last = series.at(-1)!
+    last.to = Math.max(last.to, piece.to)
+    last.pieces.push(piece)
+  }
+  return series
+}
+
+/** Returns the publication that reaches further, or `b` if they are equal. */
+export const furthest = <T extends Publication | undefined>(a: Publication | undefined, b: T): Publication | T =>
+  a !== undefined && a.upTo > (b?.upTo ?? 0) ? a : b
+
+/** Returns the furthest publication that the series records by `time`. */
+export const publicationAt = ({ pieces }: Series, time: number): Publication | undefined =>
+  pieces.reduce<Publication | undefined>(
+    (best, { to, publication }) => (to <= time ? furthest(best, publication) : best),
+    undefined,
+  )
+
+/**
+ * Whether changes may be applied to a base. Until publication has passed the base's end, a key's last change may be
+ * older than its state in the base.
+ */
+export const hasCaughtUp = (base: Base, publication: Publication | undefined): publication is Publication =>
+  publication !== undefined && publication.upTo >= base.to
+
+export const baseAlone = ({ from }: Base): MultiMasterPoint => ({
+  upTo: from,
+  unreachableNodes: 0,
+  changesTo: from,
+  pieces: [],
+})
+
+/** Returns the multi-master keys that a base and its chain give for `time`. Changes after a gap are not used. */
+export function multiMasterPointOf(
+  contents: RepositoryContents,
+  { base, chain, time }: { readonly base: Base; readonly chain: Chain; readonly time: number },
+): MultiMasterPoint {
+  const series = seriesIn(contents, chain).find(({ from, to }) => from <= base.from && base.from < to)
+  const publication = series && publicationAt(series, time)
+  if (series === undefined || !hasCaughtUp(base, publication)) return baseAlone(base)
+  const changesTo = Math.min(time, series.to)
+  return { ...publication, changesTo, pieces: piecesBetween(series, base.from, changesTo) }
+}
