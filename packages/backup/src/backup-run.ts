@@ -1,30 +1,24 @@
 import { Buffer } from 'node:buffer'
 import { type HistoryPage, hybridTimeOf } from '@caskade/engine'
 import { hasTemporaryHistory } from '@caskade/engine/internal'
-import type { BackupOptions, BackupTuning } from './backup-options.js'
+import type { BackupOptions, BackupTuning, MultiMasterAge } from './backup-options.js'
 import { type ScannedBase, scanBase, settingsHashOf, unfinishedBase } from './base-run.js'
 import { type Chain, chainsOf, isHeldByOtherCopy } from './chain-policy.js'
 import {
   ageOf,
   basesInChain,
-  bestPoint,
   endOfMs,
   exactSpans,
   exactUpTo,
   lastCompleteMs,
+  newestPoint,
   restorableSpans,
 } from './coverage-policy.js'
 import { BackupError, TransientRefusal } from './errors.js'
-import { furthest, multiMasterPointOf } from './multi-master-policy.js'
+import { type AppliedChanges, baseAlone, multiMasterPointOf } from './multi-master-policy.js'
 import { MultiMasterWriter } from './multi-master-writer.js'
 import { temporaryKeepMs } from './node-side.js'
-import {
-  type Base,
-  type Publication,
-  type RepositoryContents,
-  type TimelinePoint,
-  takeoverName,
-} from './object-name-format.js'
+import { type Base, type RepositoryContents, type TimelinePoint, takeoverName } from './object-name-format.js'
 import { pause } from './pace.js'
 import { gapReasons, PieceWriter } from './piece-writer.js'
 import { pruneRepository } from './pruning.js'
@@ -89,8 +83,8 @@ export class BackupRun {
   #unsure!: UnsureSpanWriter
   #pieces!: PieceWriter
   #multiMaster!: MultiMasterWriter
-  /** How recent the multi-master keys of the newest recovery point are. */
-  #publication: Publication | undefined
+  /** The newest multi-master changes that apply to a base of the chain. */
+  #applied: AppliedChanges | undefined
   /**
    * The newest complete base (full) backup whose start and end lie within the current gapless series of incremental
    * backups.
@@ -152,7 +146,9 @@ export class BackupRun {
     const complete = bases.filter(({ base }) => base.isComplete)
     this.#base = complete.at(-1)?.base
     this.#finishedFrom = Math.max(0, ...bases.map(({ base }) => base.from))
-    if (chain && this.#base) this.#publication = multiMasterPointOf(contents, bestPoint(contents, complete, chain.to))
+    const point = newestPoint(contents, complete)
+    const keys = point && multiMasterPointOf(contents, point)
+    if (keys?.pieces.length) this.#applied = keys
     const end = chain
       ? endOf(chain)
       : this.#lineage.pointAt((await this.#firstBaseStart(contents, settings)) ?? now.end.time)
@@ -216,7 +212,7 @@ export class BackupRun {
 
   #reportGap(reason: string): void {
     this.#base = undefined
-    this.#publication = undefined
+    this.#applied = undefined
     this.#runningBase?.stop.abort()
     this.#options.onEvent?.({ type: 'gap', reason })
   }
@@ -377,6 +373,14 @@ export class BackupRun {
     if (objects > 0) onEvent?.({ type: 'pruned', objects })
   }
 
+  /** Returns what a restore of the newest recovery point would state. */
+  #multiMasterAge(base: Base): MultiMasterAge | undefined {
+    const applied = this.#multiMaster.appliedTo(base, this.#applied)
+    this.#applied = applied
+    if (!this.#multiMaster.hasBuckets) return undefined
+    return ageOf(applied && applied.changesTo > base.from ? applied : baseAlone(base))
+  }
+
   async #reportStatus(): Promise<void> {
     const report = this.#report
     if (performance.now() >= this.#proofsAtMs) {
@@ -390,10 +394,7 @@ export class BackupRun {
     if (time !== undefined) report.restorableAt = lastCompleteMs(time)
     else if (report.restorableAt !== 0)
       report.restorableAt = lastCompleteMs(exactUpTo(this.#unsure.spans, endOfMs(report.restorableAt)))
-    if (time !== undefined) {
-      this.#publication = furthest(this.#publication, this.#multiMaster.publicationWith(this.#base!))
-      report.multiMasterAge = this.#multiMaster.hasBuckets ? ageOf(this.#publication) : undefined
-    }
+    if (time !== undefined) report.multiMasterAge = this.#multiMasterAge(this.#base!)
     await report.runNonFatal('report', this.#signal, () => report.send())
     if (time !== undefined)
       this.#options.onEvent?.({ type: 'restorable', at: new Date(report.restorableAt), ...report.multiMasterAge })

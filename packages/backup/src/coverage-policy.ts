@@ -132,15 +132,20 @@ export function chooseRecoveryPoint(
 }
 
 /**
- * Chooses among the bases of one chain that can restore `time`, given oldest first. It is the newest one, unless the one
- * before it gives more recent multi-master keys, as it does until publication has caught up with the newest.
+ * Chooses among the bases of one chain that can restore `time`, given oldest first. It is the newest one, unless only an
+ * older one has multi-master changes from after the newest began. Those keys would otherwise go back to older states.
  */
-export function bestPoint(contents: RepositoryContents, usable: readonly UsableBase[], time: number): RecoveryPoint {
-  const upTo = (point: RecoveryPoint): number => multiMasterPointOf(contents, point).upTo
-  return usable
-    .slice(-2)
-    .map(({ base, chain }) => ({ base, chain, time }))
-    .reduce((older, newer) => (upTo(older) > upTo(newer) ? older : newer))
+function bestPoint(contents: RepositoryContents, usable: readonly UsableBase[], time: number): RecoveryPoint {
+  const points = usable.map(({ base, chain }) => ({ base, chain, time }))
+  const newest = points.at(-1)!
+  return points.findLast((point) => multiMasterPointOf(contents, point).changesTo > newest.base.from) ?? newest
+}
+
+/** Returns the end of the last of these complete bases' chain as a recovery point. */
+export function newestPoint(contents: RepositoryContents, complete: readonly UsableBase[]): RecoveryPoint | undefined {
+  const last = complete.at(-1)
+  const inChain = complete.filter(({ chain }) => chain === last!.chain)
+  return last && bestPoint(contents, inChain, last.to)
 }
 
 function hasLaterThan(contents: RepositoryContents, newest: Chain, usable: readonly UsableBase[]): boolean {
@@ -171,7 +176,7 @@ export function gapAfter({ pieces }: RepositoryContents, time: number): string {
 
 /**
  * Returns the time before which objects can be pruned, or 0 if none can. Pruning preserves every recovery point from
- * `oldest` on, and the newest base backup.
+ * `oldest` on, the newest base backup, and the one from which the newest recovery point is restored.
  */
 export function pruneBefore(contents: RepositoryContents, oldest: number): number {
   const usable = completeBases(contents)
@@ -182,5 +187,6 @@ export function pruneBefore(contents: RepositoryContents, oldest: number): numbe
   const isNeeded = ({ chain }: UsableBase, next: UsableBase | undefined) =>
     next === undefined || (endOf(chain) >= oldest && (next.chain !== chain || next.from > oldest))
   const kept = usable.filter((each, i) => isNeeded(each, usable[i + 1]))
-  return kept.length === 0 ? 0 : Math.min(...kept.map(({ base }) => base.from))
+  const newest = newestPoint(contents, usable)
+  return newest === undefined ? 0 : Math.min(...[...kept, newest].map(({ base }) => base.from))
 }

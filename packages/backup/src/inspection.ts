@@ -17,12 +17,12 @@ import { proveBuckets } from './bucket-proof.js'
 import {
   ageOf,
   basesInChain,
-  bestPoint,
   chooseRecoveryPoint,
   completeBases,
   gapAfter,
   isoTimeOf,
   lastCompleteMs,
+  newestPoint,
   restorableSpans,
   usableBases,
 } from './coverage-policy.js'
@@ -86,8 +86,7 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
   const contents = await repository.contents()
   const provenAt = await repository.lastProof()
   const complete = completeBases(contents)
-  const newest = complete.filter(({ chain }) => chain === complete.at(-1)!.chain)
-  const point = newest[0] && bestPoint(contents, newest, newest[0].to)
+  const point = newestPoint(contents, complete)
   return {
     spans: datesOf(restorableSpans(contents)),
     bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(to)),

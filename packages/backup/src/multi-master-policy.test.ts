@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { chooseRecoveryPoint, endOfMs, lastCompleteMs } from './coverage-policy.js'
+import { chooseRecoveryPoint, endOfMs, lastCompleteMs, pruneBefore } from './coverage-policy.js'
 import { multiMasterPointOf } from './multi-master-policy.js'
 import { baseName, contentsOf, multiMasterPieceName, partName, pieceName, takeoverName } from './object-name-format.js'
 
@@ -40,7 +40,10 @@ test.each<[string, string[], number, string]>([
   ['a gap', [...first, piece(0, 10, 9), piece(11, 20, 19)], 20, 'base 0 and 1 to 10: up to 9'],
   ['a base after the gap', [...two, piece(0, 10, 9), piece(11, 50, 49)], 50, 'base 20 and 1 to 50: up to 49'],
   ['an older base while the newer one waits', [...two, piece(0, 50, 30)], 50, 'base 0 and 1 to 50: up to 30'],
-  ['a stall from before the newer base', [...two, piece(0, 50, 10)], 50, 'base 20 alone: up to 20'],
+  ['a stall from before the newer base', [...two, piece(0, 50, 10)], 50, 'base 0 and 1 to 50: up to 10'],
+  ['a stall across two bases', [...two, ...base(60, 70), piece(0, 80, 10)], 80, 'base 0 and 1 to 80: up to 10'],
+  ['a gap before the newer base', [...two, piece(0, 19, 18)], 50, 'base 20 alone: up to 20'],
+  ['a gap during the newer base', [...two, piece(0, 30, 29), piece(31, 50, 49)], 50, 'base 0 and 1 to 30: up to 29'],
   [
     'the pieces of a standby',
     [...first, piece(0, 10, 9), piece(0, 15, 14), piece(10, 20, 19), piece(15, 30, 29)],
@@ -67,4 +70,9 @@ test.each<[string, string[], number, string]>([
   ],
 ])('the multi-master keys of a recovery point: %s', (_, names, atMs, expected) => {
   expect(restored(names, atMs)).toBe(expected)
+})
+
+test('pruning keeps an older base until publication has passed the newest', () => {
+  const keptFrom = (upTo: number) => msOf(pruneBefore(contentsOf([...two, piece(0, 100, upTo)]), timeOf(100)))
+  expect([keptFrom(39), keptFrom(40)]).toEqual([0, 20])
 })

@@ -12,9 +12,13 @@ export interface Series extends TimeSpan {
   readonly pieces: readonly MultiMasterPiece[]
 }
 
-/** The multi-master keys of a recovery point: those of its base, with the changes in (`base.from`, `changesTo`]. */
-export interface MultiMasterPoint extends Publication {
+/** How recent the multi-master keys of a base are with the changes in (`base.from`, `changesTo`]. */
+export interface AppliedChanges extends Publication {
   readonly changesTo: number
+}
+
+/** The multi-master keys of a recovery point. */
+export interface MultiMasterPoint extends AppliedChanges {
   /** The pieces that hold these changes. There are none if the keys come from the base alone. */
   readonly pieces: readonly MultiMasterPiece[]
 }

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import type { HistoryChange } from '@caskade/engine'
 import { type BackupRecord, bytesOfRecord, encodeRecords, pieceStart, stateRecord } from './backup-record-format.js'
 import type { Chain } from './chain-policy.js'
-import { baseAlone, furthest, hasCaughtUp, publicationAt, seriesIn } from './multi-master-policy.js'
+import { type AppliedChanges, furthest, hasCaughtUp, publicationAt, seriesIn } from './multi-master-policy.js'
 import {
   type Base,
   multiMasterPieceName,
@@ -130,9 +130,14 @@ export class MultiMasterWriter {
     return isCovered && !hasCaughtUp(base, this.#publication)
   }
 
-  /** Returns how recent the multi-master keys are that this base and the uploaded pieces give. */
-  publicationWith(base: Base): Publication {
-    const publication = this.seriesStart <= base.from ? this.#publication : undefined
-    return hasCaughtUp(base, publication) ? publication : baseAlone(base)
+  /**
+   * Returns how far the uploaded pieces apply to the newest base or an earlier one, or `undefined` if they apply to none.
+   * `before` is the previous result.
+   */
+  appliedTo(base: Base, before: AppliedChanges | undefined): AppliedChanges | undefined {
+    const publication = this.#publication
+    const isContinued = before !== undefined && before.changesTo > this.seriesStart
+    const applies = isContinued || (this.seriesStart <= base.from && hasCaughtUp(base, publication))
+    return applies && publication ? { ...publication, changesTo: this.written } : before
   }
 }
