@@ -10,7 +10,7 @@ import { credentials, withStore } from './object-stores.js'
 import { Runner, restoreKey, scratch } from './runner.js'
 import { caskade, clusterOf, timeoutMs, urlOf } from './served.js'
 
-/* Only strong buckets, which have point-in-time recovery. Multi-master ones: test/agreement/backup-faults.cluster.test.ts. */
+/* Only strong buckets. Multi-master ones: apps/server/src/backup/bucket-pieces.slow.test.ts. */
 
 vi.stubEnv('AWS_ACCESS_KEY_ID', credentials.accessKeyId)
 vi.stubEnv('AWS_SECRET_ACCESS_KEY', credentials.secretAccessKey)
