@@ -15,9 +15,10 @@ const roundingMs = 5
 /** After the faults, all changes must be published, and the mirror must catch up, each within this time. */
 const drainMs = 60_000
 const foreverMs = 2 ** 50
+const corruptions = ['bit-rot', 'store-damaged', 'log-damaged']
 
 export const hasChangeMessage = (frame: Uint8Array): boolean =>
-  messageTypesIn(frame).some((type) => type >= 122 && type <= 124)
+  messageTypesIn(frame).some((type) => type >= 122 && type <= 125)
 
 const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
   node.process?.node?.changes.unpublishedMsAt(node.wallMs)
@@ -88,7 +89,8 @@ export class ChangeLoad {
     for (const node of world.nodes) {
       const write = this.#watch.oldestUnpublished(node)
       const own = node.process?.topology?.catalog?.value
-      if (write === undefined || node.isPaused || own?.switched !== switched || !own?.history?.since) continue
+      if (write === undefined || node.isPaused || node.clock?.isKnown === false || this.#mayLoseMarks(node)) continue
+      if (own?.switched !== switched || !own?.history?.since) continue
       node.use(() => {
         const stated = unpublishedMsOf(node)
         const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: world.nowMs }
@@ -130,7 +132,7 @@ export class ChangeLoad {
         const stated = status.multiMaster.unpublishedMs
         for (const node of this.#members) {
           const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: askedAtMs }
-          if (this.#understates(stated, askedAtMs - storedAtMs))
+          if (this.#understates(stated, askedAtMs - storedAtMs) && !this.#mayLoseMarks(node))
             this.#report(
               'status',
               `the status of ${askedAtMs} states ${stated} ms, but node ${node.index} has had ${text} since ${storedAtMs}`,
@@ -170,8 +172,16 @@ export class ChangeLoad {
   }
 
   #mayReset(): boolean {
-    const { events } = this.#world
-    return Boolean(events['bucket-writes-may-be-lost'] || events['machines-given-up'])
+    const { events, nodes } = this.#world
+    if (events['bucket-writes-may-be-lost'] || events['machines-given-up']) return true
+    return nodes.some((node) => this.#mayLoseMarks(node))
+  }
+
+  /** A node with corrupt marks owes a reset instead, and no longer knows the age of its changes. */
+  #mayLoseMarks({ index }: SimulatedNode): boolean {
+    return this.#plan.faults.some(
+      ({ kind, details }) => corruptions.includes(kind) && (details as { node: number }).node === index,
+    )
   }
 
   async #drain(): Promise<void> {

@@ -718,7 +718,10 @@ export class CoordinatedNode {
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
     this.#node!.dispatchEarly(now)
-    this.#node!.changes.onTimer(now, this.#strong)
+    const clock = this.#options.health?.clock
+    // Until the time is known, `now` is only a lower bound of it, which would make new marks look old.
+    if (clock?.isKnown === false) this.#node!.changes.onTimer({ ...now, wallMs: clock.machineMs }, undefined)
+    else this.#node!.changes.onTimer(now, this.#strong)
     this.#strong?.tick(now)
   }
 

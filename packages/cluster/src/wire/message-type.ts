@@ -18,7 +18,7 @@ export const messageType = {
   repairReport: 77,
   generation: 78,
   // Reserved ranges: 32-47 membership, 48-63 coordination, 80-95 rebalance, 96-111 strong partitions, 112-119 health,
-  // 120-121 relay, 122-124 changes. Each module lists its types in its own *-format.ts.
+  // 120-121 relay, 122-125 changes. Each module lists its types in its own *-format.ts.
 } as const
 
 /** The first message type number of the range that is reserved for each module. */

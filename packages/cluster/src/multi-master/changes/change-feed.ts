@@ -49,7 +49,9 @@ export class ChangeFeed implements ColdReceiver {
 
   unpublishedMsAt(wallMs: number): number {
     const sinceMs = this.#publication?.sinceMs ?? Number.POSITIVE_INFINITY
-    return Number.isFinite(sinceMs) ? Math.max(1, Math.ceil(wallMs - (sinceMs || this.#wallMs || wallMs))) : 0
+    if (!Number.isFinite(sinceMs)) return 0
+    const nowMs = Math.max(wallMs, this.#wallMs)
+    return Math.max(1, Math.ceil(nowMs - (sinceMs || this.#wallMs || nowMs)))
   }
 
   /** Number of states that this node has published as a leader. */

@@ -7,12 +7,14 @@ import { bucketOfKey, keyHeadBytes, leafOfKey } from '../replication/stored-key.
 /* The stored marks of unpublished changes, and their messages: docs/cluster/multi-master-formats.md#mark-format. */
 
 export const markType = {
-  /** Asks another replica whether these records are published. It answers only for those that are. */
+  /** Asks another replica whether it has these records without a mark. It answers only for those that it has. */
   query: messageTypeBase.changes,
   /** Asks the partition's leader to publish these keys. */
   request: messageTypeBase.changes + 1,
   /** Confirms that the history has these records, or later states of their keys. */
   published: messageTypeBase.changes + 2,
+  /** Answers a query. */
+  unmarked: messageTypeBase.changes + 3,
 } as const
 
 /** A marked key, with the hash and the size of its record. */

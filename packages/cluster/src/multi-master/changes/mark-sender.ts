@@ -1,4 +1,5 @@
 import type { HistoryJournal } from '../../port/history-journal.js'
+import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
@@ -6,8 +7,9 @@ import type { PackedReads } from '../packed/packed-reads.js'
 import { sameBytes } from '../record/merge-records.js'
 import { unseenSiblings } from '../record/purged-values.js'
 import { isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { conditionalQuorum, isQuorum } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
-import type { RoutingTable } from '../replication/route.js'
+import { maskOf, type RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import { hasMajority, majorityRead, readBytesMax, readsMaxOf } from './majority-read.js'
 import { type Mark, MarkList } from './mark.js'
@@ -22,6 +24,8 @@ const queryTimeoutMs = 500
 const requestTimeoutMs = 3000
 /** The pause before marks are tried again, after they could not be published. */
 const retryMs = 1000
+/** While a leader confirms nothing, it gets one mark in this time. Retries use the disk space reserved for deletions. */
+const probeMs = 10_000
 /** Maximum number of marks about which other nodes are being asked. */
 const askedMax = 8192
 const markedPerTurn = 512
@@ -39,7 +43,8 @@ export interface MarkSenderDeps {
  * confirmation clears it:
  *
  * 1. A new write waits, because its leader publishes it anyway.
- * 2. The other replicas are asked whether the record is published already, as it is after most repairs.
+ * 2. The other replicas are asked whether the record is published already, as it is after most repairs. A majority
+ *    must say so, because the history may have got an older state from one that lacked the record.
  * 3. A read puts the record on a majority.
  * 4. The leader is asked to publish the key. Its own read then finds the record.
  *
@@ -54,6 +59,8 @@ export class MarkSender {
   readonly #toRead = new MarkList()
   readonly #reading = new MarkList()
   readonly #requested = new MarkList(requestTimeoutMs)
+  /** The partitions whose last request has timed out, each with the time of its next attempt. */
+  readonly #failing = new Map<number, number>()
   #pendingReads = 0
   #readBytes = 0
   #sweepAtMs = 0
@@ -90,16 +97,21 @@ export class MarkSender {
     const nowMs = now.monotonicMs
     this.#nowMs = nowMs
     if (this.#maySweep && nowMs >= this.#sweepAtMs) this.#sweep(journal)
-    if (this.#parts.marks.hasChanged) for (const mark of this.#parts.marks.takeChanged()) this.#onChanged(mark, now)
+    if (this.#parts.marks.hasChanged) for (const mark of this.#parts.marks.takeChanged()) this.#onChanged(mark)
     while (this.#waiting.wakeAtMs <= nowMs) this.#toQuery.push(this.#waiting.first!, nowMs)
     while (this.#querying.wakeAtMs <= nowMs) this.#toRead.push(this.#querying.first!, nowMs)
-    while (this.#requested.wakeAtMs <= nowMs) this.#fail(this.#requested.first!)
+    while (this.#requested.wakeAtMs <= nowMs) {
+      const mark = this.#requested.first!
+      if (!this.#failing.has(mark.partition)) this.#failing.set(mark.partition, 0)
+      this.#fail(mark)
+    }
     for (let i = 0; i < markedPerTurn && this.#mayQuery; i++) this.#query(this.#toQuery.first!, journal)
     for (let i = 0; i < markedPerTurn && this.#mayRead; i++) this.#read(this.#toRead.first!, now, journal)
   }
 
   /** Repeats the requests that went to a former leader. */
   adopt(before: RoutingTable): void {
+    this.#failing.clear()
     for (const mark of [...this.#requested])
       if (before.topology.rows[mark.partition]!.at(-1)!.leader !== this.#parts.publisher.leaderOf(mark.partition))
         this.#toRead.push(mark, this.#nowMs)
@@ -110,8 +122,7 @@ export class MarkSender {
     const { marks } = this.#parts
     for (let mark = marks.chainOf(cell); mark !== undefined; mark = mark.sibling) {
       if (mark.high === high && mark.low === low) {
-        if (mark.queued !== undefined) mark.queued.isDone = true
-        marks.clear(mark)
+        this.#clear(mark)
         return
       }
       if (mark.sentHigh === high && mark.sentLow === low && mark.changedMs > 0) {
@@ -123,10 +134,27 @@ export class MarkSender {
     }
   }
 
-  #onChanged(mark: Mark, now: Now): void {
+  /** Notes a replica's answer to a query, and clears the mark once a majority has answered. */
+  noteUnmarked(member: MemberNumber, cell: number, high: number, low: number): void {
+    let mark = this.#parts.marks.chainOf(cell)
+    while (mark !== undefined && (mark.high !== high || mark.low !== low)) mark = mark.sibling
+    if (mark?.list !== this.#querying) return
+    const bucket = this.#bucketOf(mark)
+    if (bucket === undefined) return
+    const route = this.#deps.routes.route(mark.partition, bucket.n)
+    mark.answered |= maskOf(route, (each) => each === member)
+    if (isQuorum(route.readSets, mark.answered, conditionalQuorum(bucket))) this.#clear(mark)
+  }
+
+  #clear(mark: Mark): void {
+    if (mark.queued !== undefined) mark.queued.isDone = true
+    if (this.#failing.size > 0) this.#failing.delete(mark.partition)
+    this.#parts.marks.clear(mark)
+  }
+
+  #onChanged(mark: Mark): void {
     if (mark.slot < 0) return
     const { publisher } = this.#parts
-    mark.sinceMs ||= now.wallMs
     if (mark.isNewWrite && mark.queued?.isDone !== false && publisher.leaderOf(mark.partition) === this.#deps.self)
       mark.queued = publisher.add(mark, 0)
     if (mark.list === undefined) this.#schedule(mark)
@@ -158,9 +186,12 @@ export class MarkSender {
     const { routes, self } = this.#deps
     const bucket = this.#bucketOf(mark)
     if (!this.#isPublishable(mark.partition, bucket, journal)) return void this.#fail(mark)
+    if (!this.#parts.publisher.publishes(mark.key)) return void this.#clear(mark)
     const members = bucket === undefined ? [] : routes.route(mark.partition, bucket.n).members
     const others = members.filter((member) => member !== self && isReachable(this.#deps, member))
-    if (others.length === 0) return void this.#toRead.push(mark, this.#nowMs)
+    if (bucket === undefined || others.length < conditionalQuorum(bucket))
+      return void this.#toRead.push(mark, this.#nowMs)
+    mark.answered = 0
     this.#querying.push(mark, this.#nowMs)
     this.#readOwn(mark, (record) => {
       if (record === undefined) this.#toRead.push(mark, this.#nowMs)
@@ -171,6 +202,7 @@ export class MarkSender {
   #read(mark: Mark, now: Now, journal: HistoryJournal): void {
     const bucket = this.#bucketOf(mark)
     if (!this.#isPublishable(mark.partition, bucket, journal)) return void this.#fail(mark)
+    if (!this.#parts.publisher.publishes(mark.key)) return void this.#toQuery.push(mark, this.#nowMs)
     if (bucket === undefined) {
       this.#send(mark, undefined)
       return void this.#request(mark)
@@ -237,13 +269,15 @@ export class MarkSender {
     const { marks } = this.#parts
     const { groups } = marks.spilled
     for (const [id, group] of groups) {
-      const isDue = group.retryAtMs <= this.#nowMs
+      const probeAtMs = this.#failing.get(group.partition)
+      const isDue = Math.max(group.retryAtMs, probeAtMs ?? 0) <= this.#nowMs
       if (!isDue || !this.#isPublishable(group.partition, routes.bucketByNumber(group.bucket), journal)) continue
       if (store.prepareScan?.() === false) return
       groups.delete(id)
       groups.set(id, group)
       const limit = Math.min(markedPerTurn, config.pageRecordsMax, config.marksInMemoryMax)
-      const error = storeErrorOf(() => marks.unspill(group, limit))
+      const error = storeErrorOf(() => marks.unspill(group, probeAtMs === undefined ? limit : 1))
+      if (probeAtMs !== undefined) this.#failing.set(group.partition, this.#nowMs + probeMs)
       if (error !== undefined) group.retryAtMs = this.#nowMs + retryMs
       if (error === 'CASKADE_CORRUPTION') marks.spilled.isDamaged = true
       return

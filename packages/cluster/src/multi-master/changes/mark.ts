@@ -21,6 +21,8 @@ export class Mark implements MarkedRecord {
   sentLow = 0
   /** Wall-clock time of the first change since another node was asked, or 0. */
   changedMs = 0
+  /** The replicas that have answered the last query. Bit i stands for `route.members[i]`. */
+  answered = 0
   /** The entry in this node's `Publisher` that will read the key, unless it is done. */
   queued: { isDone: boolean } | undefined = undefined
   /** The next mark in the same chain of the hash table. */

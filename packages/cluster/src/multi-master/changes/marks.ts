@@ -13,6 +13,8 @@ import { type MarkGroup, SpilledMarks } from './spilled-marks.js'
 const newWriteMs = 1000
 /** The memory for keys, as an average over `marksInMemoryMax` marks. */
 const keyBytesPerMark = 256
+/** The assumed size of a record that only other nodes may have. */
+const unknownRecordBytes = 64 << 10
 const cleanedPerCall = 1024
 
 /**
@@ -65,6 +67,12 @@ export class Marks {
     }
   }
 
+  /** The first call dates the marks that were added before the time was known. */
+  setTime(wallMs: number): void {
+    if (this.wallMs === 0) for (const each of [...this.all, ...this.spilled.groups.values()]) each.sinceMs ||= wallMs
+    this.wallMs = wallMs
+  }
+
   get all(): Mark[] {
     return this.size === 0 ? [] : this.#slots.filter((mark) => mark !== undefined)
   }
@@ -97,7 +105,7 @@ export class Marks {
     key: Uint8Array,
     record: Uint8Array | undefined,
     mayUseReserve: boolean,
-    sinceMs: number = this.wallMs,
+    sinceMs: number = this.wallMs || (record === undefined ? 0 : recordTimestampMs(record)),
   ): void {
     let mark = this.find(partition, key)
     if (mark !== undefined) mark.changedMs ||= this.wallMs
@@ -114,7 +122,7 @@ export class Marks {
     if (record !== undefined) hashRecord(mark.key, record)
     mark.high = record === undefined ? ++this.#lastToken | 0 : hash[0]!
     mark.low = record === undefined ? this.wallMs | 0 : hash[1]!
-    mark.bytes = record?.length ?? 0
+    mark.bytes = record?.length ?? unknownRecordBytes
   }
 
   get hasChanged(): boolean {

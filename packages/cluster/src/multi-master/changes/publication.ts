@@ -1,3 +1,4 @@
+import { wallMsOf } from '@caskade/engine'
 import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { HistoryJournal } from '../../port/history-journal.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
@@ -48,10 +49,12 @@ export class Publication implements ChangeMarks, ColdReceiver {
   readonly #sender: MarkSender
   readonly #messages: readonly MarkMessages[]
   readonly #confirmations: MarkMessages
+  readonly #answers: MarkMessages
   /** See `MarkingState`. It is Infinity until the next tick knows the time. */
   #trustedAfterMs = Number.POSITIVE_INFINITY
   #scanAfterMs: number | undefined
-  #scan: Iterator<void> | undefined
+  #scan: Iterator<boolean> | undefined
+  #isScanPaused = false
   #isStateStored = false
   /** Whether the stored marks may be damaged or incomplete. */
   #isInDoubt = false
@@ -66,7 +69,8 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const requests = new MarkMessages(deps, markType.request, send)
     this.#marks = marks
     this.#confirmations = new MarkMessages(deps, markType.published, send)
-    this.#messages = [queries, requests, this.#confirmations]
+    this.#answers = new MarkMessages(deps, markType.unmarked, send)
+    this.#messages = [queries, requests, this.#confirmations, this.#answers]
     this.publisher = new Publisher(deps, reads, this.#confirm)
     this.#sender = new MarkSender(deps, { marks, publisher: this.publisher, reads, queries, requests })
     this.#scanAfterMs = scanAfterMs
@@ -75,25 +79,30 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   #load(): void {
     const stored = this.#deps.store.get(marksPartition, stateKey)
+    const state = stored && decodeMarkingState(stored)
+    if (state !== undefined) this.#scanAfterMs = state.scanAfterMs
     this.#marks.load()
-    if (stored === undefined) return
-    const state = decodeMarkingState(stored)
+    if (state === undefined) return
     this.#trustedAfterMs = state.trustedAfterMs
-    this.#scanAfterMs = state.scanAfterMs
     this.#isStateStored = true
   }
 
   // What the local replica reports and asks
 
-  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array, mayUseReserve: boolean): void {
+  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array | undefined, mayUseReserve: boolean): void {
     const marks = this.#marks
-    if (this.copied?.record !== record) marks.add(partition, key, record, mayUseReserve)
+    if (record === undefined || this.copied?.record !== record) marks.add(partition, key, record, mayUseReserve)
     else if (!this.copied.isPublished || marks.find(partition, key) !== undefined)
       marks.add(partition, key, record, mayUseReserve, Math.min(marks.wallMs, recordTimestampMs(record)))
   }
 
   isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean {
-    if (this.#scanAfterMs !== undefined && recordTimestampMs(record) > this.#scanAfterMs) return true
+    const stampMs = recordTimestampMs(record)
+    if (this.#isInDoubt || (this.#scanAfterMs !== undefined && stampMs > this.#scanAfterMs)) return true
+    // A snapshot may have missed a record from before the marks, unless all replicas have it.
+    // A new replica has no repaired time, but has got the marks of its source.
+    const repairedMs = this.#deps.local.watermarks.repairedMs[partition]!
+    if (repairedMs > 0 && stampMs > repairedMs && stampMs <= this.#trustedAfterMs) return true
     let isMarked = true
     storeErrorOf(() => {
       isMarked = this.#marks.has(partition, key)
@@ -126,8 +135,10 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   /** Wall-clock time of the oldest change that may be unpublished, or Infinity if there is none. */
   get sinceMs(): number {
-    const resetMs = this.#owesReset ? this.#marks.wallMs : Number.POSITIVE_INFINITY
-    return Math.min(this.#marks.sinceMs, this.#scanAfterMs ?? resetMs, resetMs)
+    const { routes, config } = this.#deps
+    const historyMs = wallMsOf(routes.topology.catalog!.value.history!.since) - config.clockSkewMaxMs
+    const scanMs = Math.max(this.#scanAfterMs ?? Number.POSITIVE_INFINITY, historyMs)
+    return Math.min(this.#marks.sinceMs, scanMs, this.#owesReset ? this.#marks.wallMs : scanMs)
   }
 
   /** Whether changes of the bucket's keys with this prefix may be unpublished. */
@@ -145,16 +156,18 @@ export class Publication implements ChangeMarks, ColdReceiver {
   receive(_: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
     if (member === 0) return
     if (type === markType.published) return void readConfirmations(body, this.#sender.confirm)
+    if (type === markType.unmarked)
+      return void readConfirmations(body, (cell, high, low) => this.#sender.noteUnmarked(member, cell, high, low))
     for (const marked of readMarkedRecords(body, this.#deps.routes.topology.partitions))
       if (type === markType.request) this.publisher.add(marked, member)
       else this.#answer(member, marked, now.monotonicMs + answerTimeoutMs)
   }
 
-  /** Confirms a queried record if this node has the same one, and has cleared its mark. */
+  /** Answers a query if this node has the same record, and has cleared its mark. */
   #answer(member: MemberNumber, marked: MarkedRecord, deadlineMs: number): void {
     const { loads, local } = this.#deps
     const { partition, key, high, low } = marked
-    if (this.#isInDoubt || this.#marks.find(partition, key) !== undefined) return
+    if (this.#marks.find(partition, key) !== undefined) return
     if (loads.mustWait(partition, key))
       return void loads.postpone(key, 0, deadlineMs, (now) => {
         if (now.monotonicMs < deadlineMs) this.#answer(member, marked, deadlineMs)
@@ -164,7 +177,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
     hashRecord(key, record)
     const isSame = hash[0] === high && hash[1] === low
     if (isSame && recordTimestampMs(record) > this.#trustedAfterMs && !this.isUnpublished(partition, key, record))
-      this.#confirm(member, cellOf(partition, key), high, low)
+      writeConfirmation(this.#answers.to(member), cellOf(partition, key), high, low)
   }
 
   readonly #confirm = (member: MemberNumber, cell: number, high: number, low: number): void => {
@@ -187,18 +200,18 @@ export class Publication implements ChangeMarks, ColdReceiver {
   /** The time of the next `onTimer`. Without a journal, it does only the upkeep. */
   wakeAtMs(hasJournal: boolean): number {
     const needsUpkeep = !this.#isStateStored || this.#isInDoubt || this.#owesReset || this.#scanAfterMs !== undefined
-    if (this.#scan !== undefined || this.#messages.some(({ isEmpty }) => !isEmpty)) return 0
+    if (this.#isScanning || this.#messages.some(({ isEmpty }) => !isEmpty)) return 0
     const upkeepAtMs = needsUpkeep || this.#marks.hasUnusedSlots ? this.#upkeepAtMs : Number.POSITIVE_INFINITY
     return hasJournal ? Math.min(upkeepAtMs, this.#sender.wakeAtMs, this.publisher.wakeAtMs) : upkeepAtMs
   }
 
   onTimer(now: Now, journal: HistoryJournal | undefined): void {
-    this.#marks.wallMs = now.wallMs
+    this.#marks.setTime(now.wallMs)
     if (now.monotonicMs >= this.#upkeepAtMs) {
       this.#upkeepAtMs = now.monotonicMs + upkeepMs
       storeErrorOf(() => this.#upkeep(now))
     }
-    if (this.#scan !== undefined) this.#stepScan()
+    if (this.#isScanning) this.#stepScan()
     if (journal !== undefined) {
       this.#sender.onTimer(now, journal)
       this.publisher.onTimer(now, journal)
@@ -208,14 +221,15 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   #upkeep(now: Now): void {
     const { store, config } = this.#deps
-    for (const group of this.#marks.spilled.groups.values()) group.sinceMs ||= now.wallMs
     if (this.#isInDoubt || this.#marks.spilled.isDamaged) this.#repairMarks()
     if (this.#owesReset) this.#markReset()
     if (!Number.isFinite(this.#trustedAfterMs)) this.#trustedAfterMs = now.wallMs + config.clockSkewMaxMs
     const state = { trustedAfterMs: this.#trustedAfterMs, scanAfterMs: this.#scanAfterMs }
     if (!this.#isStateStored) store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
     this.#isStateStored = true
-    if (this.#scanAfterMs !== undefined) this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs)
+    if (this.#scanAfterMs !== undefined)
+      this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs, () => this.reset())
+    this.#isScanPaused = false
     this.#marks.cleanSlots()
   }
 
@@ -233,13 +247,13 @@ export class Publication implements ChangeMarks, ColdReceiver {
     this.#isInDoubt = false
   }
 
+  get #isScanning(): boolean {
+    return this.#scan !== undefined && !this.#isScanPaused
+  }
+
   #stepScan(): void {
-    const scan = this.#scan!
-    this.#scan = undefined
-    // After an error, the next upkeep begins the scan again.
-    storeErrorOf(() => {
-      if (scan.next().done !== true) this.#scan = scan
-      else [this.#scanAfterMs, this.#isStateStored] = [undefined, false]
-    })
+    const step = this.#scan!.next()
+    if (step.done) [this.#scan, this.#scanAfterMs, this.#isStateStored] = [undefined, undefined, false]
+    else this.#isScanPaused = !step.value
   }
 }

@@ -2,7 +2,8 @@ import { asMultiMaster, asMultiMasterReset, encodeMultiMasterState } from '@cask
 import type { HistoryWrite } from '../../port/history-journal.js'
 import { isDeleted, type Topology } from '../../port/topology.js'
 import { contextOf } from '../record/context-format.js'
-import { recordVersion, visibleSiblings } from '../record/read-record.js'
+import { hasVisibleSibling, recordVersion, visibleSiblings } from '../record/read-record.js'
+import { decodeRecord } from '../record/record-format.js'
 import { bucketOfKey, clientKeyHasPrefix, clientKeyOf } from '../replication/stored-key.js'
 
 const noBytes = new Uint8Array(0)
@@ -12,8 +13,10 @@ const recordBytesMax = 128 << 20
 export const resetWrite: HistoryWrite = { key: noBytes, value: noBytes, tag: asMultiMasterReset, version: 0 }
 
 /** Returns the write with which the history lists a key's record. The first byte of a stored value is its tag. */
-export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, wallMs: number): HistoryWrite {
+export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, nowMs: number): HistoryWrite {
   if (record !== undefined && record.length > recordBytesMax) return resetWrite
+  // Expiry is no deletion, so values that have all expired are listed with their expiry times.
+  const wallMs = record !== undefined && hasExpired(record, nowMs) ? 0 : nowMs
   const siblings = (record === undefined ? [] : visibleSiblings(record, wallMs)).map(
     ({ value, expiresAt, stampMs }) => ({
       value: value.subarray(1),
@@ -30,6 +33,9 @@ export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, wall
     isDeletion: siblings.length === 0,
   }
 }
+
+const hasExpired = (record: Uint8Array, wallMs: number): boolean =>
+  !hasVisibleSibling(record, wallMs) && !decodeRecord(record).siblings.some(({ tombstone }) => tombstone)
 
 /**
  * Returns a test of whether clients see a stored key. They do not once its prefix has moved to another store. Only

@@ -33,7 +33,7 @@ export interface QueuedKey extends MarkedRecord {
 interface BatchKey {
   readonly key: Uint8Array
   readonly leaf: number
-  /** `undefined` if the key needs no read. */
+  /** `undefined` for the key of a reset, which needs no read. */
   readonly bucket: Bucket | undefined
   requests: QueuedKey[] | undefined
   record: Uint8Array | undefined
@@ -115,6 +115,11 @@ export class Publisher {
     this.#isVisible = visibleKeys(this.#deps.routes.topology)
   }
 
+  /** Whether the history gets this stored key. A replica decides that by its own topology, which may be newer. */
+  publishes(key: Uint8Array): boolean {
+    return this.#isVisible(key) || isResetKey(key)
+  }
+
   leaderOf(partition: number): MemberNumber {
     return this.#deps.routes.topology.rows[partition]!.at(-1)!.leader
   }
@@ -182,10 +187,10 @@ export class Publisher {
       const queued = queue[taken]!
       const { key, isDone } = queued
       this.#dequeue(queued)
-      if (isDone) continue
+      if (isDone || !this.publishes(key)) continue
       let each = batch.find(key)
       if (each === undefined) {
-        const bucket = this.#isVisible(key) ? deps.routes.bucketByNumber(bucketOfKey(key)) : undefined
+        const bucket = deps.routes.bucketByNumber(bucketOfKey(key))
         if (bucket !== undefined && bucket !== readable && !hasMajority(deps, batch.partition, bucket)) continue
         readable = bucket
         each = { key, leaf: leafOfKey(key), bucket, requests: undefined, record: undefined, hasFailed: false }
@@ -230,9 +235,9 @@ export class Publisher {
     else journal.appendHistory(batch.partition, batch.term, writes, now, done)
   }
 
-  #writeOf({ key, bucket, record, requests }: BatchKey, now: Now): HistoryWrite | undefined {
+  #writeOf({ key, record, requests }: BatchKey, now: Now): HistoryWrite | undefined {
     if (isResetKey(key)) return resetWrite
-    if (bucket === undefined || !this.#isVisible(key)) return undefined
+    if (!this.#isVisible(key)) return undefined
     // The leader's own new write may just not have reached the majority that answered. A requester has checked its own.
     return record === undefined && requests === undefined ? undefined : stateWrite(key, record, now.wallMs)
   }

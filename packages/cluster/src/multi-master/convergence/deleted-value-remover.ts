@@ -120,8 +120,11 @@ export class DeletedValueRemover {
     if (hidden.length > 0) this.#hidden.add(partition, key, encodeRecord({ history: state.history, siblings: hidden }))
     const siblings = state.siblings.filter((value) => !removed.includes(value))
     const history = hidden.length > 0 ? historyOf(siblings, responses) : state.history
-    if (siblings.length === 0) local.purge(partition, key, record)
-    else if (local.put(partition, key, record, encodeRecord({ history, siblings })) !== replyStatus.ok) return false
+    if (siblings.length === 0) {
+      // The resurrected value may have been published.
+      local.marks?.beforeWrite(partition, key, undefined, true)
+      local.purge(partition, key, record)
+    } else if (local.put(partition, key, record, encodeRecord({ history, siblings })) !== replyStatus.ok) return false
     findings.count('removed', key)
     return true
   }

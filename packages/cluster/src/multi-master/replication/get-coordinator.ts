@@ -338,7 +338,7 @@ export class GetCoordinator {
   }
 
   #check(request: PendingRead, now: Now): void {
-    const { route, r, laterR, read } = request
+    const { route, laterR, read } = request
     if (now.monotonicMs >= request.deadlineMs) {
       this.#fail(request)
       return
@@ -361,7 +361,7 @@ export class GetCoordinator {
     if (!hasEnoughResponses(request, request.responded | request.holders)) return
     if (
       request.merged === undefined ||
-      !isMonotonic(request.bucket, r) ||
+      !awaitsRepair(request) ||
       intersectsReadQuorums(route.writeSets, request.holders, laterR)
     )
       this.#succeed(request, now)
@@ -424,9 +424,9 @@ export class GetCoordinator {
    * replicas that responded, the record is sent to the remaining replicas too.
    */
   #readRepair(request: PendingRead, now: Now): void {
-    const { route, r, laterR, responded, holders } = request
+    const { route, laterR, responded, holders } = request
     const targets =
-      !isMonotonic(request.bucket, r) || intersectsReadQuorums(route.writeSets, responded, laterR)
+      !awaitsRepair(request) || intersectsReadQuorums(route.writeSets, responded, laterR)
         ? responded
         : route.membersMask
     if (targets === holders) return
@@ -499,3 +499,7 @@ const unqueried = ({ route, queried }: PendingRead): number => route.readSets[0]
 
 const hasEnoughResponses = ({ route, bucket, r }: PendingRead, responded: number): boolean =>
   isQuorum(route.readSets, responded, responsesNeeded(bucket, r, route.n))
+
+/** Whether a read ends only when later ones would find its result. Publication needs that also while a sole replica moves. */
+const awaitsRepair = ({ read, bucket, r }: PendingRead): boolean =>
+  isMonotonic(bucket, r) || read.client.found !== undefined

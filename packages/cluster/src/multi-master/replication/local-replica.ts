@@ -44,7 +44,7 @@ export interface ChangeMarks {
   /** Set while a record is copied to a replica that may lack old records, with what its source knows about it. */
   copied: { readonly record: Uint8Array; readonly isPublished: boolean } | undefined
   /** @throws the store's errors, in which case the record must not be stored */
-  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array, mayUseReserve: boolean): void
+  beforeWrite(partition: number, key: Uint8Array, record: Uint8Array | undefined, mayUseReserve: boolean): void
   /** Whether the history may lack this local record. It may read the store. */
   isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean
   /** Makes the readers of multi-master keys start again, because changes may be lost. */
