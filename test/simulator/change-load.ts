@@ -179,9 +179,10 @@ export class ChangeLoad {
 
   /** A node with corrupt marks owes a reset instead, and no longer knows the age of its changes. */
   #mayLoseMarks({ index }: SimulatedNode): boolean {
-    return this.#plan.faults.some(
-      ({ kind, details }) => corruptions.includes(kind) && (details as { node: number }).node === index,
-    )
+    return this.#plan.faults.some(({ kind, details }) => {
+      const { node, second } = details as { node: number; second?: number }
+      return corruptions.includes(kind) && (node === index || second === index)
+    })
   }
 
   async #drain(): Promise<void> {

@@ -44,7 +44,7 @@ export async function workOf({ world }: Deployment, run: () => Promise<unknown>)
   return { work, busiest: Math.max(...work.map(({ scanned, received }) => scanned + received)) }
 }
 
-const linksOf = (world: World, node: number, others = world.nodes.map(({ index }) => index)) =>
+export const linksOf = (world: World, node: number, others = world.nodes.map(({ index }) => index)) =>
   new Set(others.flatMap((other) => [linkOf(node, other), linkOf(other, node)]))
 
 /** Each strikes the third node, and returns its repair. */

@@ -14,6 +14,8 @@ interface State {
 export class StrongLog {
   /** Two nodes have applied different entries under the same number. */
   readonly conflicts: string[] = []
+  /** The partitions with conflicts. One that was given up begins its numbers again. */
+  readonly diverged = new Set<number>()
   readonly #entries = new Map<string, Entry>()
   readonly #states = new Map<string, State[]>()
   /** The time of each partition's last entry. */
@@ -39,8 +41,9 @@ export class StrongLog {
     const name = `${partition}/${number}`
     const known = this.#entries.get(name)
     if (known !== undefined) {
-      if (known.time !== entry.time || Buffer.compare(known.writes, entry.writes) !== 0)
-        this.conflicts.push(`strong partition ${partition} has two entries ${number}`)
+      if (known.time === entry.time && Buffer.compare(known.writes, entry.writes) === 0) return
+      this.conflicts.push(`strong partition ${partition} has two entries ${number}`)
+      this.diverged.add(partition)
       return
     }
     this.#entries.set(name, entry)

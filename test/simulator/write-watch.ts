@@ -70,8 +70,10 @@ export class WriteWatch {
   }
 
   #isOwed({ key, partition, actor, counter, mintedAtMs }: StoredWrite): boolean {
-    // The commits of a partition are not recorded after it has reported a loss.
-    if (mintedAtMs < this.owedSinceMs || this.#world.strongLog.lost.has(partition)) return false
+    const { strongLog, events } = this.#world
+    // The commits of a partition are not recorded after it has reported a loss, or has been given up.
+    const isGivenUp = events['machines-given-up'] !== undefined && strongLog.diverged.has(partition)
+    if (mintedAtMs < this.owedSinceMs || strongLog.lost.has(partition) || isGivenUp) return false
     return !covers(this.#published.get(key) ?? [], actor, counter)
   }
 

@@ -61,6 +61,13 @@ test.each(cases)('golden %#: $golden', ({ message, encode, decode, golden }) => 
   expect(decode(new Uint8Array(bytes))).toEqual(message)
 })
 
+test('since protocol 10, a response may end with the indexes of its unpublished records', () => {
+  const message = { requestId: 77, status: 7, differing: [], records: [], hasMore: false, unpublished: [258] }
+  const bytes = encodePullResponse(message)
+  expect(Buffer.from(bytes).toString('hex')).toBe('4d00000007000000000001000201')
+  expect(decodePullResponse(new Uint8Array(bytes))).toEqual(message)
+})
+
 test('truncated and too long messages are refused', () => {
   for (const { encode, decode, message } of cases) {
     const bytes = new Uint8Array((encode as (message: unknown) => Uint8Array)(message))

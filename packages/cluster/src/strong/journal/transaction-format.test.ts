@@ -57,6 +57,7 @@ test.each<[format.TransactionStep, string]>([
   [{ kind: 'stage', id, locked: 2, writes: bytes('dd') }, '09 0100aa 02 dd'],
   [commit, `0a 0100aa 05 0100bb 01000000cc 07000000 ${outcomeHex}`],
   [{ ...commit, partitionWrites: [], after: 9 }, '8a 09 0100aa 05 0100bb 01000000cc 07000000'],
+  [{ kind: 'publish', id }, '0b 0100aa'],
 ])('step %# has the bytes of docs/cluster/strong-formats.md', (step, hex) => {
   const forgotten = [bytes('01'), bytes('0203')]
   const withForgotten = bytes(`02 010001 02000203 ${hex}`)
@@ -71,7 +72,7 @@ test.each<[format.TransactionStep, string]>([
 })
 
 test('a step of an unknown kind is malformed', () => {
-  expect(() => format.readStep(bytes('00 0b 0100aa 05 00 0000 00'))).toThrow(
+  expect(() => format.readStep(bytes('00 0c 0100aa 05 00 0000 00'))).toThrow(
     new MalformedFrameError(0, 'an unknown step of a transaction'),
   )
 })

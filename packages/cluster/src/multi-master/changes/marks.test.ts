@@ -1,0 +1,83 @@
+import { expect, test } from 'vitest'
+import { marksPartition } from '../../store/replica-store.js'
+import { ModelReplicaStore } from '../../testing/model-replica-store.js'
+import { clientKeyOf, storedKey } from '../replication/stored-key.js'
+import { Marks } from './marks.js'
+
+const keyOf = (name: string) => storedKey(1, Buffer.from(name))
+const namesOf = (marks: Marks) => marks.all.map(({ key }) => Buffer.from(clientKeyOf(key)).toString()).sort()
+const storedCount = (store: ModelReplicaStore) => store.scan(marksPartition, undefined, 1000).length
+
+function opened(store: ModelReplicaStore, sizeMax: number, wallMs: number): Marks {
+  const marks = new Marks(store, sizeMax)
+  marks.load()
+  marks.setTime(wallMs)
+  return marks
+}
+
+function add(marks: Marks, ...names: string[]): void {
+  for (const name of names) marks.add(3, keyOf(name), undefined, false)
+}
+
+test('marks in memory and on disk keep their keys and times through a restart', () => {
+  const store = new ModelReplicaStore()
+  const before = opened(store, 2, 1000)
+  add(before, 'a', 'b')
+  before.setTime(2000)
+  add(before, 'a', 'c', 'd')
+  expect(namesOf(before)).toEqual(['a', 'b'])
+
+  const marks = opened(store, 2, 5000)
+  expect([...'abcde'].map((name) => marks.has(3, keyOf(name)))).toEqual([true, true, true, true, false])
+  expect(marks.has(4, keyOf('c'))).toBe(false)
+  expect(marks.sinceMs).toBe(1000)
+  for (const mark of marks.all) marks.clear(mark)
+  expect(marks.sinceMs).toBe(2000)
+  marks.unspill([...marks.spilled.groups.values()][0]!, 10)
+  expect([namesOf(marks), marks.spilled.groups.size, marks.sinceMs]).toEqual([['c', 'd'], 0, 2000])
+})
+
+test('the stored marks are bounded by the keys, not by the writes', () => {
+  const store = new ModelReplicaStore()
+  const marks = opened(store, 2, 1000)
+  for (let i = 0; i < 100; i++) add(marks, ...'abcde')
+  // One record has the time of the spilled marks.
+  expect(storedCount(store)).toBe(5 + 1)
+})
+
+test('a mark that is spilled behind a running sweep keeps its group', () => {
+  const marks = opened(new ModelReplicaStore(), 1, 1000)
+  add(marks, ...'abcd')
+  const [group] = marks.spilled.groups.values()
+  marks.unspill(group!, 1)
+  const swept = marks.all.at(-1)!
+  marks.spill(swept)
+  marks.unspill(group!, 10)
+  expect([marks.size, marks.has(3, swept.key)]).toEqual([3, true])
+  marks.unspill(group!, 10)
+  expect([namesOf(marks), marks.spilled.groups.size]).toEqual([[...'abcd'], 0])
+})
+
+test('a cleared mark writes nothing, and its slot is deleted once it stays unused', () => {
+  const store = new ModelReplicaStore()
+  const marks = opened(store, 8, 1000)
+  add(marks, ...'abc')
+  const { ticket } = store
+  for (const mark of marks.all) marks.clear(mark)
+  expect(store.ticket).toBe(ticket)
+  marks.cleanSlots()
+  add(marks, 'd')
+  marks.cleanSlots()
+  expect([storedCount(store), marks.hasUnusedSlots]).toEqual([1, false])
+  expect(namesOf(opened(store, 8, 2000))).toEqual(['d'])
+})
+
+test('a mark from before the time is known does not hide the age of older ones', () => {
+  const store = new ModelReplicaStore()
+  add(opened(store, 8, 1000), 'old')
+  const marks = new Marks(store, 8)
+  marks.load()
+  add(marks, 'new')
+  marks.setTime(5000)
+  expect(marks.sinceMs).toBe(1000)
+})

@@ -1,0 +1,25 @@
+import { ciCases } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
+import { seedWithBug } from './bug-search.js'
+import { caskadeCluster } from './caskade-cluster.js'
+import { changeBugs } from './change-bugs.js'
+import { changesPlan } from './change-plans.js'
+import { type RunResult, simulationRun } from './simulation-run.js'
+
+const timeout = 600_000
+const run = (seed: number): Promise<RunResult> => simulationRun(changesPlan(seed), { cluster: caskadeCluster })
+/** In seed 83, the only replica of some keys is given up. */
+const seeds = [83, ...Array.from({ length: 20 }, (_, i) => i + 1)]
+
+test.for(ciCases(seeds, 0, 4, 5))('a mirror follows the multi-master buckets: seed %i', { timeout }, async (seed) => {
+  const { violations, counts } = await run(seed)
+  expect(violations).toEqual([])
+  expect(counts['changes.events']).toBeGreaterThan(0)
+  if (seed === 83) expect(counts['changes.resets']).toBeGreaterThan(0)
+})
+
+test.for(ciCases(changeBugs, 0))('the checks notice that $title', { timeout }, async ({ seed, violation, ...bug }) => {
+  // The seed's last digit selects the kind of plan.
+  const search = { seeds: Array.from({ length: 30 }, (_, i) => seed + 10 * i), plan: 'changesPlan', violation }
+  expect((await run(await seedWithBug(bug, search))).violations).toEqual([])
+})
