@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { inspect, parseArgs } from 'node:util'
 import { SeededRandom } from '@caskade/engine/testing'
 import { AgreementRun } from './agreement-run.js'
+import { BucketRun } from './bucket-run.js'
 import { Copies } from './copies.js'
 import type { Deployment } from './deployment.js'
 import { EmbeddedDeployment } from './embedded-deployment.js'
@@ -19,7 +20,7 @@ Sends random operations of all types, and causes faults. After each round the ac
 change stream, the indexes and restores must agree, and at the end every kind of copy.
 The last line is a JSON object. If it counts a violation, the exit code is 1.
 
-  --ground NAME    embedded (default), alone or cluster
+  --ground NAME    embedded (default), alone, cluster, or buckets: a cluster with multi-master buckets of both rules
   --seed N         default 1. It repeats the rounds; what a fault interrupts still varies
   --cycles N       so often each kind of round comes, default 1
   --only NAME      only this kind of round; may be given several times
@@ -44,6 +45,7 @@ const deployments: Record<string, (random: SeededRandom, directory: string) => P
   embedded: EmbeddedDeployment.start,
   alone: (...given) => ServerDeployment.start(1, ...given, cacheBytes),
   cluster: (...given) => ServerDeployment.start(3, ...given, cacheBytes),
+  buckets: (...given) => ServerDeployment.start(3, ...given, cacheBytes),
 }
 const start = deployments[values.ground]
 const [seed, cycles] = [Number(values.seed), Number(values.cycles)]
@@ -53,14 +55,12 @@ if (values.help || start === undefined || !Number.isInteger(seed) || !(cycles >=
 }
 
 const directory = mkdtempSync(join(values['work-dir'], 'caskade-agreement-'))
+const random = new SeededRandom(seed)
 const report = { ground: values.ground, seed, rounds: 0, violations: 0 }
-try {
-  passHour()
-  const random = new SeededRandom(seed)
-  await using deployment = await start(random.fork(), join(directory, 'data'))
-  await using run = new AgreementRun(deployment, random.fork(), directory)
+
+/** Follows each round with more writes and a comparison. */
+async function play(run: AgreementRun | BucketRun, rounds: Record<string, () => Promise<void>>): Promise<void> {
   await run.begin()
-  const rounds = roundsOf(run)
   for (const name of Array.from({ length: cycles }, () => random.shuffled(values.only ?? Object.keys(rounds))).flat()) {
     if (rounds[name] === undefined) throw new RangeError(`--only takes one of: ${Object.keys(rounds).join(', ')}`)
     console.log(`round ${++report.rounds}, after ${Math.round(process.uptime())} s: ${name}`)
@@ -69,12 +69,30 @@ try {
     await run.write()
     await run.compare()
   }
+}
+
+async function strongRun(deployment: Deployment): Promise<object> {
+  await using run = new AgreementRun(deployment, random.fork(), directory)
+  await play(run, roundsOf(run))
   await run.backup.compareInServer(random.pick([1, 2]), run.contents)
   await run.backup.stop()
   console.log(`copies, after ${Math.round(process.uptime())} s`)
   const copies = new Copies(directory, run.contents)
   await deployment.copy(copies)
-  Object.assign(report, { restores: run.backup.restores, copies: [...copies.ways], outcomes: run.outcomes })
+  return { restores: run.backup.restores, copies: [...copies.ways], outcomes: run.outcomes }
+}
+
+async function bucketRun(deployment: ServerDeployment): Promise<object> {
+  await using run = new BucketRun(deployment, random.fork(), directory)
+  await play(run, run.rounds)
+  return run.counts
+}
+
+try {
+  passHour()
+  await using deployment = await start(random.fork(), join(directory, 'data'))
+  const hasBuckets = values.ground === 'buckets'
+  Object.assign(report, await (hasBuckets ? bucketRun(deployment as ServerDeployment) : strongRun(deployment)))
 } catch (error) {
   console.log(`${inspect(error)}\nthe directory is kept: ${directory}`)
   Object.assign(report, { violations: 1, message: String(error).slice(0, 500) })

@@ -26,6 +26,8 @@ interface Report {
   readonly rounds: number
   readonly restores: number
   readonly outcomes: Record<string, number>
+  readonly siblings?: number
+  readonly deletions?: number
   readonly message?: string
 }
 
@@ -60,6 +62,14 @@ describe.each(Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i))('see
       expect(report.copies.sort()).toEqual(methods.sort())
     },
   )
+
+  test('multi-master buckets, their mirror and their restores agree', options, async ({ signal }) => {
+    const only = ['kill', 'isolation', 'expiry'].slice(0, rounds(0, 3)).flatMap((name) => ['--only', name])
+    const report = await agreement(['--ground', 'buckets', '--seed', `${seed}`, ...only], signal)
+    expect(report, report.message).toMatchObject({ violations: 0 })
+    expect(Object.keys(report.outcomes)).toEqual(expect.arrayContaining(['put', 'conditional put', 'deletion']))
+    expect(Math.min(report.siblings!, report.deletions!, report.restores)).toBeGreaterThan(0)
+  })
 })
 
 describe('it finds a deliberate bug', () => {

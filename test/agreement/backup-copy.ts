@@ -5,6 +5,7 @@ import { connect } from '@caskade/client'
 import { indexesOf, openStore } from '@caskade/engine'
 import { createTestCluster } from '@caskade/server/testing'
 import { recordsOfServer, recordsOfStore } from '../stored-records.js'
+import { type BucketContents, expectRestoredBuckets } from './bucket-contents.js'
 import { type Contents, contentsOf, expectSame, shown } from './contents.js'
 import { compareIndexes } from './index-checks.js'
 import { unexpired } from './model.js'
@@ -18,6 +19,7 @@ export class BackupCopy {
   readonly #note: (line: string) => void
   #runner: { stop: AbortController; ended: Promise<void> } | undefined
   #restorableMs = 0
+  #multiMasterMs = 0
   #failure: unknown
 
   constructor(directory: string, note: (line: string) => void) {
@@ -31,8 +33,9 @@ export class BackupCopy {
     if (this.#runner !== undefined) return
     const stop = new AbortController()
     const onEvent = (event: BackupEvent) => {
-      if (event.type === 'restorable') this.#restorableMs = event.at.getTime()
-      else this.#note(`runner: ${'error' in event ? event.error : shown(event)}`)
+      if (event.type !== 'restorable') return this.#note(`runner: ${'error' in event ? event.error : shown(event)}`)
+      this.#restorableMs = event.at.getTime()
+      this.#multiMasterMs = event.multiMasterAt?.getTime() ?? 0
     }
     const options = { encryption: false, pieceEveryMs: 100, baseEveryMs, onEvent, signal: stop.signal }
     const ended = backup(database, this.#target, options).catch((error: unknown) => {
@@ -65,6 +68,18 @@ export class BackupCopy {
     await using store = await openStore(this.#restored, { readOnly: true, clock: Date.now })
     expectSame(`a restore to ${ms} differs from ${what}`, contentsOf(recordsOfStore(store)), unexpired(expected))
     if (withIndexes) await compareIndexes('a restore', indexesOf(store), expected)
+  }
+
+  /** Waits until the runner says that it has all multi-master writes so far, which must then be true. */
+  async compareBuckets(expected: BucketContents): Promise<void> {
+    const nowMs = Date.now()
+    await until(
+      'the backup has all multi-master writes',
+      () => this.#failure !== undefined || this.#multiMasterMs > nowMs,
+    )
+    if (this.#failure !== undefined) throw this.#failure
+    this.restores++
+    await expectRestoredBuckets(this.#target, expected)
   }
 
   /** The newest moment, into a server that is empty. */

@@ -9,7 +9,7 @@ export interface AgreementBug {
   readonly text: string
   readonly instead: string
   /** Where it shows. This kind of round is repeated until it does. */
-  readonly ground: 'embedded' | 'alone' | 'cluster'
+  readonly ground: 'embedded' | 'alone' | 'cluster' | 'buckets'
   readonly round: string
   readonly disagreement: RegExp
 }
@@ -117,6 +117,17 @@ export const agreementBugs: Record<string, readonly AgreementBug[]> = {
   'the cache of collections shows what is no longer true': [
     { ...cacheBugs.undoneAlone, ground: 'alone', round: 'compaction', disagreement: stalePages },
     { ...cacheBugs.restore, ground: 'alone', round: 'restore in place', disagreement: stalePages },
+  ],
+  'a multi-master change does not reach the history whole': [
+    {
+      title: 'only the latest sibling is published',
+      file: 'changes/published-state.js',
+      text: 'visibleSiblings(record, wallMs)',
+      instead: 'visibleSiblings(record, wallMs).slice(0, 1)',
+      ground: 'buckets',
+      round: 'compaction',
+      disagreement: /the mirror differs|go back/,
+    },
   ],
   'another past or a wrong clock goes unnoticed': [
     {

@@ -45,7 +45,7 @@ export class ServerDeployment implements Deployment {
     random: SeededRandom,
     directory: string,
     collectionCacheBytes: number,
-  ): Promise<Deployment> {
+  ): Promise<ServerDeployment> {
     const deployment = new ServerDeployment(random, directory)
     const config = (node: number) => ({
       clock: () => Date.now() + (deployment.#clockErrorsMs.get(node) ?? 0),
@@ -63,6 +63,10 @@ export class ServerDeployment implements Deployment {
       call,
     )
     return deployment
+  }
+
+  get cluster(): TestCluster {
+    return this.#cluster
   }
 
   get faults(): Record<string, Fault> {

@@ -1,6 +1,7 @@
 import { cpSync } from 'node:fs'
 import { SeededRandom } from '@caskade/engine/testing'
 import { type Verdict, Verification } from '@caskade/server/verify'
+import { BucketMirror } from '../agreement/bucket-mirror.js'
 import type { ChaosOptions } from './chaos-options.js'
 import { type ChaosReport, chaosReport, messagesMax } from './chaos-report.js'
 import { CheckedBackup } from './checked-backup.js'
@@ -16,6 +17,8 @@ import { ResourceWatch } from './resource-watch.js'
 
 /** The default of the nodes. */
 const requestTimeoutMs = 5000
+/** The nodes correct a wrong clock, but not at once. */
+const clockErrorMs = 5000
 
 /** Starts a cluster in `directory`, and follows a plan while the clients of `caskade verify` use it. */
 export async function chaosRun(options: ChaosOptions, directory: string, isIsolated: boolean): Promise<ChaosReport> {
@@ -49,6 +52,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
   const indexed = options.indexes ? new IndexedRecords(() => nodes.members, new SeededRandom(seed)) : undefined
   let verdict: Verdict | undefined
   let backup: CheckedBackup | undefined
+  let mirror: BucketMirror | undefined
   let endLoad: (() => Promise<void>) | undefined
   try {
     if (options.history) await clients.addChangeStream({ switchesOn: true })
@@ -58,6 +62,10 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     if (options.multiMaster) {
       nodes.bucketReplicasMin = layout ? lowestReplicas(layout) : 3
       await clients.addMultiMaster(nodes.bucketReplicasMin)
+    }
+    if (options.history && options.multiMaster) {
+      mirror = new BucketMirror(() => nodes.members.map(({ http }) => `http://${http.host}:${http.port}`), clockErrorMs)
+      mirror.mayReset = true
     }
     await indexed?.start()
     if (options.backup) backup = await CheckedBackup.start(nodes, directory)
@@ -73,14 +81,16 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     for (const each of [stored, used]) await each?.check(nodes.members[0]!)
     await indexed?.check()
     if (indexed) print(`the indexes are sound after ${indexed.writes} writes and ${indexed.builds} builds`)
-    if (backup) print(`a restore of the backup equals the cluster's ${await backup.check()} records`)
+    const buckets = await mirror?.compare()
+    if (mirror) print(`a mirror equals the ${buckets!.size} multi-master keys, after ${JSON.stringify(mirror.counts)}`)
+    if (backup) print(`a restore of the backup equals the cluster's ${await backup.check(buckets)} records`)
     const damage = await nodes.scrub()
     if (damage !== undefined) addViolation(findings, `in the end, check --cluster says: ${damage}`)
     for (const node of nodes.all) node.throwIfCrashed()
   } catch (error) {
     addViolation(findings, String((error as Error).stack ?? error))
   }
-  await backup?.stop().catch(() => {})
+  await Promise.all([backup?.stop().catch(() => {}), mirror?.stop()])
   await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), indexed?.stop().catch(() => {})])
   // A node that is paused cannot answer.
   const late =

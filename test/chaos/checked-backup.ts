@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { type BackupEvent, backup, restore } from '@caskade/backup'
 import { type Client, connect } from '@caskade/client'
 import { openStore } from '@caskade/engine'
+import { type BucketContents, expectRestoredBuckets } from '../agreement/bucket-contents.js'
 import { recordsOfServer, recordsOfStore, type StoredRecords } from '../stored-records.js'
 import { urlOf } from './indexed-records.js'
 import type { NodeProcesses } from './node-processes.js'
 
 /**
- * A continuous backup that runs during the faults. Its restore must equal the strong records of the cluster. Multi-master
- * keys are not compared: they date from the base, which ends before the first fault. For faults during their backup and
+ * A continuous backup that runs during the faults. Its restore must equal the cluster. For faults during a base and a
  * restore, see test/agreement/backup-faults.cluster.test.ts.
  */
 export class CheckedBackup {
@@ -27,7 +27,7 @@ export class CheckedBackup {
     this.#client = client
     this.#target = target
     const onEvent = (event: BackupEvent) => {
-      if (event.type === 'restorable') this.#restorableMs = event.at.getTime()
+      if (event.type === 'restorable') this.#restorableMs = Math.min(+event.at, +(event.multiMasterAt ?? event.at))
       if (event.type === 'gap') this.#gaps.push(event.reason)
       if (event.type === 'failure') this.#failure = event.error.message
     }
@@ -49,8 +49,11 @@ export class CheckedBackup {
     return this.#nodes.until('the backup is behind', unmetReason, 120_000)
   }
 
-  /** Call it when all writes have ended. Throws if the backup has a gap or differs. Returns the number of records. */
-  async check(): Promise<number> {
+  /**
+   * Call it when all writes have ended, with the multi-master keys, if any. Throws if the backup has a gap or differs.
+   * Returns the number of records.
+   */
+  async check(buckets: BucketContents = new Map()): Promise<number> {
     await this.#catchUp()
     const expected = await recordsOfServer(this.#client)
     await this.stop()
@@ -63,7 +66,8 @@ export class CheckedBackup {
       (key) => contentOf(expected, key) !== contentOf(restored, key),
     )
     if (differing.length > 0) throw new Error(`${differing.length} restored records differ, first ${differing[0]}`)
-    return expected.size
+    if (buckets.size > 0) await expectRestoredBuckets(this.#target, buckets)
+    return expected.size + buckets.size
   }
 
   async stop(): Promise<void> {

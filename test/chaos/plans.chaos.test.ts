@@ -42,12 +42,19 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
 
 // One after another: more clusters at a time would starve two cores.
 describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 900_000 }, () => {
-  // With --strong-only, here and for the bugs: multi-master buckets have no history, indexes or blocks.
+  // With --strong-only, here and for the bugs: multi-master buckets have no indexes or blocks.
   test('readers and indexes of five nodes outlast faults', async ({ expect }) => {
     const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut --strong-only --history --indexes'
     const [[code], out, err] = await seeded(args).ended
     expect(code, out + err).toBe(0)
     expect(out).toContain('the indexes are sound')
+  })
+
+  test('a mirror and a restore equal the multi-master buckets after faults', async ({ expect }) => {
+    const args = '--nodes 5 --partitions 32 --seconds 30 --rate 0 --faults kill,restart,pause,cut,empty --backup'
+    const [[code], out, err] = await seeded(args).ended
+    expect(code, out + err).toBe(0)
+    expect(out).toMatch(/a mirror equals the [1-9].*a restore of the backup equals/s)
   })
 
   test('five machines make new copies by themselves, and lose two without losing a write', async ({ expect }) => {

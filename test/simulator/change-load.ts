@@ -94,15 +94,19 @@ export class ChangeLoad {
       node.use(() => {
         const stated = unpublishedMsOf(node)
         const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: world.nowMs }
-        if (stated !== undefined && this.#understates(stated, world.nowMs - storedAtMs))
+        if (stated !== undefined && this.#understates(node, stated, world.nowMs - storedAtMs))
           this.#report('age', `node ${node.index} states ${stated} ms, but has had ${text} since ${storedAtMs}`)
       })
     }
     world.after(sampleEveryMs, () => this.#sample())
   }
 
-  #understates(statedMs: number, ageMs: number): boolean {
-    return statedMs + this.#watch.clockErrorMs + roundingMs < ageMs * (1 - this.#plan.clockDrift)
+  /** A node takes the end of a suspension for a jump of its clock, which it ignores at first. */
+  #understates({ index }: SimulatedNode, statedMs: number, ageMs: number): boolean {
+    const suspendedMs = this.#plan.faults
+      .filter(({ kind, details }) => kind === 'suspend' && (details as { node: number }).node === index)
+      .reduce((sum, { durationMs }) => sum + durationMs, 0)
+    return statedMs + suspendedMs + this.#watch.clockErrorMs + roundingMs < ageMs * (1 - this.#plan.clockDrift)
   }
 
   #switch(): void {
@@ -132,7 +136,7 @@ export class ChangeLoad {
         const stated = status.multiMaster.unpublishedMs
         for (const node of this.#members) {
           const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: askedAtMs }
-          if (this.#understates(stated, askedAtMs - storedAtMs) && !this.#mayLoseMarks(node))
+          if (this.#understates(node, stated, askedAtMs - storedAtMs) && !this.#mayLoseMarks(node))
             this.#report(
               'status',
               `the status of ${askedAtMs} states ${stated} ms, but node ${node.index} has had ${text} since ${storedAtMs}`,
@@ -174,7 +178,8 @@ export class ChangeLoad {
   #mayReset(): boolean {
     const { events, nodes } = this.#world
     if (events['bucket-writes-may-be-lost'] || events['machines-given-up']) return true
-    return nodes.some((node) => this.#mayLoseMarks(node))
+    const hasSoleReplicas = this.#plan.buckets.some(({ n }) => n === 1)
+    return nodes.some((node) => this.#mayLoseMarks(node) || (node.hasLostDisk && hasSoleReplicas))
   }
 
   /** A node with corrupt marks owes a reset instead, and no longer knows the age of its changes. */

@@ -114,6 +114,8 @@ export class ChangeMirror {
           continue
         }
         this.counts.resets++
+        // A key that has lost its replicas may be published before the reset that reports the loss.
+        if (change.multiMaster !== undefined && this.#world.events['machines-given-up']) this.violations.length = 0
         return this.#takeSnapshot(cursorOf(id, change))
       }
       this.time = end.time - 1

@@ -62,11 +62,8 @@ export class WriteWatch {
   oldestUnpublished(node: SimulatedNode): StoredWrite | undefined {
     this.#takeChanges()
     const writes = this.#stored.get(node)!
-    for (const [name, write] of writes) {
-      if (this.#isOwed(write) && has(node, write)) return write
-      writes.delete(name)
-    }
-    return undefined
+    for (const [name, write] of writes) if (!this.#isOwed(write) || !has(node, write)) writes.delete(name)
+    return writes.values().next().value
   }
 
   #isOwed({ key, partition, actor, counter, mintedAtMs }: StoredWrite): boolean {

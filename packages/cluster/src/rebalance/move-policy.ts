@@ -103,6 +103,15 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
   return new Set(members.filter((member) => !isPlaced(member) && !isAlive(member.number)).map(({ number }) => number))
 }
 
+/** Whether a move goes on without a majority of some bucket's replicas, as when a sole replica has lost its disk. */
+export function losesMajority(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
+  const lost = lostMembersOf(topology, isAlive)
+  return topology.buckets.some((bucket) => {
+    const replicas = topology.claim[partition]!.slice(0, bucket.n)
+    return 2 * replicas.filter((member) => lost.has(member)).length > replicas.length && !isDeleted(topology, bucket)
+  })
+}
+
 /**
  * Whether a replica move must wait for a dead replica that the cluster is replacing automatically (state `out`). No
  * operator has confirmed that the replica is lost, so it may still be running behind a network partition.

@@ -124,10 +124,11 @@ export class ChangeFeed implements ColdReceiver {
 /** Whether `after` gives up a majority of some bucket's replicas, which may have had the only copies of a state. */
 function hasLostMajority(before: Topology, after: Topology): boolean {
   if (after.epoch !== before.epoch + 1) return false
-  const gone = after.members.filter(({ state }) => state === 'leaving' || state === 'removed')
-  const leaving = gone.map(({ number }) => number)
+  const gone = after.members
+    .filter(({ state }) => state === 'leaving' || state === 'removed')
+    .map(({ number }) => number)
   return before.claim.some((replicas, partition) => {
-    const lost = replicas.filter((member) => leaving.includes(member) && !after.claim[partition]!.includes(member))
+    const lost = replicas.filter((member) => gone.includes(member) && !after.claim[partition]!.includes(member))
     if (lost.length === 0) return false
     const move = before.moves.find((each) => each.partition === partition)
     const hasMoved = move?.phase === 'readNew' && move.to.join() === after.claim[partition]!.join()

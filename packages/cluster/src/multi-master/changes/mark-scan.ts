@@ -9,13 +9,16 @@ const noBytes = new Uint8Array(0)
 
 /**
  * Marks the records with a timestamp after `afterMs`, a page in each step. A node that learns late that the history is
- * on may have acknowledged writes meanwhile. A step yields false if the store has failed, and the next one repeats it.
- * After a corrupt block, the scan calls `onCorruption` and continues with the next partition.
+ * on may have acknowledged writes meanwhile. The marks date from `sinceMs`, because a record may have replaced earlier ones.
+ *
+ * A step yields false if the store has failed, and the next one repeats it. After a corrupt block, the scan calls
+ * `onCorruption` and continues with the next partition.
  */
 export function* markRecordsAfter(
   deps: MultiMasterDeps,
   marks: Marks,
   afterMs: number,
+  sinceMs: number,
   onCorruption: () => void,
 ): Generator<boolean, void> {
   const { store, config } = deps
@@ -32,7 +35,7 @@ export function* markRecordsAfter(
     }
     const last = store.visit(partition, after, noBytes, visitor, newSkipBudget())
     for (const { key, stampMs } of found)
-      marks.spilled.add({ partition, key, sinceMs: Math.min(stampMs, marks.wallMs) }, false)
+      marks.spilled.add({ partition, key, sinceMs: Math.min(stampMs, sinceMs) }, false)
     after = last
   }
   while (partition < deps.routes.topology.partitions) {

@@ -135,10 +135,15 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   /** Wall-clock time of the oldest change that may be unpublished, or Infinity if there is none. */
   get sinceMs(): number {
+    const resetMs = this.#owesReset ? this.#marks.wallMs : Number.POSITIVE_INFINITY
+    return Math.min(this.#marks.sinceMs, this.#unscannedSinceMs, resetMs)
+  }
+
+  /** The history needs no changes from before its beginning. */
+  get #unscannedSinceMs(): number {
     const { routes, config } = this.#deps
     const historyMs = wallMsOf(routes.topology.catalog!.value.history!.since) - config.clockSkewMaxMs
-    const scanMs = Math.max(this.#scanAfterMs ?? Number.POSITIVE_INFINITY, historyMs)
-    return Math.min(this.#marks.sinceMs, scanMs, this.#owesReset ? this.#marks.wallMs : scanMs)
+    return Math.max(this.#scanAfterMs ?? Number.POSITIVE_INFINITY, historyMs)
   }
 
   /** Whether changes of the bucket's keys with this prefix may be unpublished. */
@@ -228,7 +233,9 @@ export class Publication implements ChangeMarks, ColdReceiver {
     if (!this.#isStateStored) store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
     this.#isStateStored = true
     if (this.#scanAfterMs !== undefined)
-      this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs, () => this.reset())
+      this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs, this.#unscannedSinceMs, () =>
+        this.reset(),
+      )
     this.#isScanPaused = false
     this.#marks.cleanSlots()
   }
