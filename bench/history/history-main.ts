@@ -15,7 +15,7 @@ import {
 } from '../runner/index.js'
 
 const { options, report, save } = startBench('history', {
-  rows: option.someOf(['put', 'cluster', 'delay'], 'what is measured'),
+  rows: option.someOf(['put', 'cluster', 'delay', 'buckets'], 'what is measured'),
   rounds: option.count(5, 'after one to warm up'),
   seconds: option.amount(2, 'of a round of the cluster'),
   against: option.checkout('as the peer of a cluster whose history is off'),
@@ -48,6 +48,17 @@ const untilAborted = (signal: AbortSignal, read: () => Promise<void>): void =>
     if (!signal.aborted) throw error
   })
 
+/** `times` finds the time of each event. */
+const httpReader =
+  (times: RegExp, query: string): Reader =>
+  async ({ processes }, signal, got) => {
+    const { body } = await fetch(`http://127.0.0.1:${processes[0]!.ports.http}/api/v1/changes${query}`, { signal })
+    untilAborted(signal, async () => {
+      for await (const chunk of body!)
+        for (const [, ms] of Buffer.from(chunk).toString('latin1').matchAll(times)) got(Number(ms))
+    })
+  }
+
 const readers: Record<string, Reader> = {
   async package({ processes }, signal, got) {
     const db = await open(`caskade://127.0.0.1:${processes[0]!.ports.resp}`)
@@ -57,16 +68,7 @@ const readers: Record<string, Reader> = {
       for await (const { cursor } of changes) got(Number.parseInt(cursor, 10))
     })
   },
-  async http({ processes }, signal, got) {
-    const { body } = await fetch(`http://127.0.0.1:${processes[0]!.ports.http}/api/v1/changes`, { signal })
-    untilAborted(signal, async () => {
-      for await (const chunk of body!)
-        for (const [, ms] of Buffer.from(chunk)
-          .toString('latin1')
-          .matchAll(/"cursor":"(\d+)-/g))
-          got(Number(ms))
-    })
-  },
+  http: httpReader(/"cursor":"(\d+)-/g, ''),
 }
 
 function requests(cluster: CaskadeCluster, reader?: Reader): CpuRound {
@@ -77,16 +79,37 @@ function requests(cluster: CaskadeCluster, reader?: Reader): CpuRound {
     const before = await cluster.usage()
     const clients = await load(cluster, shape, forSeconds(seconds))
     while (reader !== undefined && read < sum(clients.map(({ written }) => written))) await delay(5)
+    await published(cluster)
     const after = await cluster.usage()
     ending.abort()
     return { cpuUs: after.cpuUs - before.cpuUs, n: sum(clients.map(({ done }) => done)) }
   }
 }
 
+async function delays(
+  cluster: CaskadeCluster,
+  reader: Reader,
+): Promise<{ medianMs: number; p99Ms: number | undefined }> {
+  const ending = new AbortController()
+  const found: number[] = []
+  await reader(cluster, ending.signal, (atMs) => found.push(Date.now() - atMs))
+  await load(cluster, { ...shape, perSecond: 10_000 }, forSeconds(2 * seconds))
+  ending.abort()
+  return { medianMs: median(found), p99Ms: found.toSorted((a, b) => a - b)[Math.floor(found.length * 0.99)] }
+}
+
+/** Waits until the history has all multi-master writes, whose cost would otherwise be left out. */
+async function published({ processes }: CaskadeCluster): Promise<void> {
+  for (; ; await delay(20)) {
+    const response = await fetch(`http://127.0.0.1:${processes[0]!.ports.http}/api/v1/history`)
+    if (!((await response.json()) as { multiMaster?: { unpublishedMs: number } }).multiMaster?.unpublishedMs) return
+  }
+}
+
 if (rows.includes('put'))
   report(...(await cpuInTurns('history-put', rounds, { off: [puts(false)], on: [puts(true), 'off'] })))
 
-if (rows.some((row) => row !== 'put')) {
+if (rows.includes('cluster') || rows.includes('delay')) {
   await using on = await startCaskadeCluster(3, keys)
   await on.processes[0]!.put('history', {})
   if (rows.includes('cluster')) {
@@ -101,15 +124,18 @@ if (rows.some((row) => row !== 'put')) {
     })
     report(...compared)
   }
-  for (const [name, reader] of rows.includes('delay') ? Object.entries(readers) : []) {
-    const ending = new AbortController()
-    const delays: number[] = []
-    await reader(on, ending.signal, (atMs) => delays.push(Date.now() - atMs))
-    await load(on, { ...shape, perSecond: 10_000 }, forSeconds(2 * seconds))
-    ending.abort()
-    const p99Ms = delays.toSorted((a, b) => a - b)[Math.floor(delays.length * 0.99)]
-    report({ bench: 'history-delay', subject: `reader-${name}`, medianMs: median(delays), p99Ms })
-  }
+  for (const [name, reader] of rows.includes('delay') ? Object.entries(readers) : [])
+    report({ bench: 'history-delay', subject: `reader-${name}`, ...(await delays(on, reader)) })
+}
+
+if (rows.includes('buckets')) {
+  await using on = await startCaskadeCluster(3, keys, { kind: 'multi-master' })
+  await on.processes[0]!.put('history', {})
+  await using off = await startCaskadeCluster(3, keys, { kind: 'multi-master' })
+  report(...(await cpuInTurns('history-buckets', rounds, { off: [requests(off)], on: [requests(on), 'off'] })))
+  // The cursor has the time of publication, and the timestamp that of the write.
+  const reader = httpReader(/"timestamp":(\d+),/g, '?multiMaster=true')
+  report({ bench: 'history-delay', subject: 'multi-master-http', ...(await delays(on, reader)) })
 }
 
 save({ rounds, seconds, keys, ...shape })

@@ -17,6 +17,8 @@ type Event = HttpRecord & { readonly type: string; readonly cursor: string }
 
 /** A node that is paused or cut off sends nothing. Others send an event every 5 s. */
 const silenceMs = 8000
+/** After a power cut, the times of commits are up to 10 s ahead, and the stream waits for them. */
+const commitLeadMs = 15_000
 
 /** Leaves out a line that a broken connection has cut off. */
 async function* linesOf(response: Response): AsyncGenerator<string> {
@@ -73,7 +75,7 @@ export class BucketMirror {
     const isSame = (): boolean => isDeepStrictEqual(comparable(this.#values), comparable(contents))
     await until('the mirror has caught up', async () => {
       await sleep(50)
-      return this.#cursor !== 'snapshot' && (isSame() || Number.parseInt(this.#cursor, 10) > newestMs)
+      return this.#cursor !== 'snapshot' && (isSame() || Number.parseInt(this.#cursor, 10) > newestMs + commitLeadMs)
     })
     if (this.#problem !== undefined) throw new Disagreement(this.#problem)
     expectSame('the mirror differs from the buckets', comparable(this.#values), comparable(contents))
