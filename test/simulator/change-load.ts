@@ -163,7 +163,8 @@ export class ChangeLoad {
     const found = await this.#readAll()
     await this.#drain()
     const time = hybridTimeOf(wallClockBeginsMs + Math.ceil(world.nowMs) + this.#watch.clockErrorMs)
-    if (await this.#waitUntil('the mirror has caught up', () => mirror.time >= time))
+    const hasReached = (target: number) => this.#waitUntil('the mirror has caught up', () => mirror.time >= target)
+    if ((await hasReached(time)) && (await hasReached(mirror.latest)))
       for (const message of mirror.differences(found)) this.#report('mirror', message)
     const [resetAtMs] = this.#watch.resetsAtMs
     if (resetAtMs !== undefined && !this.#mayReset())

@@ -26,6 +26,8 @@ export class ChangeMirror {
   readonly counts = { events: 0, deletions: 0, siblings: 0, resets: 0, snapshots: 0 }
   /** It has all commits up to this hybrid time. 0 during a snapshot. */
   time = 0
+  /** The time of the latest commit. After a power cut, it may be ahead of the clocks. */
+  latest = 0
   readonly #world: World
   readonly #watch: WriteWatch
   readonly #random: SeededRandom
@@ -107,7 +109,8 @@ export class ChangeMirror {
   }
 
   #follow(cursor: string): void {
-    this.#read(cursor, ({ id, changes, end }) => {
+    this.#read(cursor, ({ id, changes, end, latest }) => {
+      this.latest = latest
       for (const change of changes) {
         if (change.type !== 'reset') {
           this.#apply(change)

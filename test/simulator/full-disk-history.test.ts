@@ -2,7 +2,6 @@ import { historyKeys } from '@caskade/engine'
 import { expect, test } from 'vitest'
 import { cluster, stored } from './deployments.js'
 
-/** Only with strong keys, because multi-master buckets have no history. */
 async function withOneFullDisk() {
   const deployment = await cluster()
   const { world, command, use, advance } = deployment

@@ -65,5 +65,6 @@ export const evictionProtocol: number = gates.eviction.protocol
 export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
+export { withMovesFinished } from './coordination/forced-claim.js'
 export { changesStore, parentOf, prefixesOverlap, wouldNest } from './coordination/prefix-changes.js'
 export type { ConditionalMint, RestoredRecord } from './port/client-request.js'

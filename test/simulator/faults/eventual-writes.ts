@@ -57,7 +57,8 @@ function writeAndCheck(
     (id) => ({ type, id, bucket, key, value: key, level: 'eventual', deadlineMs }),
     (result) => {
       if (result === undefined || result.status === 'error') {
-        const seen = [topology!, node.process!.topology!]
+        const isSeen = ({ epoch }: Topology) => epoch > topology!.epoch && epoch <= node.process!.topology!.epoch
+        const seen = [topology!, ...world.newestTopologies.map((each) => each.topology).filter(isSeen)]
         if (seen.every((each) => wouldOneSucceed(each, n, partition, node.index + 1, members)))
           world.failures.push(`${subject} ends with ${result?.code}, although one replica would do`)
         return

@@ -1,5 +1,6 @@
 import { bucketLosses } from '@caskade/cluster'
 import { moveBlockers, planChanges } from '@caskade/cluster/changes'
+import { withMovesFinished } from '@caskade/cluster/internal'
 import { bucketOverviews, type Topology, type TopologyChange } from '@caskade/cluster/testing'
 import { defineFault } from '../fault.js'
 import { randomStream } from '../random-stream.js'
@@ -39,14 +40,19 @@ function count(world: World, event: string): void {
 }
 
 /** Proposes a change once. `ended` learns whether it is known to have been made. */
-function commit(world: World, { node }: View, change: TopologyChange, ended: (isMade: boolean) => void): void {
+function commit(
+  world: World,
+  { node }: View,
+  change: TopologyChange,
+  ended: (isMade: boolean, epoch?: number) => void,
+): void {
   const random = randomStream(world.options.seed, `${world.nowMs} ${JSON.stringify(change)}`)
   const id = [0, 1].map(() => random.between(0, 0x1_0000_0000).toString(16).padStart(8, '0')).join('')
   world.trace.log(world.nowMs, `operator at node ${node.index}: ${JSON.stringify({ ...change, copies: undefined })}`)
   world.openChanges++
   node.change(change, id, changeMs, (result) => {
     world.openChanges--
-    ended(result?.status === 'ok')
+    ended(result?.status === 'ok', result?.status === 'ok' ? result.epoch : undefined)
   })
 }
 
@@ -157,9 +163,12 @@ export const machinesLost = defineFault<{ nodes: number[] }>({
         return
       }
       // Both commands accept the loss that `give-up` reports, and the checkers excuse no other.
-      for (const { name, mayLoseWrites, withoutCopy } of bucketLosses(view.topology, numbers))
-        for (const partition of [...mayLoseWrites, ...withoutCopy])
-          world.excusedUntilMs.set(`${name}/${partition}`, world.nowMs)
+      const excuse = (topology: Topology): void => {
+        for (const { name, mayLoseWrites, withoutCopy } of bucketLosses(topology, numbers))
+          for (const partition of [...mayLoseWrites, ...withoutCopy])
+            world.excusedUntilMs.set(`${name}/${partition}`, world.nowMs)
+      }
+      excuse(view.topology)
       const removals = lost.flatMap(({ number, state }) =>
         state === 'leaving' ? [] : ({ type: 'remove', member: number } as const),
       )
@@ -170,7 +179,8 @@ export const machinesLost = defineFault<{ nodes: number[] }>({
       if ((isRefused || isBlocked || hasRemoveFailed) && canGiveUp) {
         const copies = others.flatMap(({ process }) => process!.strong?.ownCopies ?? [])
         count(world, 'machines-given-up')
-        commit(world, view, { type: 'giveUp', members: numbers, copies }, (isMade) => {
+        commit(world, view, { type: 'giveUp', members: numbers, copies }, (isMade, epoch = 0) => {
+          if (epoch > view.topology.epoch + 1) excuse(withMovesFinished(view.topology))
           hasRemoveFailed = !isMade
           again()
         })

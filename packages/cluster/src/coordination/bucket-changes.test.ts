@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import type { Bucket, Quorums, Topology } from '../port/topology.js'
 import { bucketOf, digits, hexId, moveOf, type Sketch, sketch } from '../testing/topology-sketch.js'
 import { alterBucket, originOf } from './bucket-changes.js'
-import { bucketLosses } from './forced-claim.js'
+import { bucketLosses, withMovesFinished } from './forced-claim.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 import { decodeTopology, encodeTopology } from './topology-format.js'
 
@@ -213,5 +213,8 @@ describe('give-up', () => {
     expect(bucketLosses(moving('readOld'), [1])[0]!.withoutCopy).toEqual([0])
     expect(bucketLosses(moving('readNew'), [1])[0]!.withoutCopy).toEqual([])
     expect(after(moving('readNew'), giveUp('1'))).toMatchObject({ claim: [digits('23451')], moves: [] })
+    expect(bucketLosses(moving('readNew'), [2])[0]!.withoutCopy).toEqual([])
+    expect(bucketLosses(withMovesFinished(moving('readNew')), [2])[0]!.withoutCopy).toEqual([0])
+    expect(withMovesFinished(moving('readOld'))).toEqual(moving('readOld'))
   })
 })

@@ -33,6 +33,16 @@ export function bucketLosses(topology: Topology, lost: Replicas): BucketLoss[] {
 }
 
 /**
+ * Returns the topology as if all moves that read from their new replicas had finished. Giving up first commits any
+ * change that a survivor has accepted, which may be such a step.
+ */
+export function withMovesFinished(topology: Topology): Topology {
+  const claim = [...topology.claim]
+  for (const { partition, to, phase } of topology.moves) if (phase === 'readNew') claim[partition] = to
+  return { ...topology, claim, moves: topology.moves.filter(({ phase }) => phase !== 'readNew') }
+}
+
+/**
  * Returns, for each partition, the replicas from which it continues. These are the current ones, unless they would lose
  * writes which the new replicas of a move have already fetched.
  */

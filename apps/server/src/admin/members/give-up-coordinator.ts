@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import {
   blockedPartitions,
   bucketLosses,
@@ -8,6 +9,7 @@ import {
   survivorsOf,
   type Topology,
 } from '@caskade/cluster'
+import { withMovesFinished } from '@caskade/cluster/internal'
 import { slotCount, wallMsOf } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../../routing/partitions.js'
@@ -70,13 +72,18 @@ export class GiveUpCoordinator {
     if (!acceptsLoss) return reportOf(node.topology!, planned, false)
 
     const change = await this.#pollSurvivors(lost, ids)
-    const report = reportOf(node.topology!, change, true)
+    const topology = node.topology!
+    const report = reportOf(topology, change, true)
     // Log the data loss report before the topology change. If the response to that change is lost, the report could not
     // be reconstructed afterwards.
     this.#onGivenUp(report)
     const result = await node.change(change, stepTimeoutMs)
     if (result.status !== 'ok') throw unfinishedError('the other nodes have not agreed in time')
-    return report
+    if (result.epoch <= topology.epoch + 1) return report
+    // Another change came first, and may have finished moves to the lost nodes.
+    const corrected = reportOf(withMovesFinished(topology), change, true)
+    if (!isDeepStrictEqual(corrected, report)) this.#onGivenUp(corrected)
+    return corrected
   }
 
   #idOf(number: number): string {

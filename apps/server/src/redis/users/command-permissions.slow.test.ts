@@ -26,7 +26,11 @@ const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> 
   flushall: [undefined, 'FLUSHALL'],
   flushdb: [undefined, 'FLUSHDB'],
   'cluster|getkeysinslot': [undefined, 'CLUSTER GETKEYSINSLOT 1 1'],
-  xread: ['XREAD STREAMS __changes__:own: __all_changes__:own: 0 0', 'XREAD STREAMS __all_changes__: 0', 'XREAD STREAMS __changes__:own: __changes__:o 0 0'],
+  xread: [
+    'XREAD STREAMS __changes__:own: __all_changes__:own: 0 0',
+    'XREAD STREAMS __all_changes__: 0',
+    'XREAD STREAMS __changes__:own: __changes__:o 0 0',
+  ],
   xrange: ['XRANGE __changes__:own:a - +', 'XRANGE __changes__: - +', 'XRANGE __all_changes__:o - +'],
   'caskade.scan': [
     'CASKADE.SCAN own: own;  9 forward values',
@@ -38,7 +42,11 @@ const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> 
   'caskade.query': ['CASKADE.QUERY own', 'CASKADE.QUERY wide', 'CASKADE.QUERY unknown'],
   'caskade.index|check': ['CASKADE.INDEX CHECK own', 'CASKADE.INDEX CHECK wide'],
   'caskade.watch': [undefined, 'CASKADE.WATCH o 0'],
-  'caskade.history|read': ['CASKADE.HISTORY READ  own: 0 1 0', 'CASKADE.HISTORY READ  own  1 0', 'CASKADE.HISTORY READ  own  1 0 MULTIMASTER'],
+  'caskade.history|read': [
+    'CASKADE.HISTORY READ  own: 0 1 0',
+    'CASKADE.HISTORY READ  own  1 0',
+    'CASKADE.HISTORY READ  own  1 0 MULTIMASTER',
+  ],
   'caskade.dump': [undefined, 'CASKADE.DUMP '],
   'caskade.load': [undefined, 'CASKADE.LOAD own:a 1 0 0'],
 }
