@@ -29,7 +29,9 @@ function wouldOneSucceed(topology: Topology, n: number, partition: number, self:
   const move = topology.moves.find((each) => each.partition === partition)
   const sets = [topology.claim[partition]!, move?.to ?? topology.claim[partition]!].map((each) => each.slice(0, n))
   const minters = sets[move?.phase === 'readNew' ? 1 : 0]!
-  const hasMinter = minters.includes(self) || usable.includes(minters[0]!)
+  // With the traffic of strong partitions, the first minter may seem late, and the write then goes to another.
+  const tried = topology.rows.length > 0 ? minters : minters.slice(0, 1)
+  const hasMinter = minters.includes(self) || tried.every((member) => usable.includes(member))
   return hasMinter && sets.every((replicas) => replicas.some((member) => usable.includes(member)))
 }
 

@@ -14,7 +14,7 @@ import { cellOf, isResetKey, type MarkedRecord } from './mark-format.js'
 import { resetWrite, stateWrite, visibleKeys } from './published-state.js'
 
 /** Minimum interval between two rounds. Within it, writes to a key merge, and a partition's keys share an entry. */
-const roundMs = 40
+const roundMs = 100
 const batchKeysMax = 256
 const batchBytesMax = 1 << 20
 /** Beyond this much memory for waiting keys, further ones are dropped. Their marks ask again. */
