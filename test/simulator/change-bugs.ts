@@ -19,7 +19,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'changes/marks.js',
     text: 'const group = this.spilled.add(mark, true);',
     instead: 'const group = {};',
-    seed: 5,
+    seed: 45,
     violation: missing,
   },
   {
@@ -35,7 +35,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'mark-sender.js',
     text: 'mark.high === high && mark.low === low',
     instead: 'true',
-    seed: 1,
+    seed: 11,
     violation: missing,
   },
   {
@@ -43,7 +43,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'history-appends.js',
     text: "done(outcome === 'ok' && readResult(reply).result === 'done')",
     instead: 'done(true)',
-    seed: 2,
+    seed: 302,
     violation: missing,
   },
   {
@@ -52,7 +52,7 @@ export const changeBugs: readonly ChangeBug[] = [
     text: 'r: conditionalQuorum(bucket),',
     instead: 'r: 1,',
     also: [{ file: 'majority-read.js', text: 'isForUpdate: true', instead: 'isForUpdate: false' }],
-    seed: 2,
+    seed: 182,
     violation: `go back|${missing}`,
   },
   {
@@ -60,7 +60,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'mark-scan.js',
     text: 'stampMs > afterMs',
     instead: 'false',
-    seed: 7,
+    seed: 45,
     violation: missing,
   },
 ]

@@ -58,7 +58,9 @@ export const diskLost = defineFault<{ node: number }>({
     const own = members.filter(({ id }) => id === node.identity.id).map(({ number }) => number)
     const others = voters.filter((number) => !own.includes(number))
     const decides = voters.length > 0 && 2 * others.length <= voters.length
-    if (node.isRetired || decides) return () => {}
+    // A configuration that still has the node's earlier member would lose two replicas, and need `give-up`.
+    const losesTwo = topology?.rows.flat().some(({ owners }) => owners.filter((each) => own.includes(each)).length > 1)
+    if (node.isRetired || decides || losesTwo) return () => {}
     node.loseDisk()
     return () => node.start()
   },
