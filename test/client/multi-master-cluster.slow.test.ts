@@ -45,6 +45,67 @@ test('the Node client reads, writes, lists and clears, and says how to get trans
   expect(await db.keys().toArray()).toEqual([])
 })
 
+test('Redis clients use strings, scripts without keys, pub/sub and keyspace events', async () => {
+  const subscriber = await createClient({ socket: address(3) }).connect()
+  onTestFinished(() => subscriber.destroy())
+  const heard: string[] = []
+  await subscriber.subscribe(['news', '__keyspace@0__:a'], (message) => void heard.push(message))
+  expect([await redis.set('a', 1), await redis.incr('a'), await redis.get('a')]).toEqual(['OK', 2, '2'])
+  await redis.eval("return redis.call('publish', 'news', 'hello')", 0)
+  await expect.poll(() => heard.toSorted(), { timeout: 30_000 }).toEqual(['hello', 'incrby', 'set'])
+})
+
+test('INFO keyspace and the status count multi-master keys', async () => {
+  expect(await redis.info('keyspace')).not.toContain('db0')
+  await redis.mset({ a: 1, b: 2, c: 3 })
+  await redis.del('c')
+  await expect.poll(() => redis.info('keyspace')).toContain('db0:keys=2,')
+  const status = await (await fetch(`${cluster.node(1).url}/api/v1/status`)).json()
+  expect(status).toMatchObject({ bucketKeysEstimate: 2 })
+})
+
+test('commands that need a strong key say how to get one', async () => {
+  await redis.rpush('bull:list', 1, 2)
+  await inDatabase1.set('other', 1)
+  for (const line of [
+    'HSET a b c',
+    'SORT bull:list BY w*',
+    'SORT bull:list GET w*',
+    'COPY bull:list a',
+    'COPY a b DB 1',
+    'MOVE a 1',
+  ]) {
+    const [name, ...args] = line.split(' ')
+    await expect(redis.call(name!, ...args), line).rejects.toThrow(advice)
+  }
+  await expect(redis.eval("return redis.call('get', 'a')", 0)).rejects.toThrow(advice)
+  await expect(inDatabase1.move('other', 0)).rejects.toThrow(advice)
+  await expect(inDatabase1.copy('other', 'a', 'DB', 0)).rejects.toThrow(advice)
+})
+
+test('the keys of other databases are strong', async () => {
+  await inDatabase1.watch('list')
+  const replies = await inDatabase1.multi().rpush('list', 1, 2).mset({ w1: 5, w2: 3 }).exec()
+  expect(replies?.map(([, reply]) => reply)).toEqual([2, 'OK'])
+  expect(await inDatabase1.sort('list', 'BY', 'w*', 'GET', 'w*')).toEqual(['3', '5'])
+  expect(await inDatabase1.eval("return redis.call('incr', 'undeclared')", 0)).toBe(1)
+  expect(await inDatabase1.move('w1', 2)).toBe(1)
+  expect(await inDatabase1.copy('list', 'bull:list', 'DB', 0)).toBe(1)
+  expect(await redis.copy('bull:list', 'back', 'DB', 1)).toBe(1)
+  expect(await inDatabase1.lrange('back', 0, -1)).toEqual(['1', '2'])
+})
+
+test('BullMQ runs jobs in its strong bucket', async () => {
+  const options = { connection: address(2) }
+  const [queue, events] = [new Queue('mail', options), new QueueEvents('mail', options)]
+  const worker = new Worker('mail', async ({ data }) => 2 * data.number, options)
+  onTestFinished(async () => void (await Promise.all([worker.close(), events.close(), queue.close()])))
+  await events.waitUntilReady()
+  expect(await (await queue.add('double', { number: 21 })).waitUntilFinished(events)).toBe(42)
+})
+
+// The tests of streams come last, because the estimate of keys counts the tombstones of a large store.
+
 /** Returns the events of a change stream up to the first that satisfies `isLast`. */
 async function eventsOf(db: RemoteDatabase, options: StreamOptions, isLast: (event: StreamChange) => boolean) {
   const events: StreamChange[] = []
@@ -108,63 +169,4 @@ test('a snapshot with strong and multi-master keys has the latter only on reques
   expect(await keysOf(false)).toEqual(new Set(['bull:1']))
   expect(await keysOf(true)).toEqual(new Set([...keys, 'bull:1']))
   expect(await db.history()).toMatchObject({ multiMaster: { unreachableNodes: 0 } })
-})
-
-test('Redis clients use strings, scripts without keys, pub/sub and keyspace events', async () => {
-  const subscriber = await createClient({ socket: address(3) }).connect()
-  onTestFinished(() => subscriber.destroy())
-  const heard: string[] = []
-  await subscriber.subscribe(['news', '__keyspace@0__:a'], (message) => void heard.push(message))
-  expect([await redis.set('a', 1), await redis.incr('a'), await redis.get('a')]).toEqual(['OK', 2, '2'])
-  await redis.eval("return redis.call('publish', 'news', 'hello')", 0)
-  await expect.poll(() => heard.toSorted(), { timeout: 30_000 }).toEqual(['hello', 'incrby', 'set'])
-})
-
-test('INFO keyspace and the status count multi-master keys', async () => {
-  expect(await redis.info('keyspace')).not.toContain('db0')
-  await redis.mset({ a: 1, b: 2, c: 3 })
-  await redis.del('c')
-  await expect.poll(() => redis.info('keyspace')).toContain('db0:keys=2,')
-  const status = await (await fetch(`${cluster.node(1).url}/api/v1/status`)).json()
-  expect(status).toMatchObject({ bucketKeysEstimate: 2 })
-})
-
-test('commands that need a strong key say how to get one', async () => {
-  await redis.rpush('bull:list', 1, 2)
-  await inDatabase1.set('other', 1)
-  for (const line of [
-    'HSET a b c',
-    'SORT bull:list BY w*',
-    'SORT bull:list GET w*',
-    'COPY bull:list a',
-    'COPY a b DB 1',
-    'MOVE a 1',
-  ]) {
-    const [name, ...args] = line.split(' ')
-    await expect(redis.call(name!, ...args), line).rejects.toThrow(advice)
-  }
-  await expect(redis.eval("return redis.call('get', 'a')", 0)).rejects.toThrow(advice)
-  await expect(inDatabase1.move('other', 0)).rejects.toThrow(advice)
-  await expect(inDatabase1.copy('other', 'a', 'DB', 0)).rejects.toThrow(advice)
-})
-
-test('the keys of other databases are strong', async () => {
-  await inDatabase1.watch('list')
-  const replies = await inDatabase1.multi().rpush('list', 1, 2).mset({ w1: 5, w2: 3 }).exec()
-  expect(replies?.map(([, reply]) => reply)).toEqual([2, 'OK'])
-  expect(await inDatabase1.sort('list', 'BY', 'w*', 'GET', 'w*')).toEqual(['3', '5'])
-  expect(await inDatabase1.eval("return redis.call('incr', 'undeclared')", 0)).toBe(1)
-  expect(await inDatabase1.move('w1', 2)).toBe(1)
-  expect(await inDatabase1.copy('list', 'bull:list', 'DB', 0)).toBe(1)
-  expect(await redis.copy('bull:list', 'back', 'DB', 1)).toBe(1)
-  expect(await inDatabase1.lrange('back', 0, -1)).toEqual(['1', '2'])
-})
-
-test('BullMQ runs jobs in its strong bucket', async () => {
-  const options = { connection: address(2) }
-  const [queue, events] = [new Queue('mail', options), new QueueEvents('mail', options)]
-  const worker = new Worker('mail', async ({ data }) => 2 * data.number, options)
-  onTestFinished(async () => void (await Promise.all([worker.close(), events.close(), queue.close()])))
-  await events.waitUntilReady()
-  expect(await (await queue.add('double', { number: 21 })).waitUntilFinished(events)).toBe(42)
 })

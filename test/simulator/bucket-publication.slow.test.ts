@@ -131,6 +131,26 @@ test('a node that learns late that the history is on publishes the writes that i
   expect(await events()).toContain('put m:{late} value')
 })
 
+test.each(['while it runs', 'at its start'])('a node that finds its marks corrupt %s causes a reset', async (when) => {
+  const deployment = await withBucket({ r: 1, w: 1 })
+  const { world, command, advance } = deployment
+  const events = await follow(deployment)
+  const node = world.nodes[1]!
+  const heal = world.network.cut(linksOf(world, 1))
+  await advance(8000)
+  for (const key of keys(5)) await command('SET', key, 'alone')
+  await advance(10_000)
+  if (when === 'at its start') node.stop()
+  const { store } = node.disk as ModelDisk
+  const [, ...marks] = store.scan(marksPartition, undefined, 100)
+  for (const { key } of marks) store.corrupt(marksPartition, key)
+  if (when === 'at its start') node.start()
+  heal()
+  expect(await events()).toContain('reset  ')
+  await write(deployment, keys(1, 'later'))
+  expect(await events()).toContain('put m:{later0} {"n":1}')
+})
+
 test('a value that expires before it is published is no deletion', async () => {
   const deployment = await withBucket()
   const events = await follow(deployment)

@@ -218,7 +218,7 @@ describe('multi-master keys', () => {
 
   test('an event is what a read returns, its context works in a write, and its cursor at any node', async () => {
     const { cluster, url, http, oldest } = await start()
-    await http.put('cart:ada', '{"value": {\n"tea": 1}, "ttl": 3600}')
+    await http.put('cart:ada', '{"value": {\n"tea": 1}, "ttlSeconds": 3600}')
     await http.put('cart:ada', 'bytes', { 'content-type': 'application/octet-stream' })
     const record = (await http.get('cart:ada')).body
     expect(record.siblings).toMatchObject([
@@ -248,7 +248,7 @@ describe('multi-master keys', () => {
 
   test('XREAD, XRANGE and caskade watch show siblings, and wider streams need the option', async () => {
     const { url, http, redis, attempt, oldest } = await start()
-    await http.put('cart:ada', '{"value": "tea", "ttl": 3600}')
+    await http.put('cart:ada', '{"value": "tea", "ttlSeconds": 3600}')
     await http.set('cart:ada', 'milk')
     const { cursor, context, version } = await first(url, `since=${oldest}&multiMaster=true`, hasSiblings)
     await http.set('cat', 'strong')
@@ -279,6 +279,17 @@ describe('multi-master keys', () => {
       err: 'warning: this stream omits the keys of the multi-master buckets "cart:": add --multi-master to include them\n',
     })
     expect((await attempt(`watch --prefix cat --since ${oldest} --limit 1`)).err).toBe('')
+  })
+
+  test('imported siblings that together exceed the limit of a write arrive in one event', async () => {
+    const { cluster, run, oldest } = await start()
+    const siblings = Array.from({ length: 80 }, (_, i) => ({ value: `${i}`.padEnd(200_000) }))
+    await run('import -', `${JSON.stringify({ key: 'cart:big', ...siblings[0], siblings })}\n`)
+    for (const { url } of cluster.nodes) {
+      const valuesOf = (line: Line) => (line as { siblings?: Line[] }).siblings?.map(({ value }) => Number(value)) ?? []
+      const event = await first(url, `prefix=cart:&since=${oldest}`, (line) => valuesOf(line).length === 80)
+      expect(valuesOf(event).sort((a, b) => a - b)).toEqual([...siblings.keys()])
+    }
   })
 
   test('a snapshot reads a majority, although the bucket reads one replica', async () => {

@@ -121,12 +121,13 @@ export class ClusterHistory implements StoreHistory {
    * This node's history stats: approximate disk usage in bytes, the readers that wait for changes, the age of its oldest
    * unpublished multi-master change, and the states of multi-master keys that it has published as a leader.
    */
-  get figures(): Readonly<Record<'bytes' | 'readers' | 'unpublishedMs' | 'published', number>> {
+  get figures(): Readonly<Record<'bytes' | 'readers' | 'published', number> & { unpublishedMs?: number }> {
+    const { topology } = this.#node
     this.#space.writtenBytes = this.#store.derivedBytes
     return {
       bytes: this.catalog?.history === undefined ? 0 : this.#space.bytes,
       readers: this.#feed.readers,
-      unpublishedMs: this.#lag.ownMs,
+      ...(topology !== undefined && publishesChanges(topology) && { unpublishedMs: this.#lag.ownMs }),
       published: this.#node.changeFeed?.published ?? 0,
     }
   }

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import type { Topology } from '../../port/topology.js'
 import { emptyVector, withDot } from '../causality/version-vector.js'
 import { encodeRecord } from '../record/record-format.js'
 import { storedKey } from '../replication/stored-key.js'
-import { stateWrite } from './published-state.js'
+import { stateWrite, visibleKeys } from './published-state.js'
 
 const key = storedKey(1, Buffer.from('k'))
 
@@ -31,4 +32,19 @@ test.each([
       .match(/one|two/g) ?? [],
   ).toEqual(values)
   expect([write.isDeletion, write.version === 0]).toEqual([values.length === 0, values.length === 0])
+})
+
+test('only the bucket that has a key by its longest prefix publishes it', () => {
+  const prefixes = [
+    { prefix: 'a', multiMaster: '1', state: 'active' },
+    { prefix: 'ab', multiMaster: '', state: 'active' },
+    { prefix: 'ac', multiMaster: '2', state: 'deleting' },
+    { prefix: 'ad', multiMaster: '', state: 'creating' },
+  ]
+  // Bucket 3 is deleted, and bucket 4 is addressed by its name.
+  const buckets = ['1', '2', '3', 'named'].map((name, i) => ({ name, number: i + 1 }))
+  const isVisible = visibleKeys({ prefixes, buckets } as unknown as Topology)
+  const keysOf = (bucket: number) =>
+    ['a', 'ab', 'ac', 'ad', 'b'].filter((name) => isVisible(storedKey(bucket, Buffer.from(name)))).join(' ')
+  expect([1, 2, 3, 4, 5].map(keysOf)).toEqual(['a ad', 'ac', '', 'a ab ac ad b', ''])
 })
