@@ -36,7 +36,7 @@ async function* linesOf(response: Response): AsyncGenerator<string> {
  */
 export class BucketMirror {
   readonly counts = { events: 0, deletions: 0, siblings: 0, resets: 0, connections: 0 }
-  /** Set it before a fault that may cause a reset. It holds until the next comparison. */
+  /** Set it before the first fault that may cause a reset, which may arrive much later. */
   mayReset = false
   readonly #urls: () => readonly string[]
   readonly #clockErrorMs: number
@@ -79,7 +79,6 @@ export class BucketMirror {
     })
     if (this.#problem !== undefined) throw new Disagreement(this.#problem)
     expectSame('the mirror differs from the buckets', comparable(this.#values), comparable(contents))
-    this.mayReset = false
     return contents
   }
 

@@ -54,19 +54,30 @@ export class BucketRun implements AsyncDisposable {
   get rounds(): Record<string, () => Promise<void>> {
     const [ground, random] = [this.#ground, this.#random]
     const { cluster } = ground
-    const withFault = (fault: Fault) => async () => {
-      if (random.chance(0.3)) await this.#backup.stop()
-      this.#mirror!.mayReset ||= fault.allows !== undefined
-      await this.write(fault)
+    // A node of a test cluster takes its kill for a power cut, and two of those may lose a write.
+    let kills = 0
+    const countKill = (): void => {
+      this.#mirror!.mayReset ||= ++kills > 1
     }
+    const withFault =
+      (fault: Fault, name = '') =>
+      async () => {
+        if (name === 'kill') countKill()
+        if (random.chance(0.3)) await this.#backup.stop()
+        this.#mirror!.mayReset ||= fault.allows !== undefined
+        await this.write(fault)
+      }
     return {
-      ...Object.fromEntries(Object.entries(ground.faults).map(([name, fault]) => [name, withFault(fault)])),
+      ...Object.fromEntries(Object.entries(ground.faults).map(([name, fault]) => [name, withFault(fault, name)])),
       // A node that is cut off takes writes, and may be killed before it can pass them on.
       isolation: async () => {
         const node = random.pick(cluster.nodes)
         cluster.partition(node)
         await this.write(undefined, ['one', 'eventual'])
-        if (random.chance(0.5)) await cluster.kill(node)
+        if (random.chance(0.5)) {
+          countKill()
+          await cluster.kill(node)
+        }
         cluster.heal()
         await this.write(undefined, ['one'])
         if (!node.isRunning) await cluster.restart(node)
