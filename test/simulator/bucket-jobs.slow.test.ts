@@ -209,6 +209,9 @@ describe.each(Object.keys(faults))('with an owner that is %s', (name) => {
     'a clear deletes everything, and nothing after its reply (seed %i, %s)',
     async (seed, rule) => {
       const deployment = await filled(seed, 4, keys, { rule })
+      // A few delays of 1.5 s in a row exceed the usual timeout, and the clear then rightly fails.
+      if (name.includes('delays'))
+        for (const { partitions } of deployment.routers) Object.assign(partitions!, { requestTimeoutMs: 10_000 })
       let repair!: () => void
       atPage(deployment, 2 + seed, () => (repair = faults[name]!(deployment.world)))
       await clear(deployment)

@@ -85,10 +85,9 @@ const stories = {
   'a node is cut off until all is copied': returning('cut', 'copied'),
 
   async 'two of five machines are cut off for long'(seed, Node) {
-    const { timesOut, counts } = await run(
-      planOf(seed, 25_000, [outageAt(1500, 20_000, { nodes: [3, 4], how: 'cut' })]),
-      Node,
-    )
+    const plan = planOf(seed, 25_000, [outageAt(1500, 20_000, { nodes: [3, 4], how: 'cut' })])
+    // Gossip may find the second machine two seconds after the first, so the wait must be longer than that.
+    const { timesOut, counts } = await run({ ...plan, recopyAfterMs: 8000 }, Node)
     expect(timesOut).toEqual([0, 0, 0, 0, 0])
     expect(counts['event.recopy-held']).toBeGreaterThan(0)
   },

@@ -31,6 +31,8 @@ const proposalTimeoutMs = 3000
  * liveness changes and reports propagate.
  */
 const holdLogDelayMs = 5000
+/** When several dead machines return together, gossip finds them within this time of each other. */
+const returnSpreadMs = 10_000
 
 export interface RecopyDeps {
   readonly self: MemberNumber
@@ -74,6 +76,8 @@ export class Recopy implements ColdReceiver {
    */
   #logsAtMs = new Map<string, number>()
   #dueSinceMs = Number.POSITIVE_INFINITY
+  /** No member is due before this time, because many were away until shortly before. */
+  #heldUntilMs = 0
   #nextCheckAtMs = 0
   #isProposing = false
 
@@ -124,6 +128,8 @@ export class Recopy implements ColdReceiver {
     // Restart all timers while no majority of the voters is reachable, because this node may be the isolated one.
     const before = keepsMajority(topology.voters, dead) ? this.#sinceMs : new Map<string, number>()
     this.#sinceMs = new Map()
+    if (this.statuses.some(({ brake }) => brake === 'many-away'))
+      this.#heldUntilMs = now.monotonicMs + Math.min(recopyAfterMs, returnSpreadMs)
     const after = ({ number, outages }: Member, kind: MemberFinding['kind'], ms: number, minMs = 0): MemberFinding => {
       const name = `${number} ${kind} ${outages?.lastAtMs ?? 0}`
       const sinceMs = before.get(name) ?? now.monotonicMs
@@ -132,8 +138,9 @@ export class Recopy implements ColdReceiver {
     }
     return topology.members.flatMap((member): MemberFinding | MemberFinding[] => {
       const isDead = dead.includes(member.number)
+      const maintenanceMs = (member.outages?.maintenanceUntilMs ?? 0) - now.wallMs
       if (isDead && isPlaced(member) && recopyAfterMs < Number.POSITIVE_INFINITY)
-        return after(member, 'dead', recopyAfterMs, (member.outages?.maintenanceUntilMs ?? 0) - now.wallMs)
+        return after(member, 'dead', recopyAfterMs, Math.max(maintenanceMs, this.#heldUntilMs - now.monotonicMs))
       if (member.state !== 'out') return []
       if (!isDead) return after(member, 'back', probationMs(member, recopyAfterMs))
       return this.#copyFindings(member.number, heldBy(topology, member.number))
