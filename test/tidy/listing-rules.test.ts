@@ -45,6 +45,10 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/runtime/stored-transactions',
     'cluster/strong/journal/locks',
   ],
+  'the limited number of marks that are kept in memory, at the start and after corruption': [
+    'cluster/multi-master/changes/marks',
+    'cluster/multi-master/changes/spilled-marks',
+  ],
   'a limited part of the history': ['engine/database/history/stored-history', 'engine/database/history/stored-times'],
   'one record, once in the life of a directory: with the first feature': ['engine/database/manifest-catalog'],
 }

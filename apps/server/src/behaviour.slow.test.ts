@@ -312,10 +312,26 @@ describe('with history, an index, collections and users', () => {
     })
 
     if (prefix !== 'k') {
-      test('collections, indexes and change streams are refused', async () => {
+      test('collections and indexes are refused', async () => {
         const { last } = await redisClient(node())
-        const commands = [...Object.values(additions), 'CASKADE.INDEX CREATE other ? name', 'XRANGE __changes__:? - +']
+        const commands = [...Object.values(additions), 'CASKADE.INDEX CREATE other ? name']
         for (const command of commands) expect(outcomeOf(await last(command.replace('?', prefix)))).toBe('wrong bucket')
+      })
+
+      test.each(served)('the change stream has the state after each write through %s', async (port) => {
+        const { keys, write, records } = newKeys(route, port)
+        const { last } = await redisClient(node())
+        const lastChange = async (key: string) =>
+          (await last(`XRANGE __changes__:${key} - +`)).match(/type .*?(?= context)/g)?.at(-1)
+        await write({ value: 'first', ttlMs: 600_000 })
+        const written = await records()
+        for (const [i, key] of keys.entries()) {
+          const { version, expiresAt } = written[i]!.body
+          const change = `type put key ${key} value first version ${version} expiresAt ${expiresAt}`
+          await expect.poll(() => lastChange(key), pollOptions).toBe(change)
+        }
+        await write({})
+        for (const key of keys) await expect.poll(() => lastChange(key), pollOptions).toMatch(`type del key ${key} `)
       })
       return
     }
