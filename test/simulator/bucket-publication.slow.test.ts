@@ -1,6 +1,6 @@
 import { cursorOf, type HistoryChange, hybridTimeOf } from '@caskade/engine'
 import { expect, test } from 'vitest'
-import { hasChangeMessage } from './change-load.js'
+import { hasChangeMessage, unpublishedMsOf } from './change-load.js'
 import { cluster } from './deployments.js'
 import type { ModelDisk } from './disk.js'
 import { type Deployment, keysOf, linksOf, write } from './range-job-deployments.js'
@@ -11,7 +11,7 @@ const setHistory = ({ use }: Deployment, isOn: boolean) =>
   use(({ history }) => history.set(isOn && { keepMs: 2 ** 50 }))
 const storedMarks = ({ world }: Deployment, node: number) =>
   (world.nodes[node]!.disk as ModelDisk).store.scan(marksPartition, undefined, 1e6).length
-const ages = ({ world }: Deployment) => world.nodes.flatMap(({ process }) => process?.node?.changes.unpublishedMs ?? [])
+const ages = ({ world }: Deployment) => world.nodes.flatMap((node) => unpublishedMsOf(node) ?? [])
 
 async function withBucket(settings = {}, nodes = 3) {
   const deployment = await cluster(1, nodes)

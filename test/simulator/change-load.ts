@@ -20,7 +20,7 @@ const corruptions = ['bit-rot', 'store-damaged', 'log-damaged']
 export const hasChangeMessage = (frame: Uint8Array): boolean =>
   messageTypesIn(frame).some((type) => type >= 122 && type <= 125)
 
-const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
+export const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
   node.process?.node?.changes.unpublishedMsAt(node.wallMs)
 
 /** Switches the history, follows it with a mirror, and checks the publication of multi-master changes. */

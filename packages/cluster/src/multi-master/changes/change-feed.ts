@@ -43,10 +43,6 @@ export class ChangeFeed implements ColdReceiver {
   }
 
   /** Age of this node's oldest change that may be unpublished, or 0 if there is none. */
-  get unpublishedMs(): number {
-    return this.unpublishedMsAt(this.#wallMs)
-  }
-
   unpublishedMsAt(wallMs: number): number {
     const sinceMs = this.#publication?.sinceMs ?? Number.POSITIVE_INFINITY
     if (!Number.isFinite(sinceMs)) return 0

@@ -9,7 +9,7 @@ import { unseenSiblings } from '../record/purged-values.js'
 import { isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { conditionalQuorum, isQuorum } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { maskOf, type RoutingTable } from '../replication/route.js'
+import { bitOf, type RoutingTable } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import { hasMajority, majorityRead, readBytesMax, readsMaxOf } from './majority-read.js'
 import { type Mark, MarkList } from './mark.js'
@@ -142,7 +142,7 @@ export class MarkSender {
     const bucket = this.#bucketOf(mark)
     if (bucket === undefined) return
     const route = this.#deps.routes.route(mark.partition, bucket.n)
-    mark.answered |= maskOf(route, (each) => each === member)
+    mark.answered |= bitOf(route, member)
     if (isQuorum(route.readSets, mark.answered, conditionalQuorum(bucket))) this.#clear(mark)
   }
 
