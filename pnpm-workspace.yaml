@@ -7,6 +7,8 @@ packages:
   - scripts
 
 catalog:
+  # Version 13 needs Node 22.
+  "@apidevtools/swagger-parser": ^12.1.0
   "@arethetypeswrong/cli": ^0.18.5
   # Releases from January 2027 on need Node 22.
   "@aws-sdk/client-s3": ~3.1194.0
@@ -17,8 +19,8 @@ catalog:
   "@changesets/cli": ^2.31.1
   "@changesets/read": ^0.6.7
   "@fastify/rate-limit": ^11.3.0
-  "@fastify/swagger": ^9.9.3
   "@fastify/type-provider-typebox": ^6.3.0
+  "@oazapfts/runtime": ^1.2.0
   "@peculiar/x509": ^3.1.0
   "@socket.io/redis-adapter": ^8.3.0
   "@socket.io/redis-streams-adapter": ^0.3.1
@@ -31,6 +33,8 @@ catalog:
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0
   abstract-level: ^3.1.1
+  ajv: ^8.21.0
+  ajv-draft-04: ^1.0.0
   # Exactly: CI compares what it compiles with the committed kernel.
   assemblyscript: 0.28.20
   axe-core: ^4.14.1
@@ -67,6 +71,7 @@ catalog:
   lz4-napi: ^2.10.0
   negotiator: ^1.1.0
   "@types/negotiator": ^0.6.4
+  oazapfts: ^7.5.0
   picocolors: ^1.1.1
   pino: ^10.4.0
   playwright-core: ^1.66.1

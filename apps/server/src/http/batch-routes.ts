@@ -12,14 +12,15 @@ import {
   batchOperationsMax,
   NoQuery,
   Operation as OperationSchema,
-  responseSchemas,
   SessionHeader,
   TransactionBody,
   TransactionResponse,
   WriteBody,
-  WriteHeaders,
   WriteQuery,
 } from './kv-schema.js'
+import { jsonBody, jsonResult } from './route-schema.js'
+
+const responseHeaders = ['caskade-session'] as const
 
 /** Registers the `POST` routes `/api/v1/kv/batch` (reads), `/api/v1/kv/batch/write` and `/api/v1/transactions`. */
 export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
@@ -28,12 +29,17 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       '/api/v1/kv/batch',
       {
         schema: {
-          summary: 'Read many records',
-          description: `Up to ${batchKeysMax} keys, and ${responseBytesMax} bytes of values. In a cluster, up to ${transactionKeysMax} keys are read in a transaction, unless atomic is false. The method BATCH_GET is an alias, but POST passes all proxies.`,
+          operationId: 'batchGetRecords',
+          tag: 'Records',
+          summary: 'Read several records',
+          description:
+            `Reads up to ${batchKeysMax} keys and ${responseBytesMax / 2 ** 20} MiB of values. In a cluster, up to ${transactionKeysMax} keys ` +
+            'are read in one transaction, unless `atomic` is false. The method `BATCH_GET` is an alias, which many proxies reject.',
           headers: SessionHeader,
           querystring: BatchReadQuery,
-          body: { content: { 'application/json': { schema: BatchBody } } },
-          response: responseSchemas(BatchReadResponse, [400, 413, 415, 503]),
+          requestBody: jsonBody(BatchBody),
+          responseHeaders,
+          responses: { 200: jsonResult('One item for each key.', BatchReadResponse) },
         },
       },
       (request, reply) => readBatch(context, request.query, request.body as Buffer | undefined, reply),
@@ -43,18 +49,21 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       '/api/v1/kv/batch/write',
       {
         schema: {
-          summary: 'Write many records, all or nothing',
+          operationId: 'batchWriteRecords',
+          tag: 'Records',
+          summary: 'Write or delete several records',
           description:
-            `Up to ${batchOperationsMax} operations, applied in order. Conditions are checked against the ` +
-            'state before the batch. With application/x-ndjson the body has one operation per line, as ' +
-            'exports do. The answer has the version of the last write. A batch that arrives after the time in ' +
-            'the header caskade-deadline (milliseconds since the epoch) is refused.',
-          headers: WriteHeaders,
+            `Applies up to ${batchOperationsMax} operations in order, and atomically unless \`atomic\` is false. Conditions see ` +
+            'the state before the batch. An NDJSON body has one operation per line, like an export.',
+          headers: SessionHeader,
           querystring: WriteQuery,
-          body: {
-            content: { 'application/json': { schema: WriteBody }, 'application/x-ndjson': { schema: OperationSchema } },
+          requestBody: { 'application/json': WriteBody, 'application/x-ndjson': OperationSchema },
+          responseHeaders,
+          responses: {
+            200: jsonResult('All operations were applied.', BatchWriteResponse),
+            409: 'A key has too many siblings, or the request needs a finished upgrade of the cluster.',
+            412: 'The conditions in `failed` do not hold. An atomic batch has written nothing.',
           },
-          response: responseSchemas(BatchWriteResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
         },
       },
       (request, reply) => writeBatch(context, request.query, request.body as Buffer | undefined, reply),
@@ -64,14 +73,24 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       '/api/v1/transactions',
       {
         schema: {
-          summary: 'Read and write several records at once',
+          operationId: 'runTransaction',
+          tag: 'Records',
+          summary: 'Read and write several records in a transaction',
           description:
-            `Up to ${transactionKeysMax} operations, each with another key. All are done, or none if a condition does not ` +
-            'hold. Nobody sees a part of them. Reads see the records as they were before.',
-          headers: WriteHeaders,
+            `Runs up to ${transactionKeysMax} operations on different strong keys. The transaction is atomic and strictly ` +
+            'serializable, and its reads return the state before it.',
+          headers: SessionHeader,
           querystring: NoQuery,
-          body: { content: { 'application/json': { schema: TransactionBody } } },
-          response: responseSchemas(TransactionResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
+          requestBody: jsonBody(TransactionBody),
+          responseHeaders,
+          responses: {
+            200: jsonResult(
+              'The transaction was committed. `items` has the results of its `get` operations.',
+              TransactionResponse,
+            ),
+            409: 'The token was already used for a different transaction.',
+            412: 'The conditions in `failed` do not hold. Nothing was written.',
+          },
         },
       },
       (request, reply) => runTransaction(context, request.query, request.body as Buffer | undefined, reply),

@@ -6,24 +6,25 @@ import { BucketResponse, BucketSettings } from '../routing/buckets/bucket-schema
 import { checkPrefix, describeBucket } from '../routing/buckets/bucket-settings.js'
 import type { Partitions } from '../routing/partitions.js'
 import { Type } from '../schema-type.js'
-import { jsonBody, readJsonBody } from './json-body.js'
+import { readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { NoQuery } from './kv-schema.js'
+import { jsonBody, jsonResult, SuccessResult } from './route-schema.js'
 
 const path = '/api/v1/buckets/:prefix'
 const itemSchema = {
   params: Type.Object({
-    prefix: Type.String({
-      description:
-        'What the keys begin with, percent-encoded. Empty for the default bucket, whose path is /api/v1/buckets/.',
-    }),
+    prefix: Type.String({ description: 'The key prefix of the bucket.' }),
   }),
   querystring: NoQuery,
 }
 
+const BucketList = Type.Object({ buckets: Type.Array(BucketResponse) }, { title: 'BucketList' })
+
 const hiddenKeysRule =
   'Unless both the bucket and the enclosing one are strong, it can be created or deleted only while it has no keys. ' +
-  'Searching a multi-master bucket for them needs all nodes, and can take minutes.'
+  'Searching a multi-master bucket for such keys needs all nodes, and can take minutes.'
+const notFound = 'The bucket does not exist.'
 
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
@@ -44,11 +45,13 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       '/api/v1/buckets',
       {
         schema: {
+          operationId: 'listBuckets',
+          tag: 'Buckets',
           summary: 'List the buckets',
           description:
-            'Prefixes may nest, and the longest one decides the bucket of a key. The empty prefix is the default bucket. If it is not listed, all other keys are strong.',
+            'A key belongs to the bucket with the longest matching prefix. The default bucket has the empty prefix. If it is not listed, the keys outside all buckets are strong.',
           querystring: NoQuery,
-          response: responseSchemas(Type.Object({ buckets: Type.Array(BucketResponse) }), []),
+          responses: { 200: jsonResult('All buckets.', BucketList) },
         },
       },
       async (_request, reply) =>
@@ -59,10 +62,12 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       path,
       {
         schema: {
+          operationId: 'getBucket',
+          tag: 'Buckets',
+          summary: 'Get the settings of a bucket',
+          description: 'The default bucket exists only once it is created. Keys without a bucket are strong.',
           ...itemSchema,
-          summary: 'The settings of a bucket',
-          description: 'The default bucket gets 404 too until it is created. Keys without a bucket are strong.',
-          response: responseSchemas(BucketResponse, [400, 404]),
+          responses: { 200: jsonResult('The bucket.', BucketResponse), 404: notFound },
         },
       },
       async (request, reply) => {
@@ -77,13 +82,18 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       path,
       {
         schema: {
-          ...itemSchema,
+          operationId: 'putBucket',
+          tag: 'Buckets',
           summary: 'Create a bucket, or change its settings',
           description:
-            'A new bucket needs "kind". Later, n, r, w and ttlSeconds can change; what the body does not name stays. ' +
-            `Strong buckets have only ttlSeconds. ${hiddenKeysRule}`,
-          body: jsonBody(BucketSettings),
-          response: responseSchemas(BucketResponse, [400, 409, 415, 503]),
+            'A new bucket requires `kind`. Later requests can change `n`, `r`, `w` and `ttlSeconds`, and omitted settings keep ' +
+            `their values. Strong buckets have only \`ttlSeconds\`. ${hiddenKeysRule}`,
+          ...itemSchema,
+          requestBody: jsonBody(BucketSettings),
+          responses: {
+            200: jsonResult('The bucket after the change.', BucketResponse),
+            409: 'The setting is immutable, the change would hide existing keys, or it needs a finished upgrade of the cluster.',
+          },
         },
       },
       async (request, reply) => {
@@ -99,10 +109,16 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       path,
       {
         schema: {
-          ...itemSchema,
+          operationId: 'deleteBucket',
+          tag: 'Buckets',
           summary: 'Delete a bucket',
-          description: `The keys pass to the enclosing bucket. ${hiddenKeysRule}`,
-          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 503]),
+          description: `Its key range passes to the enclosing bucket. ${hiddenKeysRule}`,
+          ...itemSchema,
+          responses: {
+            200: jsonResult('The bucket was deleted.', SuccessResult),
+            404: notFound,
+            409: 'The deletion would hide existing keys.',
+          },
         },
       },
       async (request, reply) => {

@@ -2,35 +2,39 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Backups } from '../backup/backups.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import { jsonBody, readJsonBody } from './json-body.js'
+import { readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { NoQuery, optionalText } from './kv-schema.js'
+import { jsonBody, jsonResult } from './route-schema.js'
 
 const CheckpointBody = Type.Object(
   {
-    name: Type.Optional(
-      Type.String({ description: 'Up to 100 letters, digits, ".", "_" and "-"; no path. Default: the date.' }),
+    name: optionalText(
+      'The name of the backup: up to 100 letters, digits, `.`, `_` and `-`. Default: the current time.',
     ),
     keep: Type.Optional(
       Type.Integer({
         minimum: 1,
-        description: 'Afterwards, remove the oldest backups with a dated name beyond so many. Default: they all stay.',
+        description: 'The number of backups with default names to keep. Older ones are removed. Default: all are kept.',
       }),
     ),
   },
-  { additionalProperties: false },
+  { additionalProperties: false, title: 'BackupRequest' },
 )
 
-const CheckpointResponse = Type.Object({
-  name: Type.String(),
-  path: Type.String({ description: 'On the machine of the node.' }),
-  removed: Type.Array(Type.String(), { description: 'Names of old backups that were removed.' }),
-  omittedBuckets: Type.Optional(
-    Type.Array(Type.String(), {
-      description: 'Only from earlier releases, whose backups lack the multi-master buckets: their prefixes.',
-    }),
-  ),
-})
+const CheckpointResponse = Type.Object(
+  {
+    name: Type.String(),
+    path: Type.String({ description: "The directory of the backup on the node's machine." }),
+    removed: Type.Array(Type.String(), { description: 'The names of the old backups that were removed.' }),
+    omittedBuckets: Type.Optional(
+      Type.Array(Type.String(), {
+        description: 'The prefixes of the multi-master buckets that the backup lacks. Only earlier releases omit any.',
+      }),
+    ),
+  },
+  { title: 'Backup' },
+)
 
 /** Registers `POST /api/v1/checkpoint`, which creates a backup. */
 export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
@@ -39,14 +43,18 @@ export function checkpointRoute(backups: Backups): FastifyPluginAsyncTypebox {
       '/api/v1/checkpoint',
       {
         schema: {
-          summary: 'Make a backup in the backup directory of the node',
+          operationId: 'createBackup',
+          tag: 'Storage',
+          summary: "Create a backup in the node's backup directory",
           description:
-            'Answers when the backup is complete and durable. It has every write that was acknowledged ' +
-            'before the request, also to other nodes of the cluster. If the client closes the connection, the backup is given up and nothing ' +
-            'of it is left.',
+            'Responds once the backup is complete and durable. It contains every write that any node acknowledged before the ' +
+            'request. If the client disconnects earlier, the backup is discarded.',
           querystring: NoQuery,
-          body: jsonBody(CheckpointBody),
-          response: responseSchemas(CheckpointResponse, [400, 409, 415, 503, 507]),
+          requestBody: jsonBody(CheckpointBody),
+          responses: {
+            200: jsonResult('The backup is complete.', CheckpointResponse),
+            409: 'The name is taken, or another backup is running.',
+          },
         },
       },
       async (request, reply) => {

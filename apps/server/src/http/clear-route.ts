@@ -5,7 +5,7 @@ import { Type } from '../schema-type.js'
 import { errorResponse } from './http-error.js'
 import type { HttpPort } from './http-port.js'
 import { type KvContext, ndjsonType } from './kv-context.js'
-import { DeleteQuery, responseSchemas } from './kv-schema.js'
+import { DeleteQuery, ErrorDetail, optionalFlag } from './kv-schema.js'
 import type { OnFailure } from './response-rules.js'
 
 const route = '/api/v1/kv/batch/clear'
@@ -13,18 +13,21 @@ const progressEveryMs = 500
 
 const ClearQuery = Type.Object(
   {
-    prefix: Type.String({ minLength: 1, description: 'The bytes that the keys start with, percent-encoded.' }),
-    dryRun: Type.Optional(Type.Boolean({ description: 'true: only counts the keys. Default false.' })),
+    prefix: Type.String({ minLength: 1, description: 'Deletes the keys that start with these bytes.' }),
+    dryRun: optionalFlag('If true, the keys are only counted. Default: false.'),
     ...DeleteQuery.properties,
   },
   { additionalProperties: false },
 )
 
-const ClearLine = Type.Object({
-  deleted: Type.Integer({ description: 'Number of keys so far.' }),
-  isDone: Type.Boolean({ description: 'Only the last line of a successful answer has true.' }),
-  error: Type.Optional(Type.Object({ code: Type.String(), message: Type.String() })),
-})
+const ClearLine = Type.Object(
+  {
+    deleted: Type.Integer({ description: 'The number of keys that have been deleted or counted so far.' }),
+    isDone: Type.Boolean({ description: 'True only in the last line of a successful response.' }),
+    error: Type.Optional(ErrorDetail),
+  },
+  { title: 'ClearProgress', description: 'One line of the NDJSON response.' },
+)
 
 /** Registers `POST /api/v1/kv/batch/clear`, which deletes or counts the keys with a prefix in database 0. */
 export function clearRoute(
@@ -36,12 +39,18 @@ export function clearRoute(
       route,
       {
         schema: {
+          operationId: 'clearPrefix',
+          tag: 'Records',
           summary: 'Delete all keys with a prefix',
-          description:
-            'The answer has a line of progress twice a second. Its last line has "isDone": true, or an error. ' +
-            'If the client closes the connection, the work stops.',
+          description: 'The deletion stops if the client disconnects.',
           querystring: ClearQuery,
-          response: responseSchemas(ClearLine, [400, 503]),
+          responses: {
+            200: {
+              description:
+                'A stream with two lines of progress per second. The last line has `"isDone": true` or an `error`.',
+              content: { 'application/x-ndjson': ClearLine },
+            },
+          },
         },
       },
       async (request, reply) => {

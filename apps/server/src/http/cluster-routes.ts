@@ -3,7 +3,8 @@ import { ClusterResponse, ExplainResponse, SlotsResponse } from '../admin/cluste
 import type { ClusterView } from '../admin/cluster-view.js'
 import { decodePathKey } from '../keyspace/percent-bytes.js'
 import { jsonType } from './kv-context.js'
-import { KeyParams, NoQuery, responseSchemas } from './kv-schema.js'
+import { KeyParams, NoQuery } from './kv-schema.js'
+import { jsonResult } from './route-schema.js'
 import { checkKey } from './write-decoder.js'
 
 /** Registers `/api/v1/cluster`, `/api/v1/cluster/slots` and `/api/v1/explain/{key}`. */
@@ -13,9 +14,12 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
       '/api/v1/cluster',
       {
         schema: {
-          summary: 'The nodes, and how safe the data is',
-          description: 'As this node sees it. It asks the others only for what they alone know.',
-          response: responseSchemas(ClusterResponse, []),
+          operationId: 'getClusterStatus',
+          tag: 'Cluster',
+          summary: 'Get the membership and replication health of the cluster',
+          description:
+            'Returns the view of the node that receives the request. Other nodes may see the cluster differently.',
+          responses: { 200: jsonResult('The status of the cluster and of each node.', ClusterResponse) },
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(await cluster.report(socket.localAddress))),
@@ -25,9 +29,11 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/slots',
       {
         schema: {
-          summary: 'Which node leads which keys',
-          description: 'A request is faster at the leader of its key. Any other node passes it on.',
-          response: responseSchemas(SlotsResponse, []),
+          operationId: 'getSlotMap',
+          tag: 'Cluster',
+          summary: 'Get the slots that each node leads',
+          description: 'A request is fastest at the leader of its key. Any other node forwards it.',
+          responses: { 200: jsonResult('The addresses and slots of the live nodes.', SlotsResponse) },
         },
       },
       async ({ socket }, reply) => reply.type(jsonType).send(JSON.stringify(cluster.slots(socket.localAddress))),
@@ -37,10 +43,14 @@ export function clusterRoutes(cluster: ClusterView): FastifyPluginAsyncTypebox {
       '/api/v1/explain/:key',
       {
         schema: {
-          summary: 'Which nodes have a record, and why a read answers as it does',
+          operationId: 'explainKey',
+          tag: 'Cluster',
+          summary: 'Show the replicas of a key, and explain the result of a read',
           params: KeyParams,
           querystring: NoQuery,
-          response: responseSchemas(ExplainResponse, [400]),
+          responses: {
+            200: jsonResult('The state of the key on each replica, even if the key does not exist.', ExplainResponse),
+          },
         },
       },
       async (request, reply) => {

@@ -4,9 +4,10 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import { bodyOf, jsonBody } from './json-body.js'
+import { bodyOf } from './json-body.js'
 import { jsonType, type KvContext } from './kv-context.js'
-import { Key, responseSchemas } from './kv-schema.js'
+import { CollectionType as CollectionTypeSchema, Key, optionalFlag, optionalText } from './kv-schema.js'
+import { jsonBody, jsonResult } from './route-schema.js'
 import { readKey, unknownMember } from './write-decoder.js'
 
 const limitDefault = 50
@@ -25,45 +26,64 @@ const revealingCommands: readonly string[] = ['type', 'get', ...Object.values(re
 
 const Query = Type.Object(
   {
-    cursor: Type.Optional(Type.String({ description: '"next" or "previous" of another page.' })),
+    cursor: optionalText('The `next` or `previous` of another page.'),
     limit: Type.Optional(
-      Type.Integer({ minimum: 1, maximum: limitMax, description: `Members in a page, default ${limitDefault}.` }),
+      Type.Integer({
+        minimum: 1,
+        maximum: limitMax,
+        description: `The maximum number of members in the page. Default: ${limitDefault}.`,
+      }),
     ),
   },
   { additionalProperties: false },
 )
 
-const Bytes = Type.Object({
-  text: Type.Optional(Type.String()),
-  base64: Type.Optional(Type.String({ description: 'In place of "text", for bytes that are not UTF-8.' })),
-  totalBytes: Type.Optional(Type.Integer({ description: 'The full length. Present only if it was shortened.' })),
-})
+const Bytes = Type.Object(
+  {
+    text: optionalText('The bytes as text, if they are UTF-8.'),
+    base64: optionalText('The bytes in base64, if they are not UTF-8.'),
+    totalBytes: Type.Optional(
+      Type.Integer({ description: 'The full length. Present only if the bytes were truncated.' }),
+    ),
+  },
+  { title: 'BytesPreview' },
+)
+
+const Score = Type.Union(
+  [Type.Number(), Type.Union([Type.Literal('inf'), Type.Literal('-inf')], { title: 'InfiniteScore' })],
+  { title: 'Score' },
+)
 
 const Member = Type.Object(
   {
     field: Type.Optional(Bytes),
     value: Type.Optional(Bytes),
-    score: Type.Optional(Type.Union([Type.Number(), Type.Literal('inf'), Type.Literal('-inf')])),
-    id: Type.Optional(Type.String()),
-    fields: Type.Optional(Type.Array(Type.Object({ field: Bytes, value: Bytes }))),
-    hasMoreFields: Type.Optional(Type.Boolean({ description: `The entry has more than ${previewFieldsMax} fields.` })),
+    score: Type.Optional(Score),
+    id: optionalText('The id of a stream entry.'),
+    fields: Type.Optional(Type.Array(Type.Object({ field: Bytes, value: Bytes }, { title: 'StreamField' }))),
+    hasMoreFields: optionalFlag(`Whether the stream entry has more than ${previewFieldsMax} fields.`),
   },
-  { description: 'Hash: field and value. List and set: value. Sorted set: value and score. Stream: id and fields.' },
+  {
+    title: 'CollectionMember',
+    description:
+      'A member of a hash has `field` and `value`, of a list or set `value`, of a sorted set `value` and `score`, and of a stream `id` and `fields`.',
+  },
 )
 
-const Page = Type.Object({
-  type: Type.Union(Object.keys(readCommands).map((type) => Type.Literal(type))),
-  size: Type.Integer({ description: 'Members in the whole collection.' }),
-  offset: Type.Optional(
-    Type.Integer({ description: 'The rank of the first member. Absent for sets and large hashes.' }),
-  ),
-  members: Type.Array(Member),
-  previous: Type.Optional(Type.String({ description: 'A cursor. Absent on the first page.' })),
-  next: Type.Optional(Type.String({ description: 'A cursor. Absent on the last page.' })),
-  restarted: Type.Optional(
-    Type.Boolean({ description: 'The type or the member order has changed, so this is the first page.' }),
-  ),
-})
+const Page = Type.Object(
+  {
+    type: CollectionTypeSchema,
+    size: Type.Integer({ description: 'The number of members in the whole collection.' }),
+    offset: Type.Optional(
+      Type.Integer({ description: 'The rank of the first member of the page. Absent for sets and large hashes.' }),
+    ),
+    members: Type.Array(Member),
+    previous: optionalText('The `cursor` for the previous page. Absent on the first page.'),
+    next: optionalText('The `cursor` for the next page. Absent on the last page.'),
+    restarted: optionalFlag('True if the type or the member order has changed, so that this is the first page.'),
+  },
+  { title: 'MemberPage' },
+)
 
 function keyInBody(body: Buffer): Buffer {
   const scanner = new JsonScanner(body)
@@ -87,13 +107,19 @@ export function collectionRoute({ router }: KvContext): FastifyPluginAsyncTypebo
       '/api/v1/collections/members',
       {
         schema: {
+          operationId: 'listCollectionMembers',
+          tag: 'Records',
           summary: 'Read a page of a hash, list, set, sorted set or stream',
           description:
-            `Fields and values are shortened to ${previewBytesMax} bytes. A page of long members has fewer than ` +
-            '"limit". Each page is a consistent read, and writes between two pages are visible.',
+            `Fields and values are truncated to ${previewBytesMax} bytes, and a page of long members has fewer than ` +
+            '`limit`. Each page is a consistent read, and later pages reflect intervening writes.',
           querystring: Query,
-          body: jsonBody(Type.Object({ key: Key }, { additionalProperties: false })),
-          response: responseSchemas(Page, [400, 403, 404, 409, 415, 503]),
+          requestBody: jsonBody(Type.Object({ key: Key }, { additionalProperties: false, title: 'MemberPageRequest' })),
+          responses: {
+            200: jsonResult('A page of members.', Page),
+            404: 'The key does not hold a collection.',
+            409: 'The request needs a finished upgrade of the cluster.',
+          },
         },
       },
       async ({ body, headers, query, caller }, reply) => {

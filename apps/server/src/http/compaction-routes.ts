@@ -4,17 +4,17 @@ import type { DiskUsage } from '../admin/compaction/disk-usage.js'
 import type { ManualCompaction } from '../admin/compaction/manual-compaction.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import { responseSchemas } from './kv-schema.js'
+import { jsonResult } from './route-schema.js'
 
 const path = '/api/v1/cluster/compaction'
 
 const NodeQuery = Type.Object(
-  { node: Type.Integer({ minimum: 1, description: 'The number of the node. A standalone node has the number 1.' }) },
+  { node: Type.Integer({ minimum: 1, description: 'The number of the node. A standalone node has number 1.' }) },
   { additionalProperties: false },
 )
 
 const OptionalNodeQuery = Type.Object(
-  { node: Type.Optional(Type.Integer({ minimum: 1, description: 'Measure only the node with this number.' })) },
+  { node: Type.Optional(Type.Integer({ minimum: 1, description: 'Measures only the node with this number.' })) },
   { additionalProperties: false },
 )
 
@@ -34,10 +34,15 @@ export function compactionRoutes(
       '/api/v1/cluster/disk-usage',
       {
         schema: {
-          summary: 'The disk space and the live data of all nodes',
-          description: 'A record counts once for each replica. It fails if one of the nodes does not answer.',
+          operationId: 'getDiskUsage',
+          tag: 'Storage',
+          summary: 'Get the disk space and live data of all nodes',
+          description: 'A record counts once for each replica. The request fails if a node does not respond.',
           querystring: OptionalNodeQuery,
-          response: responseSchemas(DiskUsageResponse, [400, 409, 503]),
+          responses: {
+            200: jsonResult('The usage of each node, and the sums.', DiskUsageResponse),
+            409: 'A node runs a release that cannot report its disk usage.',
+          },
         },
       },
       ({ query }) => diskUsage.measure(query.node),
@@ -47,10 +52,13 @@ export function compactionRoutes(
       path,
       {
         schema: {
-          summary: 'Rewrite the files of one node without overwritten, deleted and expired records',
-          description: 'It answers at once, and the compaction goes on. If one is running, it reports that one.',
+          operationId: 'startCompaction',
+          tag: 'Storage',
+          summary: 'Start a full compaction of a node',
+          description:
+            "Rewrites the node's files in the background, without overwritten, deleted and expired records. If a compaction is already running, no other is started.",
           querystring: NodeQuery,
-          response: responseSchemas(CompactionResponse, [400, 503]),
+          responses: { 200: jsonResult('The progress of the running compaction.', CompactionResponse) },
         },
       },
       ({ query }) => compaction.request(nodeOf(query), true),
@@ -60,9 +68,14 @@ export function compactionRoutes(
       path,
       {
         schema: {
-          summary: 'The progress or the result of the last compaction that was requested for a node',
+          operationId: 'getCompaction',
+          tag: 'Storage',
+          summary: "Get the progress or result of a node's last full compaction",
           querystring: NodeQuery,
-          response: responseSchemas(CompactionResponse, [400, 404, 503]),
+          responses: {
+            200: jsonResult('The progress or result.', CompactionResponse),
+            404: 'No compaction has been requested since the node started.',
+          },
         },
       },
       ({ query }) => compaction.request(nodeOf(query), false),

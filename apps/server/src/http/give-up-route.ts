@@ -4,12 +4,14 @@ import { GiveUpResponse } from '../admin/members/member-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
-import { responseSchemas } from './kv-schema.js'
+import { jsonResult } from './route-schema.js'
 
 const GiveUpQuery = Type.Object(
   {
-    nodes: Type.String({ description: 'The numbers of the lost nodes, with commas.' }),
-    acceptLoss: Type.Optional(Type.Boolean({ description: 'Without it nothing is changed.' })),
+    nodes: Type.String({ description: 'The numbers of the lost nodes, separated by commas.' }),
+    acceptLoss: Type.Optional(
+      Type.Boolean({ description: 'Unless true, the request only reports what would be lost.' }),
+    ),
   },
   { additionalProperties: false },
 )
@@ -21,10 +23,13 @@ export function giveUpRoute(giveUpCoordinator: GiveUpCoordinator | undefined): F
       '/api/v1/cluster/give-up',
       {
         schema: {
-          summary: 'Go on without nodes that are lost for good, even if they were a majority',
-          description: 'This may lose acknowledged writes, and cannot be undone.',
+          operationId: 'giveUpNodes',
+          tag: 'Cluster',
+          summary: 'Abandon permanently lost nodes, even if they were a majority',
+          description:
+            'Forces a reconfiguration to the surviving nodes. This may lose acknowledged writes, and cannot be undone.',
           querystring: GiveUpQuery,
-          response: responseSchemas(GiveUpResponse, [400, 503]),
+          responses: { 200: jsonResult('What may have been lost, or would be.', GiveUpResponse) },
         },
       },
       async ({ query: { nodes, acceptLoss = false } }, reply) => {

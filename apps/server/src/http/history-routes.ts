@@ -21,69 +21,87 @@ import { preferredType } from './accept.js'
 import { eventsType } from './event-source.js'
 import { errorResponse } from './http-error.js'
 import type { HttpPort } from './http-port.js'
-import { jsonBody, readJsonBody } from './json-body.js'
+import { readJsonBody } from './json-body.js'
 import { type JsonWriter, jsonBytes } from './json-writer.js'
 import { jsonType, ndjsonType } from './kv-context.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { CollectionType, ErrorDetail, Key, NoQuery, optionalFlag, optionalText, valueMembers } from './kv-schema.js'
 import { writeKey, writeSiblings, writeValue } from './record-json.js'
 import type { OnFailure } from './response-rules.js'
+import { jsonBody, jsonResult } from './route-schema.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
 /** Limits the header that names omitted buckets to about 2 KiB, which common proxies accept. */
 const omittedTextMax = 1300
 
-const text = (description: string) => Type.Optional(Type.String({ description }))
 const integer = (minimum: number, description: string) =>
   Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }))
 
 const settings = {
-  keepMs: integer(1000, 'Older changes are removed. At first one day.'),
-  bytesMax: integer(1 << 20, 'The oldest changes are removed when the history takes more of one disk. At first 4 GiB.'),
+  keepMs: integer(1000, 'How long changes are retained. Default: one day.'),
+  bytesMax: integer(1 << 20, 'The disk space per node above which the oldest changes are removed. Default: 4 GiB.'),
 }
-const HistorySettings = Type.Object(settings, { additionalProperties: false })
-const HistoryResponse = Type.Object({
-  isOn: Type.Boolean(),
-  ...settings,
-  oldest: text('The oldest cursor from which changes can be read.'),
-  newest: text('The cursor from which only future changes come.'),
-  keptMs: integer(0, 'The span that is really kept.'),
-  bytes: integer(0, 'About so much disk space it takes at this node.'),
-  multiMaster: Type.Optional(
-    Type.Object(
-      {
-        unpublishedMs: Type.Number({ description: 'The age of the oldest change that is not in the history yet.' }),
-        unreachableNodes: Type.Integer({ description: 'Nodes that did not respond. They may have older changes.' }),
-      },
-      { description: 'In a cluster whose history includes multi-master buckets.' },
+const HistorySettings = Type.Object(settings, { additionalProperties: false, title: 'HistorySettings' })
+const HistoryResponse = Type.Object(
+  {
+    isOn: Type.Boolean({ description: 'Whether the history is enabled.' }),
+    ...settings,
+    oldest: optionalText('The oldest cursor from which changes can be read.'),
+    newest: optionalText('The cursor from which only future changes are read.'),
+    keptMs: integer(0, 'The time span that is currently retained.'),
+    bytes: integer(0, 'The approximate disk space of the history on this node.'),
+    multiMaster: Type.Optional(
+      Type.Object(
+        {
+          unpublishedMs: Type.Number({ description: 'The age of the oldest change that is not in the history yet.' }),
+          unreachableNodes: Type.Integer({
+            description: 'The number of nodes that did not respond, and may have older changes.',
+          }),
+        },
+        {
+          title: 'PublicationLag',
+          description: 'How far the history lags behind the multi-master buckets of a cluster.',
+        },
+      ),
     ),
-  ),
-})
+  },
+  { title: 'HistoryStatus' },
+)
 const ChangesQuery = Type.Object(
   {
-    prefix: text('Only keys that start with these bytes, percent-encoded.'),
-    since: text('A cursor, milliseconds since the epoch, or "snapshot": all records first. Default: now.'),
-    multiMaster: Type.Optional(
-      Type.Boolean({
-        description: 'true: also the keys of multi-master buckets. Not needed if the prefix has no others.',
-      }),
+    prefix: optionalText('Streams only the changes of keys that start with these bytes.'),
+    since: optionalText(
+      'Where the stream starts: a cursor, a time in Unix milliseconds, or `snapshot`, which delivers all existing records first. Default: now.',
+    ),
+    multiMaster: optionalFlag(
+      'If true, the keys of multi-master buckets are included. This is implied if `prefix` covers no strong keys.',
     ),
   },
   { additionalProperties: false },
 )
+const ChangesHeaders = Type.Object({
+  'Last-Event-ID': optionalText('A cursor that overrides `since`. An `EventSource` sends it when it reconnects.'),
+})
 const ChangeLine = Type.Object(
   {
-    type: Type.String({ description: 'put, del, clear, progress, reset or error.' }),
-    cursor: text('As "since", it goes on after this change.'),
-    last: Type.Optional(Type.Boolean({ description: 'It ends a commit.' })),
-    context: text('Of a multi-master key. A write with it replaces the values of this change.'),
-    siblings: Type.Optional(
-      Type.Array(Type.Object({ value: Type.Unknown() }), {
-        description: 'All values of a multi-master key that has several, the latest first.',
-      }),
-    ),
+    type: Type.String({ description: '`put`, `del`, `clear`, `progress`, `reset` or `error`.' }),
+    cursor: optionalText('Pass it as `since` to resume after this event. Absent in an `error` event.'),
+    last: optionalFlag('Whether this is the last event of its commit.'),
+    key: Type.Optional(Key),
+    version: Type.Optional(Type.Integer({ description: 'The version of the write.' })),
+    ...valueMembers,
+    collection: Type.Optional(CollectionType),
+    gte: Type.Optional(Key),
+    lt: Type.Optional(Key),
+    error: Type.Optional(ErrorDetail),
   },
-  { description: 'Each line, or the data of each event. A put also has the members of a record.' },
+  {
+    title: 'ChangeEvent',
+    description:
+      'One NDJSON line, or the data of one server-sent event. `put` and `del` have a `key`. `clear` deletes the keys ' +
+      'from `gte` up to but excluding `lt`, if there is one. `progress` only advances the cursor. After `reset`, changes ' +
+      'may be missing, so restart from a snapshot. `error` ends the stream.',
+  },
 )
 
 interface HistoryRouteOptions {
@@ -99,19 +117,33 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
   const { history, env } = router
   const status = async () => JSON.stringify(await history.status())
   return async (app) => {
-    const schema = { querystring: NoQuery, response: responseSchemas(HistoryResponse, [400, 503]) }
-    app.get(historyPath, { schema: { ...schema, summary: 'What the history keeps' } }, async (_request, reply) =>
-      reply.type(jsonType).send(await status()),
+    app.get(
+      historyPath,
+      {
+        schema: {
+          operationId: 'getHistory',
+          tag: 'Changes',
+          summary: 'Get the settings and the retained span of the history',
+          querystring: NoQuery,
+          responses: { 200: jsonResult('The status of the history.', HistoryResponse) },
+        },
+      },
+      async (_request, reply) => reply.type(jsonType).send(await status()),
     )
     app.put(
       historyPath,
       {
         schema: {
-          summary: 'Switch the history on, or change its settings',
-          description: 'What the body does not name stays.',
+          operationId: 'enableHistory',
+          tag: 'Changes',
+          summary: 'Enable the history, or change its settings',
+          description: 'Omitted settings keep their values.',
           querystring: NoQuery,
-          body: jsonBody(HistorySettings),
-          response: responseSchemas(HistoryResponse, [400, 409, 415, 503]),
+          requestBody: jsonBody(HistorySettings),
+          responses: {
+            200: jsonResult('The status after the change.', HistoryResponse),
+            409: 'The store does not support a history, or the request needs a finished upgrade of the cluster.',
+          },
         },
       },
       async (request, reply) => {
@@ -123,7 +155,15 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
     )
     app.delete(
       historyPath,
-      { schema: { ...schema, summary: 'Switch the history off, and remove it' } },
+      {
+        schema: {
+          operationId: 'disableHistory',
+          tag: 'Changes',
+          summary: 'Disable the history, and delete it',
+          querystring: NoQuery,
+          responses: { 200: jsonResult('The status after the change.', HistoryResponse) },
+        },
+      },
       async (_request, reply) => {
         await history.set(false)
         return reply.type(jsonType).send(await status())
@@ -135,13 +175,21 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
       {
         exposeHeadRoute: false,
         schema: {
-          summary: 'Follow all changes after a cursor',
-          description:
-            `The answer does not end. It has one change per line, or with "Accept: ${eventsType}" one per event. ` +
-            'The header Last-Event-ID takes the place of "since". ' +
-            'The response header caskade-omitted-buckets names the multi-master buckets that the stream leaves out.',
+          operationId: 'streamChanges',
+          tag: 'Changes',
+          summary: 'Stream the changes after a cursor',
+          description: 'The response does not end, so read it incrementally.',
           querystring: ChangesQuery,
-          response: responseSchemas(ChangeLine, [400, 406, 409, 410]),
+          headers: ChangesHeaders,
+          responses: {
+            200: {
+              description: 'An endless stream of changes, as NDJSON or as server-sent events.',
+              headers: ['caskade-omitted-buckets'],
+              content: { 'application/x-ndjson': ChangeLine, [eventsType]: ChangeLine },
+            },
+            409: 'The history is disabled, or the request needs a finished upgrade of the cluster.',
+            410: 'The changes after `since` are no longer retained. Restart from a snapshot.',
+          },
         },
       },
       async (request, reply) => {

@@ -529,6 +529,8 @@ describe('errors', () => {
       'CASKADE_METHOD_NOT_ALLOWED',
       'DELETE, GET, HEAD, PUT',
     ])
+    for (const path of ['batch', 'batch/write', 'batch/clear?prefix=a'])
+      expect((await ask('PATCH', `/api/v1/kv/${path}`)).headers.get('allow'), path).toBe('DELETE, GET, HEAD, POST, PUT')
     expect(await codes(ask('DELETE', '/api/v1/kv'))).toEqual([405, 'CASKADE_METHOD_NOT_ALLOWED'])
     expect(await codes(ask('PUT', '/api/v1/kv/a', 'x', { 'content-type': 'text/plain' }))).toEqual([
       415,
@@ -604,6 +606,8 @@ describe('operations', () => {
       '/api/v1/users',
       '/api/v1/users/{user}',
       '/livez',
+      '/metrics',
+      '/openapi.json',
       '/readyz',
     ])
     expect(Object.keys(body.paths['/api/v1/kv/batch/write'].post.requestBody.content)).toEqual([

@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http'
-import { lazyImport } from '@caskade/engine/internal'
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox'
 import fastify, { type FastifyReply, type FastifyRequest } from 'fastify'
 import type { ClusterView } from '../admin/cluster-view.js'
@@ -38,6 +37,8 @@ import { listRoute } from './list-route.js'
 import { Logins } from './logins.js'
 import { memberRoutes } from './member-routes.js'
 import { nodeRoutes } from './node-routes.js'
+import type { Route } from './open-api.js'
+import { openApiRoute } from './open-api-route.js'
 import { isSwitchingUser, type PageOptions, pageRoutes } from './page-routes.js'
 import { schemaController } from './query-validator.js'
 import { recordRoutes } from './record-routes.js'
@@ -49,8 +50,6 @@ import { checkUnreadInput, forbidUndeclaredQuery } from './unread-input.js'
 import { upgradeRoutes } from './upgrade-routes.js'
 import { userRoutes } from './user-routes.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
-
-const loadOpenApi = lazyImport(() => import('./open-api.js'))
 
 export interface HttpServerOptions extends PageOptions, CheckOptions {
   router: Router
@@ -128,19 +127,18 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
       bodies.read(payload, request.getDecorator('response'), type),
     )
 
-  const routes: { pattern: string; methods: string[] }[] = []
+  const routes: Route[] = []
   app.addHook('onRoute', forbidUndeclaredQuery)
-  app.addHook('onRoute', ({ url, method }) => {
-    routes.push({ pattern: url, methods: [method].flat() })
-  })
+  app.addHook('onRoute', (route) => void routes.push({ ...route }))
   function refuseRoute(request: FastifyRequest, reply: FastifyReply): never {
-    const path = request.url.replace(/\?.*/s, '')
-    const matches = routes.filter(({ pattern }) =>
-      /:(key|prefix|user)$/.test(pattern) ? path.startsWith(pattern.slice(0, pattern.indexOf(':'))) : path === pattern,
+    // A path such as /api/v1/kv/batch is also that of a key, so compare it both with and without the key rewritten.
+    const [keyed, plain] = [request.url, encodePathKey(request.originalUrl, false)].map((url) => url.split('?')[0]!)
+    const matches = routes.filter(({ url }) =>
+      /:(key|prefix|user)$/.test(url) ? keyed!.startsWith(url.slice(0, url.indexOf(':'))) : plain === url,
     )
     if (matches.length === 0)
       throw new RequestError('CASKADE_NO_ROUTE', 'there is no such path: /openapi.json lists all paths')
-    const allowed = [...new Set(matches.flatMap(({ methods }) => methods))].sort().join(', ')
+    const allowed = [...new Set(matches.flatMap(({ method }) => method))].sort().join(', ')
     reply.header('allow', allowed)
     throw new RequestError('CASKADE_METHOD_NOT_ALLOWED', `this path takes ${allowed}, not ${request.method}`)
   }
@@ -201,7 +199,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     reply.send(responseRules.renderError(error, request.raw, routeOf(request), reply)),
   )
 
-  const documented = [
+  const plugins = [
     recordRoutes(options),
     batchRoutes(options),
     listRoute(options),
@@ -219,18 +217,10 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     upgradeRoutes(options.members.upgrade),
     scrubRoutes(options.scrub),
     compactionRoutes(options.compaction, options.diskUsage),
+    pageRoutes(options),
+    openApiRoute(routes, options.version, options.users),
   ]
-  for (const plugin of documented) await app.register(plugin)
-  await app.register(pageRoutes(options))
-  let document: { needsLogin: boolean; text: string } | undefined
-  app.get('/openapi.json', async (_request, reply) => {
-    // Load the OpenAPI module on first use, so that the node starts faster.
-    const { openApi } = await loadOpenApi()
-    const needsLogin = options.users.needsLogin || options.users.hasOthers
-    if (document?.needsLogin !== needsLogin)
-      document = { needsLogin, text: await openApi(documented, options.version, needsLogin) }
-    return reply.type(jsonType).send(document.text)
-  })
+  for (const plugin of plugins) await app.register(plugin)
   await app.ready()
 
   const direct = new DirectRoute(options, checks, logins, bodies, responseRules)

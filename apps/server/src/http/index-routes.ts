@@ -6,69 +6,102 @@ import { parseIndexValue } from '../keyspace/index-values.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
 import { preferredType } from './accept.js'
-import { jsonBody, readJsonBody } from './json-body.js'
+import { readJsonBody } from './json-body.js'
 import { jsonType, ndjsonType } from './kv-context.js'
-import { ListResponse, listLimitDefault, listLimitMax, NoQuery, responseSchemas } from './kv-schema.js'
+import {
+  ErrorDetail,
+  Key,
+  ListResponse,
+  listLimitDefault,
+  NoQuery,
+  optionalFlag,
+  optionalText,
+  pageLimit,
+  RecordLine,
+} from './kv-schema.js'
 import { keyJson, pageJson, pageLines } from './record-json.js'
+import { jsonBody, jsonResult, SuccessResult } from './route-schema.js'
 
 const path = '/api/v1/indexes/:name'
-const params = Type.Object({ name: Type.String({ description: 'Up to 64 letters, digits, "_", "-" and ".".' }) })
-const text = (description: string) => Type.Optional(Type.String({ description }))
+const params = Type.Object({
+  name: Type.String({ description: 'The name of the index: up to 64 letters, digits, `_`, `-` and `.`.' }),
+})
 const count = (description: string) => Type.Integer({ description })
 
-const Definition = Type.Object({
-  prefix: text('Only records whose keys begin with this. Default: all.'),
-  paths: Type.Array(Type.String(), { description: 'One to four, such as "customer.id".' }),
-})
+const Definition = Type.Object(
+  {
+    prefix: optionalText('Indexes only the records whose keys start with this prefix. Default: all records.'),
+    paths: Type.Array(Type.String(), { description: 'One to four paths of JSON fields, such as `customer.id`.' }),
+  },
+  { additionalProperties: false, title: 'IndexDefinition' },
+)
 
-const Status = Type.Object({
-  name: Type.String(),
-  prefix: Type.String(),
-  paths: Type.Array(Type.String()),
-  isReady: Type.Boolean({ description: 'Until then, queries fail.' }),
-  scanned: Type.Optional(count('While it is not ready: about so many records have been indexed.')),
-  problem: Type.Optional(
-    Type.Object({ code: Type.String(), message: Type.String() }, { description: 'Why it is not being built now.' }),
-  ),
-  skipped: Type.Object({
-    longArrays: count('Records of whose array only the first 1000 different elements have entries.'),
-    twoArrays: count('Records without entries, because they have arrays at two paths.'),
-    longKeys: count('Records without entries, because their keys have more than 4096 bytes.'),
-    unmatched: Type.Optional(count('Only with "hint": the records that it is about. At most 100 are looked at.')),
-  }),
-  hint: text('Why it has no entries, although there are records under its prefix.'),
-})
+const Status = Type.Object(
+  {
+    name: Type.String(),
+    prefix: Type.String({ description: 'The key prefix of the indexed records.' }),
+    paths: Definition.properties.paths,
+    isReady: Type.Boolean({ description: 'Whether the index is fully built. Until then, queries fail.' }),
+    scanned: Type.Optional(count('The approximate number of records indexed so far. Present only during the build.')),
+    problem: Type.Optional(ErrorDetail),
+    skipped: Type.Object(
+      {
+        longArrays: count(
+          'Records with an array that is only partly indexed, because it has over 1,000 distinct elements or 256 KiB of entries.',
+        ),
+        twoArrays: count('Records that are not indexed, because they have arrays at two paths.'),
+        longKeys: count('Records that are not indexed, because their keys exceed 4,096 bytes.'),
+        unmatched: Type.Optional(count('Records that were sampled for `hint`, at most 100. None has an index entry.')),
+      },
+      { title: 'SkippedRecords', description: 'The numbers of records that lack index entries.' },
+    ),
+    hint: optionalText('Why the index is empty, although there are records with its prefix.'),
+  },
+  { title: 'IndexStatus', description: 'An index. `problem` is the error that currently blocks its build, if any.' },
+)
+const IndexList = Type.Object({ indexes: Type.Array(Status) }, { title: 'IndexList' })
 
-const bound = (relation: string) => text(`As JSON: the value at the path after those of "eq" is ${relation} this.`)
+const bound = (relation: string) =>
+  optionalText(`A JSON value. The field at the first path that \`eq\` does not cover must ${relation} it.`)
 const RecordsQuery = Type.Object({
-  eq: text('As JSON: the value at the first path, or an array of those at the first paths.'),
-  gt: bound('greater than'),
-  gte: bound('at least'),
-  lt: bound('less than'),
-  lte: bound('at most'),
-  startsWith: bound('a string that begins with'),
-  reverse: Type.Optional(Type.Boolean({ description: 'From the last value to the first.' })),
-  limit: Type.Optional(
-    Type.Integer({ minimum: 1, maximum: listLimitMax, description: `Records in a page, default ${listLimitDefault}.` }),
+  eq: optionalText(
+    'A JSON value that the field at the first path must equal, or a JSON array of values for the leading paths.',
   ),
-  cursor: text('From the previous page of the same query.'),
-  explain: Type.Optional(
-    Type.Boolean({ description: 'Look for a "hint", which takes some more queries. Not for NDJSON.' }),
+  gt: bound('be greater than'),
+  gte: bound('be greater than or equal to'),
+  lt: bound('be less than'),
+  lte: bound('be less than or equal to'),
+  startsWith: bound('be a string that starts with'),
+  reverse: optionalFlag('If true, the records are in descending order. Default: false.'),
+  limit: pageLimit,
+  cursor: optionalText('The `cursor` of the previous page of the same query.'),
+  explain: optionalFlag(
+    'If true, a JSON response may include a `hint`, which takes additional queries. Default: false.',
   ),
 })
-const RecordsResponse = Type.Object({
-  ...ListResponse.properties,
-  hint: text('With "explain": the index is empty, or has values of another type than the query.'),
-})
+const RecordsResponse = Type.Object(
+  {
+    ...ListResponse.properties,
+    hint: optionalText(
+      'With `explain`: a note that the index is empty, or has values of a different type than the query.',
+    ),
+  },
+  { title: 'IndexPage' },
+)
 
-const Keys = (description: string) => Type.Array(Type.Unknown(), { description })
-const CheckResponse = Type.Object({
-  records: count('Looked at in this step.'),
-  entries: count('Looked at in this step.'),
-  missing: Keys('Keys of records that lack an entry.'),
-  extra: Keys('Keys of records that have an entry which their value does not give.'),
-  cursor: text('Pass it for the next step. Absent after the last one.'),
-})
+const CheckResponse = Type.Object(
+  {
+    records: count('The number of records that this step has checked.'),
+    entries: count('The number of index entries that this step has checked.'),
+    missing: Type.Array(Key, { description: 'The keys of records that lack an index entry.' }),
+    extra: Type.Array(Key, { description: 'The keys of records with an index entry that does not match their value.' }),
+    cursor: optionalText('The `cursor` for the next step. Absent after the last step.'),
+  },
+  { title: 'IndexCheck' },
+)
+
+const notFound = 'The index does not exist.'
+const notReady = 'The index is still being built.'
 
 function queryOf({
   reverse,
@@ -99,9 +132,11 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       '/api/v1/indexes',
       {
         schema: {
+          operationId: 'listIndexes',
+          tag: 'Indexes',
           summary: 'List the indexes',
           querystring: NoQuery,
-          response: responseSchemas(Type.Object({ indexes: Type.Array(Status) }), [409, 503]),
+          responses: { 200: jsonResult('All indexes.', IndexList), 409: 'The store does not support indexes.' },
         },
       },
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ indexes: await indexes.list() })),
@@ -111,10 +146,12 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
-          summary: 'The definition and the progress of an index',
+          operationId: 'getIndex',
+          tag: 'Indexes',
+          summary: 'Get the definition and build progress of an index',
           params,
           querystring: NoQuery,
-          response: responseSchemas(Status, [404, 503]),
+          responses: { 200: jsonResult('The index.', Status), 404: notFound },
         },
       },
       async (request, reply) => reply.type(jsonType).send(await statusJson(nameOf(request))),
@@ -124,13 +161,18 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
+          operationId: 'createIndex',
+          tag: 'Indexes',
           summary: 'Create an index',
           description:
-            'Existing records are indexed in the background, until "isReady". The same definition again does nothing.',
+            'Existing records are indexed in the background, until `isReady` is true. Repeating the request has no effect.',
           params,
           querystring: NoQuery,
-          body: jsonBody(Definition),
-          response: responseSchemas(Status, [400, 409, 415, 503]),
+          requestBody: jsonBody(Definition),
+          responses: {
+            200: jsonResult('The index, which may not be ready yet.', Status),
+            409: 'The index exists with a different definition, or the store does not support indexes.',
+          },
         },
       },
       async (request, reply) => {
@@ -143,10 +185,12 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
+          operationId: 'dropIndex',
+          tag: 'Indexes',
           summary: 'Drop an index',
           params,
           querystring: NoQuery,
-          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 503]),
+          responses: { 200: jsonResult('The index was dropped.', SuccessResult), 404: notFound },
         },
       },
       async (request, reply) => {
@@ -159,13 +203,22 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       `${path}/records`,
       {
         schema: {
-          summary: 'Find records by their values',
+          operationId: 'queryIndex',
+          tag: 'Indexes',
+          summary: 'Find records by their indexed fields',
           description:
-            'In the order of the values. A page may be short although others follow. With "Accept: application/x-ndjson" it has ' +
-            'one record per line, and the cursor is in the header caskade-cursor.',
+            'Returns the records in the order of their indexed fields. A page may have fewer than `limit` records even if more follow.',
           params,
           querystring: RecordsQuery,
-          response: responseSchemas(RecordsResponse, [400, 404, 406, 409, 503]),
+          responses: {
+            200: {
+              description: 'A page of records. As NDJSON, it has one record per line, and its cursor is in a header.',
+              headers: ['caskade-cursor'],
+              content: { 'application/json': RecordsResponse, 'application/x-ndjson': RecordLine },
+            },
+            404: notFound,
+            409: notReady,
+          },
         },
       },
       async (request, reply) => {
@@ -186,11 +239,14 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
       `${path}/check`,
       {
         schema: {
-          summary: 'Compare an index with the records, step by step',
-          description: 'It changes nothing, and writes may go on meanwhile.',
+          operationId: 'checkIndex',
+          tag: 'Indexes',
+          summary: 'Verify part of an index against the records',
+          description:
+            'The check changes nothing, and does not block writes. Repeat it with each `cursor` to verify the whole index.',
           params,
-          querystring: Type.Object({ cursor: text('From the previous step.') }),
-          response: responseSchemas(CheckResponse, [400, 404, 409, 503]),
+          querystring: Type.Object({ cursor: optionalText('The `cursor` of the previous step.') }),
+          responses: { 200: jsonResult('The result of this step.', CheckResponse), 404: notFound, 409: notReady },
         },
       },
       async (request, reply) => {

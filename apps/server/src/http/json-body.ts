@@ -13,9 +13,6 @@ interface Schema extends Property {
 const bodyBytesMax = 64 << 10
 const itemsMax = 100
 
-/** Wraps a schema for use as the JSON `body` of a route's schema. */
-export const jsonBody = (schema: TSchema) => ({ content: { 'application/json': { schema } } })
-
 /** Returns the body's bytes. Throws unless the body has one of the given media types. */
 export function bodyOf(body: unknown, media: string, types: readonly string[]): Buffer {
   if (Buffer.isBuffer(body) && types.some((type) => media.startsWith(type))) return body

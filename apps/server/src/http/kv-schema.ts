@@ -1,11 +1,10 @@
 import { keyBytesMax } from '@caskade/engine'
-import type { TSchema } from 'typebox'
 import { transactionKeysMax } from '../routing/partitions.js'
 import { Type } from '../schema-type.js'
 
 /**
  * Schemas for the OpenAPI document and for query validation. Bodies are validated by `write-decoder.ts` instead, which
- * preserves JSON values byte for byte.
+ * preserves JSON values byte for byte. A `title` is the name of a type in generated clients.
  */
 
 /** Maximum number of keys in a `batch` request. */
@@ -16,64 +15,90 @@ export const tokenBytesMax = 128
 /** Maximum number of records in one page of `GET /api/v1/kv` or of an index query. */
 export const listLimitMax = 1000
 export const listLimitDefault = 100
+
+const closed = { additionalProperties: false }
+export const optionalText = (description: string) => Type.Optional(Type.String({ description }))
+export const optionalFlag = (description: string) => Type.Optional(Type.Boolean({ description }))
+
 export const Key = Type.Union(
   [
     Type.String({ minLength: 1 }),
-    Type.Object({ base64: Type.String({ description: 'The bytes of the key' }) }, { additionalProperties: false }),
+    Type.Object(
+      { base64: Type.String({ description: 'The bytes of the key, in base64.' }) },
+      { ...closed, title: 'BinaryKey' },
+    ),
   ],
-  { description: `A key of 1 to ${keyBytesMax} bytes: a string, or {"base64": "…"} for bytes that are not UTF-8.` },
+  {
+    title: 'Key',
+    description: `A key of 1 to ${keyBytesMax} bytes: a string, or an object for bytes that are not UTF-8.`,
+  },
 )
 
 const Value = Type.Unknown({
   description:
-    'Any JSON value. A string is stored as UTF-8, any other value as its JSON text, byte for byte. With ' +
-    '"encoding": "base64" it is bytes in base64.',
+    'Any JSON value. A string is stored as UTF-8, and any other value as its exact JSON text. With `encoding`, it is a string in base64.',
 })
 
-const Encoding = Type.Union([Type.Literal('base64'), Type.Literal('base64-text')], {
-  description: 'The value is in base64: bytes, or the UTF-8 of a string.',
-})
-const warning = Type.Optional(Type.String({ description: 'The write was done, but an expiry in it is long past.' }))
+const encoding = Type.Optional(
+  Type.Union([Type.Literal('base64'), Type.Literal('base64-text')], {
+    title: 'ValueEncoding',
+    description: 'Marks a `value` in base64. It decodes to bytes (`base64`) or to a UTF-8 string (`base64-text`).',
+  }),
+)
+export const CollectionType = Type.Union(
+  [Type.Literal('hash'), Type.Literal('list'), Type.Literal('set'), Type.Literal('zset'), Type.Literal('stream')],
+  { title: 'CollectionType', description: 'The Redis type of a collection. A record that has it has no `value`.' },
+)
+const warning = optionalText('Present if the write succeeded, but its `expiresAt` was probably given in seconds.')
 const Version = Type.Integer({
   minimum: 0,
-  description:
-    'Number of the write that made the record. Newer writes have greater numbers, except in multi-master buckets.',
+  description: 'The version of the record. It grows with every write, except in multi-master buckets.',
 })
-const ExpiresAt = Type.Integer({ minimum: 0, description: 'When the record expires, in milliseconds since the epoch.' })
+const timestamp = Type.Optional(
+  Type.Integer({ description: 'The time of the last write, in Unix milliseconds. Absent if none was stored.' }),
+)
+const expiresAt = Type.Optional(
+  Type.Integer({ minimum: 0, description: 'When the record expires, in Unix milliseconds.' }),
+)
 
 const Condition = Type.Union(
   [
-    Type.Literal('ifExists'),
-    Type.Literal('ifNotExists'),
+    Type.Union([Type.Literal('ifExists'), Type.Literal('ifNotExists')], { title: 'ExistenceCondition' }),
     Type.Object(
-      { ifVersion: Type.Integer({ minimum: 0, description: '0: there must be no such record' }) },
-      { additionalProperties: false },
+      {
+        ifVersion: Type.Integer({
+          minimum: 0,
+          description: 'The version that the record must have, or 0 if it must not exist.',
+        }),
+      },
+      { ...closed, title: 'VersionCondition' },
     ),
   ],
   {
+    title: 'Condition',
     description:
-      'Checked atomically with the operation. In a multi-master bucket, it needs the leader and a majority of the ' +
-      'owners, and a concurrent write without a condition is an ordinary conflict.',
+      'A condition that is checked atomically with the operation. In a multi-master bucket, it needs the leader and a ' +
+      'majority of the replicas, and does not exclude a concurrent unconditional write.',
   },
 )
+const condition = Type.Optional(Condition)
 
-const context = Type.Optional(
-  Type.String({
-    description: 'In a multi-master bucket: stands for the values of an answer. A write with it replaces them.',
-  }),
+const context = optionalText(
+  'The causal context of a multi-master key. A write that includes the context of a response replaces the values of that response.',
 )
 
 const putMembers = {
   value: Value,
-  encoding: Type.Optional(Encoding),
-  condition: Type.Optional(Condition),
-  ttlSeconds: Type.Optional(Type.Number({ exclusiveMinimum: 0, description: 'Seconds from now, to the millisecond.' })),
-  expiresAt: Type.Optional(ExpiresAt),
+  encoding,
+  condition,
+  ttlSeconds: Type.Optional(
+    Type.Number({ exclusiveMinimum: 0, description: 'The time to live in seconds, with millisecond precision.' }),
+  ),
+  expiresAt,
 }
 
-export const PutBody = Type.Object({ ...putMembers, context }, { additionalProperties: false })
-export const DeleteBody = Type.Object({ condition: Type.Optional(Condition), context }, { additionalProperties: false })
-const Sibling = Type.Object(putMembers, { additionalProperties: false })
+export const PutBody = Type.Object({ ...putMembers, context }, { ...closed, title: 'PutRequest' })
+export const DeleteBody = Type.Object({ condition, context }, { ...closed, title: 'DeleteRequest' })
 
 const PutOperation = Type.Object(
   {
@@ -82,174 +107,183 @@ const PutOperation = Type.Object(
     ...putMembers,
     context,
     siblings: Type.Optional(
-      Type.Array(Sibling, { description: 'As an export has them. They are written instead of value.' }),
+      Type.Array(Type.Object(putMembers, { ...closed, title: 'SiblingInput' }), {
+        description:
+          'The concurrent values of a multi-master key, as in an export. They are written instead of `value`.',
+      }),
     ),
   },
-  { additionalProperties: false },
+  { ...closed, title: 'PutOperation' },
 )
 const DeleteOperation = Type.Object(
-  { type: Type.Literal('delete'), key: Key, condition: Type.Optional(Condition), context },
-  { additionalProperties: false },
+  { type: Type.Literal('delete'), key: Key, condition, context },
+  { ...closed, title: 'DeleteOperation' },
 )
-export const Operation = Type.Union([PutOperation, DeleteOperation])
+export const Operation = Type.Union([PutOperation, DeleteOperation], { title: 'WriteOperation' })
 export const WriteBody = Type.Object(
   { operations: Type.Array(Operation, { maxItems: batchOperationsMax }) },
-  { additionalProperties: false },
+  { ...closed, title: 'BatchWriteRequest' },
 )
 const GetOperation = Type.Object(
-  { type: Type.Literal('get'), key: Key, condition: Type.Optional(Condition) },
-  { additionalProperties: false },
+  { type: Type.Literal('get'), key: Key, condition },
+  { ...closed, title: 'GetOperation' },
 )
 const CheckOperation = Type.Object(
   { type: Type.Literal('check'), key: Key, condition: Condition },
-  { additionalProperties: false },
+  { ...closed, title: 'CheckOperation' },
 )
-export const TransactionOperation = Type.Union([PutOperation, DeleteOperation, GetOperation, CheckOperation])
+export const TransactionOperation = Type.Union([PutOperation, DeleteOperation, GetOperation, CheckOperation], {
+  title: 'TransactionOperation',
+})
 export const TransactionBody = Type.Object(
   {
     operations: Type.Array(TransactionOperation, {
       maxItems: transactionKeysMax,
-      description: 'Each has another key.',
+      description: 'Each operation must use a different key.',
     }),
     token: Type.Optional(
       Type.String({
         minLength: 1,
         maxLength: tokenBytesMax,
         description:
-          'If the same request comes again within 10 minutes after it has written something, it gets the same answer, and ' +
-          'writes nothing.',
+          'An idempotency token. If the transaction wrote anything, a retry with the same token within 10 minutes only ' +
+          'returns the stored response.',
       }),
     ),
   },
-  { additionalProperties: false },
+  { ...closed, title: 'TransactionRequest' },
 )
 export const BatchBody = Type.Object(
   { keys: Type.Array(Key, { maxItems: batchKeysMax }) },
-  { additionalProperties: false },
+  { ...closed, title: 'BatchGetRequest' },
 )
 
 const multiMasterMembers = {
   context,
   siblings: Type.Optional(
-    Type.Array(
-      Type.Object({
-        value: Value,
-        encoding: Type.Optional(Encoding),
-        timestamp: Type.Integer(),
-        expiresAt: Type.Optional(ExpiresAt),
-      }),
-      { description: 'If there were concurrent writes: all values of the key, the latest first.' },
-    ),
+    Type.Array(Type.Object({ value: Value, encoding, timestamp, expiresAt }, { title: 'Sibling' }), {
+      description: 'All values of a multi-master key after concurrent writes, the latest first.',
+    }),
   ),
 }
+/** The members that a record has in reads and in the change stream, besides its key and version. */
+export const valueMembers = { value: Type.Optional(Value), encoding, timestamp, expiresAt, ...multiMasterMembers }
 const recordMembers = {
   key: Key,
-  value: Type.Optional(Value),
-  encoding: Type.Optional(Encoding),
-  type: Type.Optional(
-    Type.String({ description: 'Only of a collection, in place of the value: hash, list, set, zset or stream.' }),
-  ),
-  size: Type.Optional(Type.Integer({ description: 'How many members a collection has.' })),
-  members: Type.Optional(
-    Type.Array(Type.Unknown(), { description: 'Of a collection that is read by itself, if they have up to 1 MiB.' }),
-  ),
+  ...valueMembers,
   version: Version,
-  timestamp: Type.Optional(
-    Type.Integer({
-      description:
-        'When the record was last written, in milliseconds since the epoch. Absent if a program that ' +
-        'embeds the engine wrote it without a time.',
-    }),
-  ),
-  expiresAt: Type.Optional(ExpiresAt),
-  ...multiMasterMembers,
+  type: Type.Optional(CollectionType),
+  size: Type.Optional(Type.Integer({ description: 'The number of members of a collection.' })),
 }
-export const RecordResponse = Type.Object(recordMembers)
-const Items = Type.Array(
-  Type.Union([
-    Type.Object({ found: Type.Literal(true), ...recordMembers }),
-    Type.Object({ found: Type.Literal(false), key: Key }),
-  ]),
-  { description: 'One per key that was to be read, in the order of the request.' },
+export const RecordResponse = Type.Object(
+  {
+    ...recordMembers,
+    members: Type.Optional(
+      Type.Array(Type.Unknown(), {
+        description: 'The members of a collection, as in an export. Only in a single-key read, if they fit in 1 MiB.',
+      }),
+    ),
+  },
+  { title: 'KeyValueRecord' },
 )
-export const BatchReadResponse = Type.Object({ items: Items })
-export const ListResponse = Type.Object({
-  items: Type.Array(Type.Object(recordMembers), {
-    description: 'In bytewise order of the keys, except within a multi-master bucket.',
-  }),
-  cursor: Type.Optional(Type.String({ description: 'Pass it to get the next page. Absent on the last page.' })),
-})
-export const PutResponse = Type.Object({
-  success: Type.Literal(true),
-  version: Version,
-  warning,
-  timestamp: recordMembers.timestamp,
-  ...multiMasterMembers,
-})
-const LastVersion = Type.Optional(
+export const RecordLine = Type.Object(
+  {
+    key: Key,
+    value: valueMembers.value,
+    encoding,
+    expiresAt,
+    type: recordMembers.type,
+    siblings: valueMembers.siblings,
+  },
+  { title: 'RecordLine', description: 'One line of an NDJSON response: a record in the export format.' },
+)
+const Items = Type.Array(
+  Type.Object(
+    {
+      found: Type.Boolean({ description: 'Whether the key exists. If not, the item has only `found` and `key`.' }),
+      ...recordMembers,
+      version: Type.Optional(Version),
+    },
+    { title: 'ReadItem' },
+  ),
+  { description: 'One item for each key that was read, in the order of the request.' },
+)
+export const BatchReadResponse = Type.Object({ items: Items }, { title: 'BatchGetResult' })
+export const nextCursor = optionalText('The `cursor` for the next page. Absent on the last page.')
+export const ListResponse = Type.Object(
+  { items: Type.Array(RecordResponse), cursor: nextCursor },
+  { title: 'RecordPage' },
+)
+const success = Type.Literal(true)
+export const PutResponse = Type.Object(
+  { success, version: Version, warning, timestamp, ...multiMasterMembers },
+  { title: 'PutResult' },
+)
+const lastVersion = Type.Optional(
   Type.Integer({
     minimum: 0,
-    description: 'Of the last write. Absent if the keys, or the token, are in several partitions of a cluster.',
+    description:
+      'The version of the last write. Absent if the keys and the token span several partitions of a cluster.',
   }),
 )
-export const BatchWriteResponse = Type.Object({
-  success: Type.Literal(true),
-  count: Type.Integer(),
-  version: LastVersion,
-  warning,
-})
-export const TransactionResponse = Type.Object({
-  success: Type.Literal(true),
-  items: Items,
-  version: LastVersion,
-  warning,
-})
-export const DeleteResponse = Type.Object({
-  success: Type.Literal(true),
-  version: Type.Optional(Version),
-  timestamp: recordMembers.timestamp,
-  ...multiMasterMembers,
-})
-export const ErrorBody = Type.Object({
-  error: Type.Object({ code: Type.String({ description: 'Stable, CASKADE_…' }), message: Type.String() }),
-  version: Type.Optional(
-    Type.Integer({ description: 'With status 412: the present version of the record, or 0 if there is none.' }),
-  ),
-  failed: Type.Optional(
-    Type.Array(Type.Object({ operation: Type.Integer(), version: Type.Integer() }), {
-      description:
-        'With status 412 for a list of operations: those whose conditions do not hold, by index, and the present versions ' +
-        'of their records.',
-    }),
-  ),
-})
+export const BatchWriteResponse = Type.Object(
+  { success, count: Type.Integer({ description: 'The number of operations.' }), version: lastVersion, warning },
+  { title: 'BatchWriteResult' },
+)
+export const TransactionResponse = Type.Object(
+  { success, items: Items, version: lastVersion, warning },
+  { title: 'TransactionResult' },
+)
+export const DeleteResponse = Type.Object(
+  { success, version: Type.Optional(Version), timestamp, ...multiMasterMembers },
+  { title: 'DeleteResult', description: 'For a strong key, it has only `success`.' },
+)
+export const ErrorDetail = Type.Object(
+  {
+    code: Type.String({ description: 'A stable code for programs, such as `CASKADE_NOT_FOUND`.' }),
+    message: Type.String({ description: 'An explanation for people. It can change between releases.' }),
+  },
+  { title: 'ErrorDetail' },
+)
+const currentVersion = 'current version of the record, or 0 if it does not exist.'
+export const ErrorBody = Type.Object(
+  {
+    error: ErrorDetail,
+    version: Type.Optional(Type.Integer({ description: `With status 412 for a single key: the ${currentVersion}` })),
+    failed: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            operation: Type.Integer({ description: 'The index of the operation in the request, from 0.' }),
+            version: Type.Integer({ description: `The ${currentVersion}` }),
+          },
+          { title: 'FailedCondition' },
+        ),
+        { description: 'With status 412 for a batch or transaction: the operations whose conditions failed.' },
+      ),
+    ),
+  },
+  { title: 'ErrorResponse' },
+)
 
 export const KeyParams = Type.Object({
-  key: Type.String({ description: 'The bytes of the key, percent-encoded. "/" need not be encoded.' }),
+  key: Type.String({ description: 'The key. In the URL its bytes are percent-encoded, which is optional for `/`.' }),
 })
-const sessionHeader = {
-  'caskade-session': Type.Optional(
-    Type.String({ description: 'From an earlier answer of the cluster. Answers have it with what they have shown.' }),
-  ),
-}
-export const SessionHeader = Type.Object(sessionHeader)
-const deadlineHeader = {
-  'caskade-deadline': Type.Optional(
-    Type.Integer({ description: 'In milliseconds since the epoch. A request that arrives later changes nothing.' }),
-  ),
-}
-export const WriteHeaders = Type.Object({ ...sessionHeader, ...deadlineHeader })
+export const SessionHeader = Type.Object({
+  'caskade-session': optionalText('The `caskade-session` header of the latest response, for `consistency=session`.'),
+})
 export const ConditionHeaders = Type.Object({
-  ...sessionHeader,
-  'caskade-context': Type.Optional(
-    Type.String({
-      description: 'The context of an earlier answer. For a session read: several, with commas between them.',
-    }),
+  ...SessionHeader.properties,
+  'caskade-context': optionalText(
+    'The causal context of a multi-master key, from an earlier response. A `session` read accepts several, separated by commas.',
   ),
-  'if-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
-  'if-none-match': Type.Optional(Type.String({ description: '"*", or versions as entity tags: "17"' })),
+  'If-Match': optionalText(
+    'Requires one of these versions, as entity tags such as `"17"`. `*` requires that the key exists.',
+  ),
+  'If-None-Match': optionalText(
+    'Requires a version other than these entity tags, such as `"17"`. `*` requires that the key does not exist.',
+  ),
 })
-export const RecordWriteHeaders = Type.Object({ ...ConditionHeaders.properties, ...deadlineHeader })
 const consistency = Type.Optional(
   Type.Union(
     [
@@ -261,103 +295,82 @@ const consistency = Type.Optional(
       Type.Literal('all'),
     ],
     {
+      title: 'Consistency',
       description:
-        'A read in a strong bucket: strong (default) sees every write that was answered before; session all that the client ' +
-        'has seen, by its caskade-session; eventual may miss the latest writes. In a multi-master bucket: one, quorum ' +
-        '(default) or all of the owners take part; with eventual a write goes on wherever an owner is; a session read ' +
-        'finds all that its caskade-context has seen.',
+        'The consistency level. For strong keys, a `strong` read (the default) sees every acknowledged write, a ' +
+        '`session` read sees all that its `caskade-session` covers, and an `eventual` read may be stale. For multi-master ' +
+        'keys, `one`, `quorum` (the default) or `all` replicas must respond, an `eventual` write uses a sloppy quorum, and ' +
+        'a `session` read sees all that its `caskade-context` covers.',
     },
   ),
 )
-const replicaCount = Type.Optional(
-  Type.Integer({
-    minimum: 1,
-    description:
-      'So many replicas must answer. A strong key accepts an r up to its number of replicas, and is then read ' +
-      'linearizably. It accepts a w up to a majority of them.',
-  }),
+const quorumSize = (description: string) => Type.Optional(Type.Integer({ minimum: 1, description }))
+const r = quorumSize(
+  'The read quorum: the number of replicas that must respond. A strong key accepts up to its number of replicas, and is then read linearizably.',
 )
-export const ReadQuery = Type.Object({ consistency, r: replicaCount }, { additionalProperties: false })
+const w = quorumSize(
+  'The write quorum: the number of replicas that must acknowledge. A strong key accepts up to a majority of its replicas.',
+)
+export const ReadQuery = Type.Object({ consistency, r }, closed)
 export const BatchReadQuery = Type.Object(
   {
     ...ReadQuery.properties,
-    atomic: Type.Optional(
-      Type.Boolean({
-        description:
-          'false: in a cluster, each partition is read on its own, without a transaction. This is faster, but may show a part of a concurrent transaction. Default true.',
-      }),
+    atomic: optionalFlag(
+      'If false, a cluster reads each partition independently. This is faster, but may see only part of a concurrent transaction. Default: true.',
     ),
   },
-  { additionalProperties: false },
+  closed,
 )
-export const DeleteQuery = Type.Object({ consistency, w: replicaCount }, { additionalProperties: false })
+export const DeleteQuery = Type.Object({ consistency, w }, closed)
 export const PutQuery = Type.Object(
   {
     ...DeleteQuery.properties,
     ttlSeconds: Type.Optional(
-      Type.Number({ exclusiveMinimum: 0, description: 'Seconds from now. For a body of application/octet-stream.' }),
+      Type.Number({
+        exclusiveMinimum: 0,
+        description: 'The time to live in seconds, unless a JSON body has an expiry.',
+      }),
     ),
   },
-  { additionalProperties: false },
+  closed,
+)
+export const pageLimit = Type.Optional(
+  Type.Integer({
+    minimum: 1,
+    maximum: listLimitMax,
+    description: `The maximum number of records in the page. Default: ${listLimitDefault}.`,
+  }),
 )
 export const ListQuery = Type.Object(
   {
-    prefix: Type.Optional(Type.String({ description: 'Only keys that start with these bytes, percent-encoded.' })),
-    limit: Type.Optional(
-      Type.Integer({
-        minimum: 1,
-        maximum: listLimitMax,
-        description: `Records in a page, default ${listLimitDefault}.`,
-      }),
+    prefix: optionalText('Lists only the keys that start with these bytes.'),
+    limit: pageLimit,
+    cursor: optionalText('The `cursor` of the previous page.'),
+    slots: optionalText(
+      'A range `FIRST-LAST` within 0 to 16383, for listing a multi-master bucket in parallel. It selects the partitions ' +
+        'whose first slot is in the range. `prefix` must be in that bucket, and may be omitted for the default bucket.',
     ),
-    cursor: Type.Optional(Type.String({ description: 'From the previous page.' })),
-    slots: Type.Optional(
-      Type.String({
-        description:
-          'FIRST-LAST, from 0 to 16383: only the partitions whose first slot is in this range, to list a multi-master bucket in ' +
-          'parallel. "prefix" must lie in that bucket, and may be omitted for the default bucket.',
-      }),
+    nested: optionalFlag(
+      'If false, a listing with `slots` omits the keys of nested buckets and of other databases. Default: true.',
     ),
-    nested: Type.Optional(
-      Type.Boolean({
-        description:
-          'With "slots", false: only the keys of that bucket, without those of nested buckets and other databases. Default true.',
-      }),
-    ),
-    values: Type.Optional(Type.Boolean({ description: 'false: keys without values. Default true.' })),
-    databases: Type.Optional(
-      Type.Boolean({
-        description: 'true: also the keys of Redis databases 1 to 15, with their prefixes. Default false.',
-      }),
+    values: optionalFlag('If false, values are omitted. Default: true.'),
+    databases: optionalFlag(
+      'If true, the keys of Redis databases 1 to 15 are included, with their prefixes. Default: false.',
     ),
   },
-  { additionalProperties: false },
+  closed,
 )
 export const WriteQuery = Type.Object(
   {
     ...DeleteQuery.properties,
-    atomic: Type.Optional(
-      Type.Boolean({
-        description:
-          'false: in a cluster, each partition, and each multi-master key with a condition, does all its operations or none. This is faster, and needed for multi-master buckets. Default true.',
-      }),
+    atomic: optionalFlag(
+      'If false, a cluster commits each partition, and each multi-master key with a condition, independently. This is ' +
+        'faster, and multi-master buckets require it. Default: true.',
     ),
-    replace: Type.Optional(
-      Type.Boolean({
-        description:
-          'true: in a bucket with the rule siblings, a put without a context replaces the values of its key. Default false.',
-      }),
+    replace: optionalFlag(
+      'If true, a put without a context replaces the siblings of its key instead of adding one. Default: false.',
     ),
   },
-  { additionalProperties: false },
+  closed,
 )
-export const NoQuery = Type.Object({}, { additionalProperties: false })
-
-/** Builds a route's response schemas: `ok` for status 200, and the error body for each of `statuses`. */
-export function responseSchemas(
-  ok: TSchema,
-  statuses: readonly number[],
-  more: Record<number, TSchema> = {},
-): Record<number, TSchema> {
-  return { 200: ok, ...more, ...Object.fromEntries([...statuses, 500, 'default'].map((status) => [status, ErrorBody])) }
-}
+export const NoQuery = Type.Object({}, closed)

@@ -8,7 +8,7 @@ import { pageBytesMax } from '../routing/response-limits.js'
 import type { Router } from '../routing/router.js'
 import { preferredType } from './accept.js'
 import { jsonType, type KvContext, ndjsonType } from './kv-context.js'
-import { ListQuery, ListResponse, listLimitDefault, responseSchemas } from './kv-schema.js'
+import { ListQuery, ListResponse, listLimitDefault, RecordLine } from './kv-schema.js'
 import { cursorAfter, keyOfCursor } from './list-cursor.js'
 import { pageJson, pageLines } from './record-json.js'
 
@@ -55,13 +55,20 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
       '/api/v1/kv',
       {
         schema: {
-          summary: 'List records in key order',
+          operationId: 'listRecords',
+          tag: 'Records',
+          summary: 'List records',
           description:
-            `A page has up to "limit" records and about ${pageBytesMax} bytes. With "Accept: ` +
-            'application/x-ndjson" it has one record per line, as exports do, and the cursor is in the ' +
-            'header caskade-cursor. Writes between two pages are visible: a listing is not a snapshot.',
+            `Returns a page of up to \`limit\` records and about ${pageBytesMax / 2 ** 20} MiB, in bytewise key order except within a ` +
+            'multi-master bucket. A listing is not a snapshot: later pages reflect intervening writes.',
           querystring: ListQuery,
-          response: responseSchemas(ListResponse, [400, 406, 503]),
+          responses: {
+            200: {
+              description: 'A page of records. As NDJSON, it has one record per line, and its cursor is in a header.',
+              headers: ['caskade-cursor'],
+              content: { 'application/json': ListResponse, 'application/x-ndjson': RecordLine },
+            },
+          },
         },
       },
       async (request, reply) => {

@@ -12,8 +12,15 @@ import {
   ReplicationFactorResponse,
 } from '../admin/members/member-schema.js'
 import type { Members } from '../admin/members/members.js'
-import { jsonBody, readJsonBody } from './json-body.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { readJsonBody } from './json-body.js'
+import { NoQuery } from './kv-schema.js'
+import { jsonBody, jsonResult } from './route-schema.js'
+
+const description =
+  'Responds once the cluster has committed the change, and the partitions move afterwards. The request is idempotent. ' +
+  'With `dryRun`, it only returns the plan.'
+const planned = 'The plan of what moves.'
+const needsUpgrade = 'The request needs a finished upgrade of the cluster.'
 
 /** Registers the routes that `caskade node` and `caskade replicas` use. */
 export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
@@ -22,11 +29,13 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/changes',
       {
         schema: {
-          summary: 'Drain or remove nodes, or ask what a change of the nodes would move',
-          description: 'Answers when the cluster has agreed. The partitions move afterwards. It may be repeated.',
+          operationId: 'changeMembers',
+          tag: 'Cluster',
+          summary: 'Drain, refill or remove nodes',
+          description,
           querystring: NoQuery,
-          body: jsonBody(ChangeBody),
-          response: responseSchemas(PlanResponse, [400, 415, 503]),
+          requestBody: jsonBody(ChangeBody),
+          responses: { 200: jsonResult(planned, PlanResponse) },
         },
       },
       (request) => members.change(readJsonBody(request, ChangeBody)),
@@ -36,10 +45,12 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/maintenance',
       {
         schema: {
-          summary: 'For a time, make no new copies of the partitions of these nodes if they are dead',
+          operationId: 'setMaintenance',
+          tag: 'Cluster',
+          summary: 'Postpone re-replication while nodes are down for maintenance',
           querystring: NoQuery,
-          body: jsonBody(MaintenanceBody),
-          response: responseSchemas(MaintenanceResponse, [400, 409, 415, 503]),
+          requestBody: jsonBody(MaintenanceBody),
+          responses: { 200: jsonResult('When the maintenance ends.', MaintenanceResponse), 409: needsUpgrade },
         },
       },
       (request) => members.maintenance(readJsonBody(request, MaintenanceBody)),
@@ -47,7 +58,14 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
 
     app.get(
       '/api/v1/cluster/replicas',
-      { schema: { summary: 'The replication factor', response: responseSchemas(ReplicationFactorResponse, [503]) } },
+      {
+        schema: {
+          operationId: 'getReplicationFactor',
+          tag: 'Cluster',
+          summary: 'Get the replication factor',
+          responses: { 200: jsonResult('The replication factor.', ReplicationFactorResponse) },
+        },
+      },
       () => members.replicas(),
     )
 
@@ -55,11 +73,13 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/replicas',
       {
         schema: {
-          summary: 'Change the replication factor, or ask what that would move',
-          description: 'Answers when the cluster has agreed. The partitions move afterwards. It may be repeated.',
+          operationId: 'setReplicationFactor',
+          tag: 'Cluster',
+          summary: 'Change the replication factor',
+          description,
           querystring: NoQuery,
-          body: jsonBody(ReplicasBody),
-          response: responseSchemas(ReplicasPlanResponse, [400, 409, 415, 503]),
+          requestBody: jsonBody(ReplicasBody),
+          responses: { 200: jsonResult(planned, ReplicasPlanResponse), 409: needsUpgrade },
         },
       },
       (request) => members.changeReplicas(readJsonBody(request, ReplicasBody)),
@@ -67,7 +87,14 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
 
     app.get(
       '/api/v1/cluster/moves',
-      { schema: { summary: 'How far the partitions have moved', response: responseSchemas(MovesResponse, []) } },
+      {
+        schema: {
+          operationId: 'getRebalancing',
+          tag: 'Cluster',
+          summary: 'Get the progress of rebalancing',
+          responses: { 200: jsonResult('The moves that remain.', MovesResponse) },
+        },
+      },
       () => members.moves(),
     )
 
@@ -75,10 +102,13 @@ export function memberRoutes(members: Members): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/join',
       {
         schema: {
-          summary: 'Make this node, which is alone and was never written to, join a cluster',
+          operationId: 'joinCluster',
+          tag: 'Cluster',
+          summary: 'Make this node join a cluster',
+          description: 'The node must be standalone, and must never have been written to.',
           querystring: NoQuery,
-          body: jsonBody(JoinBody),
-          response: responseSchemas(JoinResponse, [400, 415]),
+          requestBody: jsonBody(JoinBody),
+          responses: { 200: jsonResult('The node has joined.', JoinResponse) },
         },
       },
       (request) => members.join(readJsonBody(request, JoinBody)),

@@ -1,5 +1,4 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import type { TSchema } from 'typebox'
 import type { Checkup } from '../admin/checkup.js'
 import type { NodeProbes } from '../admin/node-probes.js'
 import { isLoopback } from '../config/loopback.js'
@@ -8,7 +7,9 @@ import { readsAllKeys } from '../redis/acl-checks.js'
 import { withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
 import { Type } from '../schema-type.js'
 import { jsonType } from './kv-context.js'
+import { CheckupResponse, Health, NodeStatus } from './node-schema.js'
 import { readiness } from './readiness-response.js'
+import { jsonResult } from './route-schema.js'
 
 /**
  * Routes that stay available while the node refuses clients. They only report on the node or make it join a cluster.
@@ -30,20 +31,29 @@ export function checkCanServe(probes: NodeProbes, route: string): void {
 export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
   return async (app) => {
     const config = { openOnLoopback: true, isProbe: true }
-    const Health = Type.Object({ status: Type.String(), reasons: Type.Optional(Type.Array(Type.String())) })
-    const alive: Record<number, TSchema> = { 200: Health }
-    const health: Record<number, TSchema> = { 200: Health, 503: Health }
-    const status: Record<number, TSchema> = { 200: Type.Object({}, { additionalProperties: true }) }
 
-    app.get('/livez', { config, schema: { summary: 'The process works', response: alive } }, async (_request, reply) =>
-      reply.type(jsonType).header('cache-control', 'no-store').send('{"status":"alive"}'),
+    app.get(
+      '/livez',
+      {
+        config,
+        schema: {
+          operationId: 'getLiveness',
+          tag: 'Node',
+          summary: 'Check that the process is alive',
+          responses: { 200: jsonResult('The process is alive.', Health) },
+        },
+      },
+      async (_request, reply) => reply.type(jsonType).header('cache-control', 'no-store').send('{"status":"alive"}'),
     )
 
-    const description = 'With `node`, only faults of this node count, and partitions without a leader do not'
+    const description =
+      'With `cluster` (the default), the node must be able to serve all keys. With `node`, only its own faults count.'
     // Allow unknown parameters, which probes may send, for example to bypass a cache.
     const querystring = Type.Object(
       {
-        scope: Type.Optional(Type.Union([Type.Literal('cluster'), Type.Literal('node')], { description })),
+        scope: Type.Optional(
+          Type.Union([Type.Literal('cluster'), Type.Literal('node')], { title: 'ReadinessScope', description }),
+        ),
       },
       { additionalProperties: true },
     )
@@ -51,7 +61,16 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       '/readyz',
       {
         config,
-        schema: { summary: 'The node can take requests; 503 with reasons if not', querystring, response: health },
+        schema: {
+          operationId: 'getReadiness',
+          tag: 'Node',
+          summary: 'Check that the node is ready for requests',
+          querystring,
+          responses: {
+            200: jsonResult('The node is ready.', Health),
+            503: jsonResult('The node is not ready, for these `reasons`.', Health),
+          },
+        },
       },
       async ({ headers, socket, query }, reply) => {
         const reasons = probes.notReadyReasons(query.scope ?? 'cluster')
@@ -67,14 +86,39 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
       },
     )
 
-    app.get('/metrics', { config: { openOnLoopback: true }, schema: { hide: true } }, async (_request, reply) => {
-      const { type, text } = await probes.metrics()
-      return reply.type(type).send(text)
-    })
+    app.get(
+      '/metrics',
+      {
+        config: { openOnLoopback: true },
+        schema: {
+          operationId: 'getMetrics',
+          tag: 'Node',
+          summary: 'Get the metrics of the node',
+          description: 'Requests from a loopback address need no credentials.',
+          responses: {
+            200: {
+              description: 'The metrics, in the Prometheus text format.',
+              content: { 'text/plain': Type.String() },
+            },
+          },
+        },
+      },
+      async (_request, reply) => {
+        const { type, text } = await probes.metrics()
+        return reply.type(type).send(text)
+      },
+    )
 
     app.get(
       '/api/v1/status',
-      { schema: { summary: 'Version, addresses, readiness and store figures', response: status } },
+      {
+        schema: {
+          operationId: 'getNodeStatus',
+          tag: 'Node',
+          summary: "Get the node's version, addresses, readiness and store statistics",
+          responses: { 200: jsonResult('The status of the node.', NodeStatus) },
+        },
+      },
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify(await probes.status())),
     )
 
@@ -83,7 +127,12 @@ export function nodeRoutes(probes: NodeProbes): FastifyPluginAsyncTypebox {
     app.post(
       '/api/v1/checkup',
       {
-        schema: { summary: 'Try the disk and the addresses of the other nodes, and show the limits', response: status },
+        schema: {
+          operationId: 'runCheckup',
+          tag: 'Node',
+          summary: "Test the node's disk and peer connectivity",
+          responses: { 200: jsonResult('The results, and the resource limits of the process.', CheckupResponse) },
+        },
       },
       async ({ caller }, reply) => {
         checkup ??= probes.checkup().finally(() => {

@@ -6,27 +6,27 @@ import {
   DeleteBody,
   DeleteQuery,
   DeleteResponse,
+  ErrorBody,
   KeyParams,
   PutBody,
   PutQuery,
   PutResponse,
   ReadQuery,
   RecordResponse,
-  RecordWriteHeaders,
-  responseSchemas,
 } from './kv-schema.js'
 import { deleteRecord, getRecord, putRecord } from './record-handlers.js'
 import { recordRoute } from './request-headers.js'
+import { jsonBody, jsonResult, RawBytes, type RouteResponse } from './route-schema.js'
 
-const octets = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } }
-
-const ETag = { type: 'string', description: 'The version in double quotes. That of a value in bytes begins with 0.' }
-const timeHeaders = Object.fromEntries(
-  ['caskade-expires-at', 'caskade-timestamp'].map((name) => [
-    name,
-    { type: 'integer', description: 'With a value in bytes: in milliseconds since the epoch.' },
-  ]),
-)
+const responseHeaders = ['caskade-session', 'caskade-context'] as const
+const conditionFailed: RouteResponse = {
+  ...jsonResult('A condition failed. `version` is the current version.', ErrorBody),
+  headers: ['ETag'],
+}
+const writeErrors = {
+  409: 'The key has too many siblings, or the request needs a finished upgrade of the cluster.',
+  412: conditionFailed,
+}
 
 /** Registers `GET`, `PUT` and `DELETE` for `/api/v1/kv/{key}`. */
 export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
@@ -35,66 +35,80 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
       recordRoute,
       {
         schema: {
-          summary: 'Read one record',
-          description:
-            `As JSON, or only its value with "Accept: ${bytesType}". The entity tag is the version. ` +
-            'A key with siblings has the status 300, and is always JSON.',
+          operationId: 'getRecord',
+          tag: 'Records',
+          summary: 'Read a record',
+          description: `Returns the record as JSON, or only its raw value with \`Accept: ${bytesType}\`.`,
           params: KeyParams,
           headers: ConditionHeaders,
           querystring: ReadQuery,
-          response: responseSchemas(RecordResponse, [400, 404, 406, 412, 503], {
+          responseHeaders,
+          responses: {
             200: {
-              description: 'The record',
-              headers: { ETag, ...timeHeaders },
-              content: { 'application/json': { schema: RecordResponse }, ...octets },
+              description: 'The record, or its raw value.',
+              headers: ['ETag', 'caskade-timestamp', 'caskade-expires-at'],
+              content: { 'application/json': RecordResponse, [bytesType]: RawBytes },
             },
-            300: RecordResponse,
-            304: { description: 'If-None-Match names the version', type: 'null', headers: { ETag } },
-          }),
+            300: {
+              ...jsonResult(
+                'The multi-master key has several values, which are in `siblings`. The body is always JSON.',
+                RecordResponse,
+              ),
+              headers: ['ETag'],
+            },
+            304: { description: 'The version of the record matches `If-None-Match`.', headers: ['ETag'] },
+            404: 'The key does not exist.',
+            406: 'No available media type matches `Accept`. A collection has no raw value.',
+            412: conditionFailed,
+          },
         },
       },
-      async ({ params, query }, reply) =>
-        reply.send((await getRecord(context, decodePathKey(params.key), query, reply)) as never),
+      async ({ params, query }, reply) => reply.send(await getRecord(context, decodePathKey(params.key), query, reply)),
     )
 
     app.put(
       recordRoute,
       {
         schema: {
-          summary: 'Write one record',
+          operationId: 'putRecord',
+          tag: 'Records',
+          summary: 'Write a record',
           description:
-            'Conditions in the body, or as If-Match and If-None-Match, are checked atomically with the write.',
+            'Creates or replaces the record. Conditions in the body and in the headers are checked atomically with the write.',
           params: KeyParams,
-          headers: RecordWriteHeaders,
+          headers: ConditionHeaders,
           querystring: PutQuery,
-          body: { content: { 'application/json': { schema: PutBody }, ...octets } },
-          response: responseSchemas({ ...PutResponse, headers: { ETag } }, [400, 408, 409, 412, 413, 415, 503, 507]),
+          requestBody: { 'application/json': PutBody, [bytesType]: RawBytes },
+          responseHeaders,
+          responses: {
+            200: { ...jsonResult('The record was written.', PutResponse), headers: ['ETag'] },
+            ...writeErrors,
+          },
         },
       },
       async ({ params, query, body }, reply) =>
-        reply.send(
-          (await putRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)) as never,
-        ),
+        reply.send(await putRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)),
     )
 
     app.delete(
       recordRoute,
       {
         schema: {
-          summary: 'Delete one record',
-          description:
-            'Takes the conditions and the context of a PUT. Without a condition, it succeeds if there is no such record.',
+          operationId: 'deleteRecord',
+          tag: 'Records',
+          summary: 'Delete a record',
+          description: 'Without a condition, it succeeds even if the key does not exist.',
           params: KeyParams,
-          headers: RecordWriteHeaders,
+          headers: ConditionHeaders,
           querystring: DeleteQuery,
-          body: { content: { 'application/json': { schema: DeleteBody } } },
-          response: responseSchemas(DeleteResponse, [400, 408, 409, 412, 413, 415, 503, 507]),
+          requestBody: jsonBody(DeleteBody),
+          isBodyOptional: true,
+          responseHeaders,
+          responses: { 200: jsonResult('The record was deleted, or did not exist.', DeleteResponse), ...writeErrors },
         },
       },
       async ({ params, query, body }, reply) =>
-        reply.send(
-          (await deleteRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)) as never,
-        ),
+        reply.send(await deleteRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)),
     )
   }
 }

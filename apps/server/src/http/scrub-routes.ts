@@ -2,7 +2,8 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Scrub } from '../admin/scrub/scrub.js'
 import { ScrubResponse } from '../admin/scrub/scrub-schema.js'
 import { RequestError } from '../keyspace/request-error.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { NoQuery } from './kv-schema.js'
+import { jsonResult } from './route-schema.js'
 
 /** Registers the routes that `caskade check --cluster` uses. */
 export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPluginAsyncTypebox {
@@ -11,11 +12,13 @@ export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPl
       '/api/v1/cluster/check',
       {
         schema: {
-          summary: 'Verify the checksums on all nodes, and compare the copies of each strong partition',
+          operationId: 'startScrub',
+          tag: 'Storage',
+          summary: 'Start a scrub of the cluster',
           description:
-            'It answers at once, and goes on. Damage that it finds heals. Only one such check runs at a node.',
+            'Verifies the checksums on all nodes and compares replicas, in the background. Corruption that it finds is repaired. A node runs only one scrub at a time.',
           querystring: NoQuery,
-          response: responseSchemas(ScrubResponse, [400]),
+          responses: { 200: jsonResult('The progress of the running scrub.', ScrubResponse) },
         },
       },
       () => scrub.request(),
@@ -25,9 +28,14 @@ export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPl
       '/api/v1/cluster/check',
       {
         schema: {
-          summary: 'The progress or the result of the last check that was begun at this node',
+          operationId: 'getScrub',
+          tag: 'Storage',
+          summary: 'Get the progress or result of the last scrub that this node started',
           querystring: NoQuery,
-          response: responseSchemas(ScrubResponse, [400, 404]),
+          responses: {
+            200: jsonResult('The progress or result.', ScrubResponse),
+            404: 'No scrub has been requested from this node since it started.',
+          },
         },
       },
       () => {

@@ -126,9 +126,12 @@ test('a DELETE takes only a condition and a context, as the OpenAPI document say
   expect(await remove('{"context":"AQ"}')).toMatch(/^400 .*CASKADE_WRONG_BUCKET_KIND/)
   expect(await remove(`{"condition":{"ifVersion":${version + 1}}}`)).toMatch(/^412 /)
   expect(await remove(`{"condition":{"ifVersion":${version}}}`)).toMatch(/^200 /)
-  const { requestBody } = (await ask('GET', '/openapi.json')).body.paths['/api/v1/kv/{key}'].delete
-  expect(requestBody.required).toBe(false)
-  expect(Object.keys(requestBody.content['application/json'].schema.properties)).toEqual(['condition', 'context'])
+  const { paths, components } = (await ask('GET', '/openapi.json')).body
+  expect(paths['/api/v1/kv/{key}'].delete.requestBody).toEqual({
+    required: false,
+    content: { 'application/json': { schema: { $ref: '#/components/schemas/DeleteRequest' } } },
+  })
+  expect(Object.keys(components.schemas.DeleteRequest.properties)).toEqual(['condition', 'context'])
 })
 
 test('a tag that a proxy has changed holds, and one that can never hold is no conflict', async () => {

@@ -28,8 +28,8 @@ export function checkUnreadInput(request: FastifyRequest, route: string, router:
   if (!isMutation(request.method, route)) return
   checkTrailers(request.raw.rawTrailers)
   if (!routesCheckingDeadline.has(route)) checkDeadline(request.headers, router)
-  const { body, querystring } = request.routeOptions.schema!
-  if (body !== undefined || isEmptyBody(request.body as Buffer | undefined)) return
+  const { requestBody, querystring } = request.routeOptions.schema!
+  if (requestBody !== undefined || isEmptyBody(request.body as Buffer | undefined)) return
   const names = Object.keys((querystring as typeof NoQuery).properties)
   const advice = names.length === 0 ? '' : `: give ${names.join(', ')} in the query`
   throw new RequestError('CASKADE_BAD_REQUEST', `this request takes no body, and nothing was changed${advice}`)

@@ -1,7 +1,8 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { UpgradeResponse } from '../admin/members/member-schema.js'
 import type { Upgrade } from '../admin/members/upgrade.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { NoQuery } from './kv-schema.js'
+import { jsonResult } from './route-schema.js'
 
 /** Registers the routes that `caskade upgrade` uses. */
 export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
@@ -10,9 +11,13 @@ export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/upgrade',
       {
         schema: {
-          summary: 'The protocol of the cluster and of each node, and what waits for a higher one',
+          operationId: 'getUpgradeStatus',
+          tag: 'Cluster',
+          summary: 'Get the protocol of the cluster and of each node',
           querystring: NoQuery,
-          response: responseSchemas(UpgradeResponse, [400, 503]),
+          responses: {
+            200: jsonResult('The protocols, and the features that wait for a higher one.', UpgradeResponse),
+          },
         },
       },
       () => upgrade.status(),
@@ -22,10 +27,16 @@ export function upgradeRoutes(upgrade: Upgrade): FastifyPluginAsyncTypebox {
       '/api/v1/cluster/upgrade/finish',
       {
         schema: {
-          summary: 'Raise the protocol of the cluster, if every node runs the new release',
-          description: 'Afterwards no node can go back to the old release. It may be repeated.',
+          operationId: 'finishUpgrade',
+          tag: 'Cluster',
+          summary: 'Finish a rolling upgrade',
+          description:
+            'Raises the protocol of the cluster. Afterwards, no node can return to the old release. The request is idempotent.',
           querystring: NoQuery,
-          response: responseSchemas(UpgradeResponse, [400, 409, 500, 503]),
+          responses: {
+            200: jsonResult('The protocols after the change.', UpgradeResponse),
+            409: 'A node is not ready for the new protocol.',
+          },
         },
       },
       () => upgrade.finish(),

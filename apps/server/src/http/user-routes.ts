@@ -5,28 +5,38 @@ import { describePermissions } from '../redis/users/rules.js'
 import type { User } from '../redis/users/user.js'
 import type { Users } from '../redis/users/users.js'
 import { Type } from '../schema-type.js'
-import { jsonBody, readJsonBody } from './json-body.js'
+import { readJsonBody } from './json-body.js'
 import { jsonType } from './kv-context.js'
-import { NoQuery, responseSchemas } from './kv-schema.js'
+import { NoQuery, optionalText } from './kv-schema.js'
+import { jsonBody, jsonResult, SuccessResult } from './route-schema.js'
 
 const path = '/api/v1/users/:user'
-const params = Type.Object({ user: Type.String({ description: 'The name, percent-encoded.' }) })
+const params = Type.Object({ user: Type.String({ description: 'The name of the user.' }) })
 
 const UserBody = Type.Object(
   {
-    rules: Type.String({ description: 'As for ACL SETUSER, with blanks between them: "~app:* +@read +@write".' }),
-    password: Type.Optional(Type.String({ description: 'It replaces all others. Absent: they stay.' })),
+    rules: Type.String({
+      description: 'Rules as for the Redis command `ACL SETUSER`, separated by spaces: `~app:* +@read +@write`.',
+    }),
+    password: optionalText('A password that replaces all existing ones. If omitted, they are kept.'),
   },
-  { additionalProperties: false },
+  { additionalProperties: false, title: 'UserSettings' },
 )
 
-const UserResponse = Type.Object({
-  name: Type.String(),
-  isOn: Type.Boolean(),
-  passwords: Type.Integer({ description: 'How many it has.' }),
-  takesAnyPassword: Type.Boolean(),
-  rules: Type.String({ description: 'Its rights.' }),
-})
+const UserResponse = Type.Object(
+  {
+    name: Type.String(),
+    isOn: Type.Boolean({ description: 'Whether the user is enabled.' }),
+    passwords: Type.Integer({ description: 'The number of passwords that the user has.' }),
+    takesAnyPassword: Type.Boolean({ description: 'Whether the user can log in with any password.' }),
+    rules: Type.String({ description: 'The permissions of the user, as ACL rules.' }),
+  },
+  { title: 'User' },
+)
+const UserList = Type.Object({ users: Type.Array(UserResponse) }, { title: 'UserList' })
+
+const noSuchUser = 'The user does not exist.'
+const needsUpgrade = 'The request needs a finished upgrade of the cluster.'
 
 const nameIn = (request: { params: { user: string } }) => decodePathKey(request.params.user).toString('latin1')
 const notFound = () => new RequestError('CASKADE_NOT_FOUND', 'there is no user with this name')
@@ -56,9 +66,11 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       '/api/v1/users',
       {
         schema: {
+          operationId: 'listUsers',
+          tag: 'Users',
           summary: 'List the users',
           querystring: NoQuery,
-          response: responseSchemas(Type.Object({ users: Type.Array(UserResponse) }), [400]),
+          responses: { 200: jsonResult('All users.', UserList) },
         },
       },
       async (_request, reply) => reply.type(jsonType).send(JSON.stringify({ users: users.all.map(describeUser) })),
@@ -67,7 +79,13 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
     app.get(
       path,
       {
-        schema: { ...itemSchema, summary: 'The rights of a user', response: responseSchemas(UserResponse, [400, 404]) },
+        schema: {
+          operationId: 'getUser',
+          tag: 'Users',
+          summary: 'Get the permissions of a user',
+          ...itemSchema,
+          responses: { 200: jsonResult('The user.', UserResponse), 404: noSuchUser },
+        },
       },
       async (request, reply) => reply.type(jsonType).send(JSON.stringify(describeUser(users.named(nameIn(request))))),
     )
@@ -76,11 +94,14 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
+          operationId: 'putUser',
+          tag: 'Users',
+          summary: 'Create a user, or replace its permissions',
+          description:
+            'The user is enabled unless the rules include `off`. Responds once all live nodes have the change.',
           ...itemSchema,
-          summary: 'Create a user, or replace its rights',
-          description: 'The user is on, unless the rules have "off". Answers when all living nodes have the change.',
-          body: jsonBody(UserBody),
-          response: responseSchemas(UserResponse, [400, 409, 415, 500, 503]),
+          requestBody: jsonBody(UserBody),
+          responses: { 200: jsonResult('The user after the change.', UserResponse), 409: needsUpgrade },
         },
       },
       async (request, reply) => {
@@ -100,9 +121,11 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       path,
       {
         schema: {
-          ...itemSchema,
+          operationId: 'deleteUser',
+          tag: 'Users',
           summary: 'Delete a user, and close its connections',
-          response: responseSchemas(Type.Object({ success: Type.Literal(true) }), [400, 404, 409, 500, 503]),
+          ...itemSchema,
+          responses: { 200: jsonResult('The user was deleted.', SuccessResult), 404: noSuchUser, 409: needsUpgrade },
         },
       },
       async (request, reply) => {
