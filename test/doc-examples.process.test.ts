@@ -4,7 +4,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from './temporary-directory.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
 import { isTest, readSourceTree } from './tidy/source-tree.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

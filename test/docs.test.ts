@@ -4,7 +4,7 @@ import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '@caskade/server'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from './temporary-directory.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
 import { anchorsOf, relativeLinksOf } from './tidy/markdown.js'
 import { isTest, readSourceTree } from './tidy/source-tree.js'
 

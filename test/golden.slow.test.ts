@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib'
 import { type OpenOptions, openStore } from '@caskade/engine'
 import { describe, expect, test } from 'vitest'
 import { contentOf, goldenClock, goldenEncryption } from './golden/golden-content.js'
-import { TemporaryDirectory } from './temporary-directory.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
 
 const fixtures = fileURLToPath(new URL('../fixtures/', import.meta.url))
 const directories = [

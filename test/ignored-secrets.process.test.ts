@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from './temporary-directory.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const namedSecret = /(?:--from-file=|(?:password|key|secret)-file |(?:key new|rand -hex 32) > ?)([a-z][\w./-]+)/g

@@ -4,7 +4,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { ServerProcess } from '@caskade/server/processes'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from './temporary-directory.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
 
 const keyCount = 12_000
 const batchKeys = 200

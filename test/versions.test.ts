@@ -8,7 +8,7 @@ import readChangesets from '@changesets/read'
 import { expect, test } from 'vitest'
 import { fixtures } from './golden/fixture-nodes.js'
 import { packagesOf } from './interface/program-interface.js'
-import { releases } from './released-program.js'
+import { releases } from './support/released-program.js'
 
 const root = new URL('../../', import.meta.url)
 const rootPath = fileURLToPath(root)

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { freePorts } from '@caskade/loadgen/testing'
 import { open } from 'caskade'
 import { expect, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installed } from './installed.js'
 
 const caskade = fileURLToPath(new URL('../../../packages/caskade', import.meta.url))

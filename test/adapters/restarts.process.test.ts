@@ -10,7 +10,7 @@ import { KeyvCaskade } from 'caskade/keyv'
 import caskadeDriver from 'caskade/unstorage'
 import Keyv from 'keyv'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // The library while its directory is still open elsewhere, or its server is not up yet.
 

@@ -4,8 +4,8 @@ import { fileURLToPath } from 'node:url'
 import { copyRules } from '@caskade/engine/internal'
 import { memoryDirectory, rounds } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
-import { testSeed } from '../test-seed.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
+import { testSeed } from '../support/test-seed.js'
 import { type AgreementBug, agreementBugs } from './deliberate-bugs.js'
 
 // A short `npm run agreement`: docs/cluster/testing.md#agreement. The runs mostly wait for clocks, so several run at once.

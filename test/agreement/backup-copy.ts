@@ -4,7 +4,7 @@ import { type BackupEvent, backup, type Database, listBackup, restore } from '@c
 import { connect } from '@caskade/client'
 import { indexesOf, openStore } from '@caskade/engine'
 import { createTestCluster } from '@caskade/server/testing'
-import { recordsOfServer, recordsOfStore } from '../stored-records.js'
+import { recordsOfServer, recordsOfStore } from '../support/stored-records.js'
 import { type BucketContents, expectRestoredBuckets } from './bucket-contents.js'
 import { type Contents, contentsOf, expectSame, shown } from './contents.js'
 import { compareIndexes } from './index-checks.js'

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { type BorrowedRecord, isOfCollection, storedCollection, valueTag, withMembers } from '@caskade/engine'
-import { latin1, type StoredRecord, type StoredRecords } from '../stored-records.js'
+import { latin1, type StoredRecord, type StoredRecords } from '../support/stored-records.js'
 import { hourMs, type Model, unexpired } from './model.js'
 import { memberPattern } from './operations.js'
 

@@ -1,4 +1,4 @@
-import { cacheBugs } from '../cache-bugs.js'
+import { cacheBugs } from '../support/cache-bugs.js'
 
 const stalePages = /do not fit|differs? from|undone write|is damaged/
 

@@ -1,6 +1,6 @@
 import type { Database } from '@caskade/backup'
 import type { StoreHistory, StoreIndexes } from '@caskade/engine'
-import type { StoredRecords } from '../stored-records.js'
+import type { StoredRecords } from '../support/stored-records.js'
 import type { Copies } from './copies.js'
 import type { Operation, Route } from './operations.js'
 

@@ -13,7 +13,7 @@ import {
   type StoreIndexes,
 } from '@caskade/engine'
 import { openInline, PowerCutStorage, type SeededRandom, storeDirectory } from '@caskade/engine/testing'
-import { latin1, recordsOfStore, type StoredRecords } from '../stored-records.js'
+import { latin1, recordsOfStore, type StoredRecords } from '../support/stored-records.js'
 import type { Copies } from './copies.js'
 import type { Deployment, Fault, Outcome } from './deployment.js'
 import type { Write } from './model.js'

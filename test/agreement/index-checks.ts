@@ -1,5 +1,5 @@
 import { type IndexQuery, type StoreIndexes, valueTag } from '@caskade/engine'
-import { latin1, type StoredRecord, type StoredRecords, storedRecord } from '../stored-records.js'
+import { latin1, type StoredRecord, type StoredRecords, storedRecord } from '../support/stored-records.js'
 import { type Contents, Disagreement, expectSame, shown } from './contents.js'
 import { indexedPrefix, undoneMark } from './operations.js'
 import { until } from './until.js'

@@ -1,6 +1,6 @@
 import { databasePrefixes, valueTag } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
-import { latin1 } from '../stored-records.js'
+import { latin1 } from '../support/stored-records.js'
 import { applied, collectionTypes, hourMs, type Model, type Write } from './model.js'
 
 interface RouteInfo {

@@ -1,6 +1,6 @@
 import { collectionTypeOf, cursorOf, type HistoryChange, type StoreHistory, wallMsOf } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
-import { latin1, type StoredRecords, storedRecord } from '../stored-records.js'
+import { latin1, type StoredRecords, storedRecord } from '../support/stored-records.js'
 import { type Contents, contentsOf, Disagreement, expectSame, membersOf, shown } from './contents.js'
 import { twinsOf, undoneMark, writerNumbers } from './operations.js'
 

@@ -4,7 +4,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import type { TestCluster } from '@caskade/server/testing'
 import { type Database, open } from 'caskade'
 import { expect, test } from 'vitest'
-import { newestCursor } from '../change-stream.js'
+import { newestCursor } from '../support/change-stream.js'
 import { Runner, restoredKeys, restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf } from './served.js'
 

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { listBackup, type S3Options } from '@caskade/backup'
 import { freePorts } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 export const credentials = { accessKeyId: 'test-user', secretAccessKey: 'test-password' }
 const { accessKeyId, secretAccessKey } = credentials

@@ -6,7 +6,7 @@ import * as presentClient from '@caskade/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pollOptions } from '../operations/machines.js'
 import { present, threeNodes } from '../operations/three-nodes.js'
-import { builtRelease, whyNotBuildable } from '../released-program.js'
+import { builtRelease, whyNotBuildable } from '../support/released-program.js'
 import { restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf, urlOf } from './served.js'
 

@@ -13,7 +13,7 @@ import {
 import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, onTestFinished } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 export const { writeKey, restoreKey } = newKeys()
 

@@ -4,7 +4,7 @@ import { type BackupEvent, backup, restore } from '@caskade/backup'
 import { type Client, connect } from '@caskade/client'
 import { openStore } from '@caskade/engine'
 import { type BucketContents, expectRestoredBuckets } from '../agreement/bucket-contents.js'
-import { recordsOfServer, recordsOfStore, type StoredRecords } from '../stored-records.js'
+import { recordsOfServer, recordsOfStore, type StoredRecords } from '../support/stored-records.js'
 import { urlOf } from './indexed-records.js'
 import type { NodeProcesses } from './node-processes.js'
 

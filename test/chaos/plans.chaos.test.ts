@@ -1,7 +1,7 @@
 import { blockBugs, indexBugs } from '@caskade/cluster/testing'
 import { describe, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
-import { testSeed } from '../test-seed.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
+import { testSeed } from '../support/test-seed.js'
 import { chaos } from './chaos-process.js'
 import type { ChaosReport } from './chaos-report.js'
 

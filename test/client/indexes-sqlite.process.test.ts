@@ -3,7 +3,7 @@ import { rounds } from '@caskade/engine/testing'
 import { open } from 'caskade'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // U+FF5E comes after the emoji in UTF-16, and before it in UTF-8. Keys of an index must escape `{`.
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '{', "'", '\u0001', 'ä', '\uff5e', '😀'), maxLength: 3 })

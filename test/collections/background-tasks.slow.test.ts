@@ -4,7 +4,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { type NodeConfig, startNode } from '@caskade/server'
 import { open } from 'caskade'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const elements = Array.from({ length: 400 }, (_, i) => `${i}`.padEnd(600, '.'))
 const pagesIn = (store: Store) => [...store.scan({ ...pageKeys, keysOnly: true })].length

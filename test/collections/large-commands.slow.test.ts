@@ -7,7 +7,7 @@ import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Redis, type RedisOptions } from 'ioredis'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const pollOptions = { timeout: 60_000, interval: 20 }
 const timeout = 180_000

@@ -11,7 +11,7 @@ import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { bulkStrings } from '../backup/bulk-strings.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const pollOptions = { timeout: 45_000, interval: 50 }
 const program = fileURLToPath(new URL('../../../apps/server/dist/bin/caskade.js', import.meta.url))

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { indexesOf, openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const main = fileURLToPath(new URL('index-child-main.js', import.meta.url))
 

@@ -7,7 +7,7 @@ import { loadgenMain } from '@caskade/loadgen'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const run = promisify(execFile)
 const paint = { bold: String, dim: String, red: String, yellow: String }

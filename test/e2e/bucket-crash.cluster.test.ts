@@ -1,7 +1,7 @@
 import { freePorts } from '@caskade/loadgen/testing'
 import { ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 interface Found {
   value?: number[]

@@ -8,7 +8,7 @@ import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // One cluster grows from one node to three, and loses one. The same two clients stay connected. The tests run in order.
 const directory = new TemporaryDirectory()

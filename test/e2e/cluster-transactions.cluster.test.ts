@@ -4,7 +4,7 @@ import { ServerProcess } from '@caskade/server/processes'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const directory = new TemporaryDirectory()
 const servers: ServerProcess[] = []

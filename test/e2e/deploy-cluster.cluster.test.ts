@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { ciCases } from '@caskade/engine/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { type Container, type ContainerSpec, Containers, canRunContainers } from './containers.js'
 
 // Starts the nodes of deploy/kubernetes.yaml and deploy/compose.yaml with their arguments, variables, ports and paths.

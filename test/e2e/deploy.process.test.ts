@@ -8,7 +8,7 @@ import { startNode } from '@caskade/server'
 import { caskadePath } from '@caskade/server/processes'
 import { validate } from 'dockerfile-utils'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // The files for operators in deploy/.
 const root = fileURLToPath(new URL('../../..', import.meta.url))

@@ -4,8 +4,8 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, describe, expect, test } from 'vitest'
-import { blocksOf } from '../page-blocks.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { blocksOf } from '../support/page-blocks.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // The examples of the guides, with requests that overlap.
 

@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type TestedNode, testedNodes } from '../tested-nodes.js'
+import { type TestedNode, testedNodes } from '../support/tested-nodes.js'
 
 // The client has its default settings, so that its own handshake and RESP version are tested.
 describe.each(testedNodes)('ioredis $where', ({ start }) => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { loadgenMain } from '@caskade/loadgen'
 import { caskadePath } from '@caskade/server/processes'
 import { afterEach, expect, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const paint = { bold: String, dim: String, red: String, yellow: String }
 afterEach(() => void vi.unstubAllEnvs())

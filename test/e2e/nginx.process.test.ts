@@ -9,7 +9,7 @@ import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { button, hasChromium, startBrowser } from '../page/browser.js'
 import { openPage } from '../page/page-checks.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { deployFile, hasNginx, httpPortsOf, startNginx } from './proxies.js'
 
 const password = 'correct-horse'

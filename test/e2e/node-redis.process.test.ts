@@ -1,6 +1,6 @@
 import { createClient, RESP_TYPES } from 'redis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type TestedNode, testedNodes } from '../tested-nodes.js'
+import { type TestedNode, testedNodes } from '../support/tested-nodes.js'
 
 const connect = (port: number) => createClient({ url: `redis://127.0.0.1:${port}` }).connect()
 

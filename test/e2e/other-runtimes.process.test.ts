@@ -15,7 +15,7 @@ import { freePorts } from '@caskade/loadgen/testing'
 import { caskadePath, Program } from '@caskade/server/processes'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { quietRuntimes, type Runtime, runtimes } from '../packed/runtimes.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const libraryUser = fileURLToPath(new URL('library-user-main.js', import.meta.url))
 const ownFiles = '--tls-cert-file tls/node.crt --tls-key-file tls/node.key --tls-ca-file tls/ca.crt'

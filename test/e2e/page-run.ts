@@ -9,9 +9,9 @@ import { caskadePath } from '@caskade/server/processes'
 import { ClassicLevel } from 'classic-level'
 import { open as openLmdb } from 'lmdb'
 import { expect, type TestContext } from 'vitest'
-import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
-import { Shell } from '../shell.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { blocksOf, patternOf, stepsOf } from '../support/page-blocks.js'
+import { Shell } from '../support/shell.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // Runs the examples of the documentation. The blocks of a page run in order, in a directory of their own:
 // - `console`: each `$` is followed by a command, and then by its output, in which `…` stands for any text.

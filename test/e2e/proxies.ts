@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { freePort, freePorts } from '@caskade/loadgen/testing'
 import type { TestCluster } from '@caskade/server/testing'
 import { onTestFinished, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 export const hasHaproxy: boolean = spawnSync('haproxy', ['-v']).status === 0
 export const hasNginx: boolean = spawnSync('nginx', ['-v']).status === 0

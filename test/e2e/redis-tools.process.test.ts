@@ -2,7 +2,7 @@ import { execFile, spawnSync } from 'node:child_process'
 import { promisify } from 'node:util'
 import { rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type TestedNode, testedNodes } from '../tested-nodes.js'
+import { type TestedNode, testedNodes } from '../support/tested-nodes.js'
 
 const run = promisify(execFile)
 const installed = spawnSync('redis-benchmark', ['--version']).status === 0

@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers'
 import { freePorts } from '@caskade/loadgen/testing'
 import { ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { hasHaproxy, hasNginx, startHaproxy, startNginx } from './proxies.js'
 
 const password = 'correct-horse'

@@ -1,7 +1,7 @@
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 test('after kill -9, each script has all its writes or none, and answered ones have all', async () => {
   using directory = new TemporaryDirectory()

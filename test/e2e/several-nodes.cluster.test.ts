@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { openStore } from '@caskade/engine'
 import { caskadePath, Program } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // Linux has all of 127.0.0.0/8. On an address of their own, the nodes can have a run of fixed ports.
 const host = `127.19.${(process.pid >> 8) & 255}.${process.pid & 255}`

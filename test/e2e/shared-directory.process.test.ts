@@ -3,7 +3,7 @@ import { ServerProcess } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { createClient } from 'redis'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 test('a server reads what open() of the package caskade has written, and the other way round', async () => {
   using directory = new TemporaryDirectory()

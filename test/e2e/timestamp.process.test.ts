@@ -1,7 +1,7 @@
 import { ServerProcess } from '@caskade/server/processes'
 import { Redis } from 'ioredis'
 import { describe, expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 describe('the time of a write', () => {
   test('is the same at every read, after kill -9, flush and compaction', async () => {

@@ -7,7 +7,7 @@ import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { Cluster, Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const clusterSecret = { secrets: ['only the nodes know this'] }
 const password = 'open-sesame'

@@ -6,7 +6,7 @@ import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, test } from 'vitest'
 import { scratch } from '../backup/runner.js'
-import { builtRelease, whyNotBuildable } from '../released-program.js'
+import { builtRelease, whyNotBuildable } from '../support/released-program.js'
 import { filesWith, fingerprintOf } from './files.js'
 
 function run(program: string, args: readonly string[]): Promise<{ code: unknown; text: string }> {

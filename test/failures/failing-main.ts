@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const shared = new TemporaryDirectory()
 writeFileSync(join(shared.path, 'shared.mark'), '')

@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, renameSync, symlinkSync, writeFileSync } fro
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeEach, type RunnerTask } from 'vitest'
-import { testSeed } from '../test-seed.js'
+import { testSeed } from '../support/test-seed.js'
 import { recentLogs } from './recent-logs.js'
 import { dropDirectories, keepDirectories, releaseDirectories } from './removed-directories.js'
 

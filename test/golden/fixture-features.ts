@@ -3,8 +3,8 @@
 import assert from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { RespClient } from '@caskade/loadgen/testing'
-import type { StreamedChange } from '../change-stream.js'
-import type { StoredRecord } from '../stored-records.js'
+import type { StreamedChange } from '../support/change-stream.js'
+import type { StoredRecord } from '../support/stored-records.js'
 import { type Fixture, hasHistory, hasProtocol7Features } from './fixture-nodes.js'
 
 /** `past.json` of an archive with history. */

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@caskade/loadgen/testing'
 import type { NodeConfig } from '@caskade/server'
-import { type Release, releases } from '../released-program.js'
+import { type Release, releases } from '../support/released-program.js'
 
 /**
  * An archive in test/fixtures/released. It has a data directory for each node, and `answers.ndjson`. With history it also has

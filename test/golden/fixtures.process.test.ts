@@ -7,7 +7,7 @@ import { type EncryptionOptions, newEncryptionKey } from '@caskade/engine'
 import { startNode } from '@caskade/server'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { balance, missedRecords, type Ports, readBalance, readContent } from './fixture-content.js'
 import { configsOf, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
 

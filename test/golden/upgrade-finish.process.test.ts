@@ -1,7 +1,7 @@
 import { RespClient } from '@caskade/loadgen/testing'
 import { type Node, startNode } from '@caskade/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { configsOf, fixtures, unpack } from './fixture-nodes.js'
 
 // What may happen between the steps of `caskade upgrade finish`, in a cluster that release 8381557 has founded.

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { RespClient } from '@caskade/loadgen/testing'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 export const root: string = fileURLToPath(new URL('../../..', import.meta.url))
 export const listPath: string = join(root, 'test/interface/interface.txt')

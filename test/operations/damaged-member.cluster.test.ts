@@ -6,7 +6,7 @@ import { beyondCi, ciCases } from '@caskade/engine/testing'
 import { encodeCommand, freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { pollOptions } from './machines.js'
 
 // Real processes, because a killed one leaves its logs as they are. Damaged tables: apps/server/src/admin/scrub.

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { builtRelease, whyNotBuildable } from '../released-program.js'
+import { builtRelease, whyNotBuildable } from '../support/released-program.js'
 import { pollOptions } from './machines.js'
 import { present, threeNodes } from './three-nodes.js'
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { freePorts } from '@caskade/loadgen/testing'
 import { expect, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { Machine } from './machine.js'
 
 /** Long enough for a busy machine. */

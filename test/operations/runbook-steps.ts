@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, vi } from 'vitest'
-import { blocksOf, patternOf, stepsOf } from '../page-blocks.js'
+import { blocksOf, patternOf, stepsOf } from '../support/page-blocks.js'
 import { config, pollOptions } from './machines.js'
 
 /** The cluster on which a runbook is followed. Its machines 10.0.0.1, 10.0.0.2 and so on have these numbers. */

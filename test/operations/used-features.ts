@@ -1,6 +1,6 @@
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { expect, vi } from 'vitest'
-import { changesUpTo, newestCursor } from '../change-stream.js'
+import { changesUpTo, newestCursor } from '../support/change-stream.js'
 import type { Ports } from './machine.js'
 import { pollOptions } from './machines.js'
 

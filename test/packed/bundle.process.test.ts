@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { caskadePath, ServerProcess } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const server = join(caskadePath, '../../..')
 

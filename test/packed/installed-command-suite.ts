@@ -7,7 +7,7 @@ import { open } from 'caskade'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { credentials, withStore } from '../backup/object-stores.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const run = promisify(execFile)
 const { accessKeyId, secretAccessKey } = credentials

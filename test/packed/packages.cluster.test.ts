@@ -8,7 +8,7 @@ import { beyondCi, ciCases } from '@caskade/engine/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { withStore } from '../backup/object-stores.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installedCommandSuite, userWithCredentials } from './installed-command-suite.js'
 import { quietRuntimes, runtimes } from './runtimes.js'
 

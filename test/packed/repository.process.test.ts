@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const { repositoryOf } = createRequire(import.meta.url)(join(root, 'scripts/repository.cjs')) as {

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { expect, onTestFinished, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { hasChromium, startBrowser } from './browser.js'
 import { openPage } from './page-checks.js'
 

@@ -3,8 +3,8 @@ import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test } from 'vitest'
-import { builtRelease, whyNotBuildable } from '../released-program.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { builtRelease, whyNotBuildable } from '../support/released-program.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const opens = `const { historyOf, indexesOf, openStore, valueTag } = await import('@caskade/engine')
   const store = await openStore(process.argv[1], { memtableBytes: 256 << 10, encryption: { keys: ['5c'.repeat(32)] } })

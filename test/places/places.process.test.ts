@@ -7,8 +7,8 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { caskadePath, nodeFlags, ServerProcess } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { describe, expect, test } from 'vitest'
-import { Shell } from '../shell.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { Shell } from '../support/shell.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // Alpine, new volumes, and containers with little memory.
 const run = promisify(execFile)

@@ -6,7 +6,7 @@ import { ServerProcess } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 // The table "Restricted hosts" of docs/guides/install.md.
 

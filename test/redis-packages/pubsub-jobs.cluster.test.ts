@@ -2,7 +2,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { createTestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { NodeProcesses } from '../chaos/node-processes.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { type Chat, chats, streamChat } from './pubsub-jobs.js'
 
 const patiently = { timeout: 60_000 }

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { NodeProcesses } from '../chaos/node-processes.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { type Job, scriptJobs } from './script-jobs.js'
 
 const directory = new TemporaryDirectory()

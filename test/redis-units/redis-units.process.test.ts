@@ -1,6 +1,6 @@
 import { ciCases, rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { leadingNothing, type TestedNode, testedNodes } from '../tested-nodes.js'
+import { leadingNothing, type TestedNode, testedNodes } from '../support/tested-nodes.js'
 import { canRunUnits, runUnit, skippedTests } from './unit-run.js'
 
 /** With the number of tests that pass. */

@@ -2,7 +2,7 @@ import { execFile, spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@caskade/loadgen/testing'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const source = fileURLToPath(new URL('../../../.tools/redis', import.meta.url))
 

@@ -8,9 +8,9 @@ import { promisify, stripVTControlCharacters } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { runPage } from '../e2e/page-run.js'
 import { packagesOf } from '../interface/program-interface.js'
-import { blocksOf } from '../page-blocks.js'
-import { releases } from '../released-program.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { blocksOf } from '../support/page-blocks.js'
+import { releases } from '../support/released-program.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { startRegistry } from './loopback-registry.js'
 
 // "Releasing" in CONTRIBUTING.md, in a clone of the latest commit. The tests run in this order.

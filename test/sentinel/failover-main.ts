@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { isolatingCommand } from '../chaos/isolation.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { faults } from './failover.js'
 
 const usage = `npm run -s failover -- [--faults kill,cable,split] [--rounds N] [--json]

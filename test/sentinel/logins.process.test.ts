@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { makeCertificates } from '../tls/certificates.js'
 import { clientNames, clients } from './clients.js'
 

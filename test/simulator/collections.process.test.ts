@@ -1,6 +1,6 @@
 import { ciCases, rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { cacheBugs } from '../cache-bugs.js'
+import { cacheBugs } from '../support/cache-bugs.js'
 import { seedWithBug } from './bug-search.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import { plans } from './collection-plans.js'

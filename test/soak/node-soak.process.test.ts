@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { checkNodes, type NodeSample } from './node-growth.js'
 import { soakNodes } from './node-soak.js'
 

@@ -5,7 +5,7 @@ import { type Node, type NodeConfig, startNode } from '@caskade/server'
 import { open } from 'caskade'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { pollOptions } from '../operations/machines.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { makeCertificates } from './certificates.js'
 
 // The steps of docs/operations/tls.md#change-a-running-cluster, on one cluster. The tests run in order.

@@ -13,7 +13,7 @@ import { createClient, createCluster } from 'redis'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { hasChromium, showView, startBrowser } from '../page/browser.js'
 import { openPage } from '../page/page-checks.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { makeCertificates } from './certificates.js'
 import { Relay } from './relay.js'
 

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { restoreKey, writeKey } from '../backup/runner.js'
 import { pollOptions } from '../operations/machines.js'
 import { ReleaseNode } from '../operations/release-node.js'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { makeCertificates } from './certificates.js'
 import { Relay } from './relay.js'
 
