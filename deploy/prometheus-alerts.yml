@@ -55,7 +55,7 @@ groups:
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: The cluster cannot make new copies by itself, because of the brake {{ $labels.brake }}.
+          summary: The cluster cannot re-replicate automatically, because of the safety check {{ $labels.brake }}.
           description: Run "caskade status", and follow the runbook for a dead machine.
 
       - alert: CaskadeLinkBroken

@@ -100,7 +100,7 @@ export async function checkCluster({ processes }: CaskadeCluster): Promise<numbe
   const beganMs = performance.now()
   for (let method = 'POST'; ; method = 'GET') {
     const { step, summary } = (await (await fetch(url, { method })).json()) as { step: string; summary: string[] }
-    if (step === 'ended' && summary.at(-1) !== 'All is sound.') throw new Error(summary.join(' '))
+    if (step === 'ended' && summary.at(-1) !== 'No damage was found.') throw new Error(summary.join(' '))
     if (step === 'ended') return (performance.now() - beganMs) / 1000
     await delay(50)
   }

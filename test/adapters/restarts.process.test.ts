@@ -93,7 +93,7 @@ test.each([
   expect(await inner.get('a')).toBe('kept')
   await inner.disconnect()
   await (await open(path)).close()
-  expect(warnings).toEqual([expect.stringMatching(/already open.*try to open it again/)])
+  expect(warnings).toEqual([expect.stringMatching(/already open.*each one tries to open it again/)])
 })
 
 test('a store that is created after the failure works from its first call', async () => {

@@ -140,7 +140,7 @@ test('five nodes are restored to random moments, in a directory and on three nod
   expect(singlesOf(records)).toEqual(singlesAt(writes, +at))
   expectCompletePairs(records)
   expect(records.size).toBe(Object.keys(singlesOf(records)).length + 6)
-  await expect(restore(inside('target'), three.db, { key })).rejects.toThrow('the database has records')
+  await expect(restore(inside('target'), three.db, { key })).rejects.toThrow('the database is not empty')
 })
 
 test('any of five members makes a backup of all records at one moment, and leaves the history off', async () => {
@@ -186,7 +186,7 @@ test('a backup has all databases, expiries, buckets with their settings, and sib
   await backup(db, inside('target'), { key: writeKey, once: true })
 
   await expect(restore(inside('target'), inside('data'), { key })).rejects.toThrow(
-    'cannot have the buckets cart:, session:',
+    'the buckets cart:, session: cannot be restored',
   )
   const inDirectory = await restore(inside('target'), inside('data'), { key, buckets: false })
   expect(inDirectory).toMatchObject({ records: 3, omittedBuckets: ['cart:', 'session:'] })

@@ -55,8 +55,8 @@ test('without a target, "list" is the name of a backup; wrong flags are refused'
   const refusals = [
     [['backup', 'run', inside('target'), ...flags], '--no-encryption'],
     [['backup', 'prune', inside('target')], '--keep-days'],
-    [['restore', `file://${inside('target')}`, '--at', '2027-02-30T10:00Z'], '--at takes a time with its zone'],
-    [['restore', path, '--at', '2027-01-30T10:00Z'], '--at needs the target'],
+    [['restore', `file://${inside('target')}`, '--at', '2027-02-30T10:00Z'], '--at must be a time with its zone'],
+    [['restore', path, '--at', '2027-01-30T10:00Z'], '--at applies only to the target'],
   ] as const
   for (const [args, text] of refusals)
     expect(await caskade(...args)).toMatchObject({ code: 2, text: expect.stringContaining(text) })

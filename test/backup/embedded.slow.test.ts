@@ -152,7 +152,7 @@ test('a wrong key, another database, a moment that is not covered and a director
   const [target, to] = [inside('target'), inside('restored')]
   const first = await database(inside('data'))
   await expect(restore(target, to, { key })).rejects.toEqual(hasCode('CASKADE_BAD_TARGET'))
-  await expect(backup(first.db, target, { once: true })).rejects.toThrow('give a key')
+  await expect(backup(first.db, target, { once: true })).rejects.toThrow('pass key')
   await backUpOnce(first, target)
   const other = newKeys()
   for (const wrong of [other.restoreKey, writeKey, undefined])
@@ -216,7 +216,9 @@ test('a base and a restore that were stopped go on where they were', async () =>
   })
   await expect(stopped).rejects.toThrow('stopped')
   await expect(open(inside('restored'))).rejects.toThrow()
-  await expect(restore(inside('target'), inside('restored'), { key, at: new Date() })).rejects.toThrow('another moment')
+  await expect(restore(inside('target'), inside('restored'), { key, at: new Date() })).rejects.toThrow(
+    'differs from the requested moment',
+  )
   // The first part is not read again.
   rmSync(inside(`target/${objectsIn(inside('target')).find((name) => name.includes('/00000000-'))}`))
   expect((await restore(inside('target'), inside('restored'), { key })).records).toBe(600)

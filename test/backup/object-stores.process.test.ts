@@ -78,7 +78,7 @@ for (const command of ['minio', 'rclone'] as const)
 
     test('wrong credentials and a missing bucket are told apart', async () => {
       const wrong = { ...s3, credentials: { accessKeyId, secretAccessKey: 'wrong' } }
-      await expect(listBackup('s3://backups/a', { s3: wrong })).rejects.toThrow('refuses these credentials')
+      await expect(listBackup('s3://backups/a', { s3: wrong })).rejects.toThrow('rejected the credentials')
       await expect(listBackup('s3://nothing/a', { s3 })).rejects.toThrow('there is no bucket nothing')
     })
   })

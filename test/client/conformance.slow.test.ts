@@ -94,14 +94,14 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
   test('the commands of the client refuse wrong arguments', async () => {
     const redis = redisClient()
     const write = (...operation: string[]) => redis.call('CASKADE.WRITE', ...operation, '', '', '', '', 0)
-    await expect(write('k', '15', 'v', '0', '')).rejects.toThrow('a tag is')
+    await expect(write('k', '15', 'v', '0', '')).rejects.toThrow('a tag must be')
     await expect(write('k', '2', '1,"admin":true', '0', '')).rejects.toThrow('is JSON')
     await expect(write('k', '1', 'v', '-1', '')).rejects.toThrow('a ttl is')
-    await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version is')
+    await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version must be')
     await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow('5 arguments')
     await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
     await expect(redis.call('CASKADE.SCAN', 'b', 'c', '\0', 1, 'forward', 'keys')).rejects.toThrow(
-      'no page of this range',
+      'invalid start key: pass the last key of the previous page of this range',
     )
     await expect(redis.call('CASKADE.CHANGES')).rejects.toThrow('CASKADE.WATCH first')
     await expect(redisClient(1).call('CASKADE.READ', 'k', '', '')).rejects.toThrow('database 0')

@@ -96,7 +96,7 @@ test('SCRIPT KILL and the time limit end a large script, which has written nothi
   await vi.waitFor(() => other.script('KILL'), pollOptions)
   expect(await running).toContain('Script killed by user')
   await redis.config('SET', 'script-timeout-ms', '400')
-  await expect(redis.eval(endless, 1, 'list')).rejects.toThrow('did not end within 400 ms')
+  await expect(redis.eval(endless, 1, 'list')).rejects.toThrow('did not finish within 400 ms')
   expect(await redis.lrange('list', 0, -1)).toHaveLength(200)
 })
 

@@ -234,7 +234,7 @@ test('convert, open() and level keep the collections of a directory whole, and c
   expect(await level.iterator().all()).toEqual([['list', JSON.stringify(listed)]])
   expect(JSON.parse((await level.get('list'))!)).toEqual({ ...listed, members: elements })
   await level.close()
-  expect(await run('check', to)).toEqual([0, expect.stringContaining('is sound')])
+  expect(await run('check', to)).toEqual([0, expect.stringContaining('is intact')])
   {
     await using store = await openStore(to)
     expect(store.isFormatRaised).toBe(true)

@@ -50,8 +50,8 @@ test('the message says why a node does not start', async () => {
 
 test.each([
   [['--store', 'rocksdb'], '--store takes lsm, bitcask'],
-  [['--store', 'lsm,lsm'], 'each backend once'],
-  [['--store', 'lsm', '--target', '127.0.0.1:1'], 'give one of them'],
+  [['--store', 'lsm,lsm'], 'each backend only once'],
+  [['--store', 'lsm', '--target', '127.0.0.1:1'], 'give only one of them'],
   [['--store', 'lsm', '--phase', 'run'], 'starts empty nodes'],
   [['--store', 'lsm,bitcask', '--html', 'x.html'], 'name one backend'],
 ])('%j is refused', async (args, reason) => {

@@ -59,7 +59,7 @@ test('with a wrong or missing key, each command refuses and changes no file', as
   expect(fingerprintOf(inside(''))).toEqual(before)
 
   const nearly = await caskade('check', data, '--encryption-key-command', `echo ${key}0`)
-  expect(nearly).toEqual(ended(2, 'line 1 of the output of encryption-key-command is no key'))
+  expect(nearly).toEqual(ended(2, 'line 1 of the output of encryption-key-command is not a valid key'))
   expect(nearly.text).not.toContain(key)
   expect(await caskade('check', data, '--encryption-key-command', `echo ${key}; exit 3`)).toEqual(
     ended(2, 'exit code 3'),
@@ -82,8 +82,8 @@ test('a plain directory is encrypted in place; dump, backup, restore, repair and
   damaged[9000]! ^= 1
   writeFileSync(tableIn(data), damaged)
   expect((await caskade('check', data, ...withKey)).code).toBe(4)
-  expect(await caskade('repair', data, ...withKey)).toEqual(ended(0, 'opens again'))
-  expect(await caskade('check', data, ...withKey)).toEqual(ended(0, 'is sound'))
+  expect(await caskade('repair', data, ...withKey)).toEqual(ended(0, 'can be opened again'))
+  expect(await caskade('check', data, ...withKey)).toEqual(ended(0, 'is intact'))
   expect(filesWith(inside(''), 'known-key', 'known-value')).toEqual([])
 
   await caskade('convert', inside('copy'), inside('plain'), '--no-encryption', ...withKey)

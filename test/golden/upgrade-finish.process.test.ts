@@ -43,7 +43,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   const raise = formats.raise.bind(formats)
   const raising = vi.spyOn(formats, 'raise').mockRejectedValueOnce(new Error('the disk is full'))
   expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(
-    refusal(`node ${member} cannot write to its disk (the disk is full). Some nodes can no longer go back`),
+    refusal(`node ${member} cannot write to its disk (the disk is full). Some nodes can no longer be downgraded`),
   )
   await allAnswer(5)
 
@@ -51,7 +51,9 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     nodes.push(await startNode(configs[3]!))
     await raise()
   })
-  expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(refusal('node 4 has not said that it speaks protocol 10'))
+  expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(
+    refusal('node 4 has not confirmed that it supports protocol 10'),
+  )
   await allAnswer(5)
 
   expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 10, done: true, waiting: [] }])

@@ -24,8 +24,8 @@ test('npm run mutate lists a survivor by its source line, and leaves nothing beh
   const line =
     readFileSync(join(root, source), 'utf8')
       .split('\n')
-      .findIndex((each) => each.includes('moves in ')) + 1
-  expect(complete.output).toContain(`${source}:${line}: survived\n  - \`\${count} moves in`)
+      .findIndex((each) => each.includes('moves do not fit in ')) + 1
+  expect(complete.output).toContain(`${source}:${line}: survived\n  - \`\${count} moves do not fit in`)
   expect(complete.output).toMatch(
     /sample of 2 of \d+ mutants \(--seed 28\): 1 killed .*, 1 survived, 0 not covered\.\n$/,
   )

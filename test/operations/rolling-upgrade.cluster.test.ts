@@ -178,7 +178,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
         await follow('See how far it is')
         const status = await type(cluster, 'caskade upgrade status --url http://10.0.0.2:7380')
         for (const { text } of waitingMends(protocol)) expect(status).toContain(text)
-        const recopy = '- If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.'
+        const recopy = '- If a node is dead for --recopy-after-seconds, its partitions are re-replicated on the others.'
         expect(status.includes(recopy)).toBe(protocol < 7)
         expect(await type(cluster, 'caskade upgrade finish')).toContain('still runs an old release: restart it')
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.2:7380')).toMatch(
@@ -260,7 +260,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
 
     test('an old node cannot join', async () => {
       const starting = at(4).start().catch(String)
-      await vi.waitFor(() => expect(at(4).output).toContain('different versions of the protocol'), pollOptions)
+      await vi.waitFor(() => expect(at(4).output).toContain('have no protocol'), pollOptions)
       await at(4).stop('SIGKILL')
       await starting
       expect(await (await request(1, 'cluster/upgrade')).json()).toMatchObject({ nodes: { length: 3 } })

@@ -222,7 +222,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await button(page, 'New key').click()
     await page.getByLabel('Key', { exact: true }).fill('cart:grace')
     await button(page, 'Save').click()
-    await page.getByRole('alert').getByText('this key exists already').waitFor()
+    await page.getByRole('alert').getByText('this key already exists').waitFor()
     await page.getByLabel('Key', { exact: true }).fill('cart:ada')
     await page.getByRole('textbox', { name: 'Value' }).fill('tea')
     await button(page, 'Save').click()
@@ -268,7 +268,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await page.getByLabel('Key', { exact: true }).fill('cart:grace')
     await page.getByRole('textbox', { name: 'Value' }).fill('tea')
     await button(page, 'Save').click()
-    await page.getByRole('alert').getByText('this key exists already').waitFor()
+    await page.getByRole('alert').getByText('this key already exists').waitFor()
     await page.getByLabel('Key', { exact: true }).fill('cart:ada')
     await button(page, 'Save').click()
     await page.getByText('Saved cart:ada.').waitFor()
@@ -296,7 +296,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     await button(page, 'Edit').click()
     await put('z%ff', '{"value": "newer"}')
     await confirm(page, 'Save')
-    await page.getByRole('alert').getByText('somebody else has written').waitFor()
+    await page.getByRole('alert').getByText('another client has written').waitFor()
     expect(await get('z%ff')).toContain('newer')
   })
 
@@ -424,7 +424,7 @@ test.skipIf(!hasScript)('status --watch fills the terminal, outlasts the node, a
   await using watch = watchInTerminal(url, 80, 24)
   const text = () => expect.poll(watch.text, { timeout: 60_000 })
   await text().toMatch(
-    /^Caskade.*One node has all records.*\n1 +alive +1,024.*Redis reads.*Big keys {2}big\\x1b\[2J \(5 B\)/s,
+    /^Caskade.*This standalone node has all records.*\n1 +alive +1,024.*Redis reads.*Big keys {2}big\\x1b\[2J \(5 B\)/s,
   )
   expect(watch.text()).not.toContain('…')
   await node.close()

@@ -31,7 +31,7 @@ const bugs = [
   {
     name: 'a head forgets what the counts of its pages lack',
     bug: { file: 'collection-format.js', text: 'lackingFirst), lackingLast)', instead: 'lackingFirst), 0)' },
-    violation: 'has a wrong count',
+    violation: 'has a wrong member count',
     seed: 1,
     faults: [],
   },

@@ -103,7 +103,7 @@ test('a strong bucket in a strong one comes and goes with its keys, also while a
   await drop(deployment, '{ab')
   expect(await listed(deployment)).toEqual(['{ab}'])
   await expect(create(deployment, '{b', 'strong')).rejects.toThrow(
-    'node 3 is away, and may have keys of the default bucket',
+    'node 3 is unreachable, and may have keys of the default bucket',
   )
 })
 

@@ -283,7 +283,7 @@ export class ConnectionRun {
     const { driver } = this.#plan
     let at = 0
     while (at < end) {
-      if (ring.length === 0) throw new Error('a reply without a request')
+      if (ring.length === 0) throw new Error('the server sent a reply although no request was pending')
       const entry = ring.oldest
       const next = driver.parse(bytes, at, end, ring.kinds[entry]!, ring.counts[entry]!)
       if (next < 0) return at

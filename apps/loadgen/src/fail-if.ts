@@ -45,7 +45,7 @@ export function parseFailIf(text: string): FailCondition {
   const holds = compare[operator]!
   const limit = Number(number)
   if (metric === 'errors' || metric === 'ops/s') {
-    if (operation !== 'all') throw new Error(`--fail-if '${text}': ${metric} is for all operations together`)
+    if (operation !== 'all') throw new Error(`--fail-if '${text}': ${metric} cannot be limited to one operation`)
     return metric === 'errors' ? errorsCondition(text, holds, limit, unit) : rateCondition(text, holds, limit, unit)
   }
   const unitUs = latencyUnitsUs[unit]
@@ -66,7 +66,7 @@ export function parseFailIf(text: string): FailCondition {
 type Comparison = (left: number, right: number) => boolean
 
 function errorsCondition(text: string, holds: Comparison, limit: number, unit: string): FailCondition {
-  if (unit !== '' && unit !== '%') throw new Error(`--fail-if '${text}': errors are a count or a share in %`)
+  if (unit !== '' && unit !== '%') throw new Error(`--fail-if '${text}': errors must be a count or a percentage`)
   return {
     text,
     failure: ({ errors, operations }) => {
@@ -78,7 +78,7 @@ function errorsCondition(text: string, holds: Comparison, limit: number, unit: s
 
 function rateCondition(text: string, holds: Comparison, limit: number, unit: string): FailCondition {
   const factor = rateUnits[unit.toLowerCase()]
-  if (factor === undefined) throw new Error(`--fail-if '${text}': ops/s take K or M, not "${unit}"`)
+  if (factor === undefined) throw new Error(`--fail-if '${text}': the unit of ops/s must be K or M, got "${unit}"`)
   return {
     text,
     failure: ({ opsPerSec }) => (holds(opsPerSec, limit * factor) ? `ops/s are ${opsPerSec}` : undefined),

@@ -117,7 +117,7 @@ export class HttpDriver implements Driver {
       items = isList ? body.items : [body]
       if (!Array.isArray(items)) throw new Error('no "items" array')
     } catch (error) {
-      throw new ProtocolError(`a response body that is not what the API answers: ${(error as Error).message}`)
+      throw new ProtocolError(`the response body does not match the Caskade API: ${(error as Error).message}`)
     }
     const values = items.map(({ value }) => (value === undefined || value === null ? undefined : asText(value)))
     const bytes = Buffer.from(values.join(''), 'latin1')

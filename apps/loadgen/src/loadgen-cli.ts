@@ -24,15 +24,15 @@ function command(): Command {
     )
     .addOption(new Option('--user <NAME>', 'user to log in as').env('CASKADE_USER'))
     .addOption(new Option('--password <TEXT>', 'password of the server').env('CASKADE_PASSWORD'))
-    .option('--tls', 'use TLS (default 127.0.0.1:9379, http :9380); each of the next three implies it')
-    .option('--tls-ca-file <FILE>', 'authorities that are trusted (default: those of Node)')
-    .option('--tls-cert-file <FILE>', 'certificate to show to the server')
-    .option('--tls-key-file <FILE>', 'its private key')
+    .option('--tls', 'use TLS (default 127.0.0.1:9379, http :9380); the next three flags imply it')
+    .option('--tls-ca-file <FILE>', 'trusted CA certificates (default: the Node.js root CAs)')
+    .option('--tls-cert-file <FILE>', 'client certificate')
+    .option('--tls-key-file <FILE>', 'private key of the client certificate')
     .optionsGroup('Data:')
-    .option('-r, --records <N>', 'records of the key space', '100K')
-    .option('--field-count <N>', 'fields of a record (the record is one value of all of them)')
-    .option('--field-bytes <N>', 'bytes of a field')
-    .option('--value-bytes <N>', 'bytes of a value, instead of fields')
+    .option('-r, --records <N>', 'number of records', '100K')
+    .option('--field-count <N>', 'fields per record (stored together as one value)')
+    .option('--field-bytes <N>', 'bytes per field')
+    .option('--value-bytes <N>', 'bytes per value, instead of fields')
     .option('--key-prefix <TEXT>', 'prefix of all keys', 'user')
     .option('--distribution <NAME>', "uniform, zipfian, latest or hotspot (default: the workload's)")
     .option('--hotspot-records <FRACTION>', 'hotspot: share of the records that is hot', '0.2')
@@ -44,9 +44,9 @@ function command(): Command {
     .option('-P, --pipeline <N>', 'operations in flight on each connection', '1')
     .option('--read-batch <N>', 'keys that one read asks for (MGET, POST /api/v1/kv/batch)', '1')
     .option('--rate <N>', 'operations per second, sent on schedule (open loop); latency counts from the scheduled time')
-    .option('-n, --operations <N>', 'end the run after this many')
+    .option('-n, --operations <N>', 'end the run after this many operations')
     .option('-d, --duration <TIME>', 'end the run after this time (default 10s)')
-    .option('--warmup <TIME>', 'time at the start of the run that the report leaves out', '1s')
+    .option('--warmup <TIME>', 'warm-up time at the start of the run, which the report leaves out', '1s')
     .option('--timeout <TIME>', 'close a connection that does not answer for this long', '10s')
     .option(
       '--reconnect <TIME>',
@@ -64,13 +64,13 @@ function command(): Command {
       'file that says which writes were acknowledged: read at the start if it exists, written at the end',
     )
     .optionsGroup('Reports:')
-    .option('--json', 'results as one JSON object per line; the line per second goes to stderr')
-    .option('--quiet', 'no line per second')
+    .option('--json', 'print results as one JSON object per line; progress goes to stderr')
+    .option('--quiet', 'do not print progress each second')
     .option('--hgrm <FILE>', 'percentile distribution for the HdrHistogram plotter')
     .option('--html <FILE>', 'report with plots in one self-contained file')
     .option(
       '--fail-if <CONDITION>',
-      "exit 1 if it holds: 'p99>10ms', 'read.p99.9>2ms', 'errors>0', 'ops/s<50K'; repeatable",
+      "exit 1 if this condition is met: 'p99>10ms', 'read.p99.9>2ms', 'errors>0', 'ops/s<50K'; repeatable",
       collect,
       [],
     )

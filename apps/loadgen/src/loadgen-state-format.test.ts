@@ -25,5 +25,5 @@ test('damaged files are refused with the reason', () => {
   bytes[30]! ^= 1
   expect(() => decodeLoadgenState(bytes)).toThrow('checksum mismatch')
   bytes.writeUInt32LE(2, 8)
-  expect(() => decodeLoadgenState(bytes)).toThrow('version 2; this program reads version 1')
+  expect(() => decodeLoadgenState(bytes)).toThrow('version 2, but this program reads version 1')
 })

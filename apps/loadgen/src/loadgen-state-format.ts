@@ -48,7 +48,8 @@ export const beginsAsLoadgenState = (bytes: Buffer): boolean => bytes.subarray(0
 export function decodeLoadgenState(bytes: Buffer): LoadgenState {
   if (bytes.length < headBytes + 4 || !beginsAsLoadgenState(bytes)) throw new Error('not a load generator state file')
   const found = bytes.readUInt32LE(8)
-  if (found !== version) throw new Error(`state file of version ${found}; this program reads version ${version}`)
+  if (found !== version)
+    throw new Error(`the state file has version ${found}, but this program reads version ${version}`)
   const tracked = bytes.readUInt32LE(20)
   const prefixBytes = bytes.readUInt32LE(24)
   const length = headBytes + prefixBytes + tracked * 8 + 4

@@ -23,7 +23,8 @@ export async function preflight(target: Target, protocol: string, driver: Driver
       if (target.tls !== undefined && error.syscall !== 'connect' && error.syscall !== 'getaddrinfo')
         resolve(`no TLS connection to ${where} (${error.code}): check the port, --tls-ca-file and --tls-cert-file`)
       resolve(
-        `nothing answers at ${where} (${error.code ?? error.message}): start a node there, or name the address of one`,
+        `nothing answers at ${where} (${error.code ?? error.message}): ` +
+          'start a node there, or give the address of one',
       )
     })
     socket.on('close', () => resolve(`${where} closed the connection without an answer: is this its ${protocol} port?`))

@@ -6,7 +6,7 @@ export function parseCount(name: string, text: string, min: number, max = Number
   const count = match === null ? Number.NaN : Number(match[1]) * factors[match[2]!.toLowerCase()]!
   if (!Number.isInteger(count) || count < min || count > max) {
     const range = max === Number.MAX_SAFE_INTEGER ? `of ${min} or more` : `from ${min} to ${max}`
-    throw new Error(`${name} takes a whole number ${range} (K, M and G allowed), not '${text}'`)
+    throw new Error(`${name} must be a whole number ${range} (K, M and G allowed), got '${text}'`)
   }
   return count
 }
@@ -16,7 +16,7 @@ const unitsMs: Record<string, number> = { '': 1000, ms: 1, s: 1000, m: 60_000, h
 /** Parses a duration such as `500ms`, `10s`, `2m` or `1h` into milliseconds. A bare number means seconds. */
 export function parseDuration(name: string, text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim())
-  if (match === null) throw new Error(`${name} takes a time such as 10s, 500ms or 2m, not '${text}'`)
+  if (match === null) throw new Error(`${name} must be a time such as 10s, 500ms or 2m, got '${text}'`)
   return Number(match[1]) * unitsMs[match[2] ?? '']!
 }
 
@@ -24,7 +24,7 @@ export function parseDuration(name: string, text: string): number {
 export function parseFraction(name: string, text: string): number {
   const fraction = Number(text)
   if (text.trim() === '' || !(fraction >= 0 && fraction <= 1))
-    throw new Error(`${name} takes a fraction from 0 to 1, not '${text}'`)
+    throw new Error(`${name} must be a fraction from 0 to 1, got '${text}'`)
   return fraction
 }
 
@@ -32,6 +32,6 @@ export function parseFraction(name: string, text: string): number {
 export function parseTarget(text: string): { host: string; port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d+)$/.exec(text.trim())
   const port = Number(match?.[3])
-  if (match === null || !(port >= 1 && port <= 65535)) throw new Error(`--target takes HOST:PORT, not '${text}'`)
+  if (match === null || !(port >= 1 && port <= 65535)) throw new Error(`--target must be HOST:PORT, got '${text}'`)
   return { host: match[1] ?? (match[2] || '127.0.0.1'), port }
 }

@@ -56,14 +56,15 @@ export class ReplyChecker {
     if (reply.count === 0) {
       const violation = this.#verifier.checkAbsent(ring.floors[base]!)
       if (violation !== undefined) {
-        this.#tally.violation(violation, () => `a range that holds ${this.#keyOf(ring.records[base]!)} is empty`)
+        this.#tally.violation(violation, () => `a range that must contain ${this.#keyOf(ring.records[base]!)} is empty`)
       }
     }
     let before = ''
     for (let i = 0; i < reply.count; i++) {
       const key = reply.keys[i] ?? ''
       const previous = before
-      if (key <= previous) this.#tally.violation('wrong-key', () => `a range has ${key} after ${previous}`)
+      if (key <= previous)
+        this.#tally.violation('wrong-key', () => `a range is out of order: ${key} comes after ${previous}`)
       before = key
       const violation = this.#verifier.checkScanned(key, this.#keyOf, reply.bytes, reply.starts[i]!, reply.ends[i]!)
       if (violation !== undefined) this.#tally.violation(violation, () => `key ${key}`)

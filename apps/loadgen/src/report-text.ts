@@ -61,8 +61,8 @@ function warnings(summary: PhaseSummary): string[] {
     lines.push(`${formatCount(openLoop.late)} operations started more than 1 ms late (their latency includes the wait)`)
     if (openLoop.unsent > 0) {
       lines.push(
-        `${formatCount(openLoop.unsent)} operations were due and never sent: the server or these connections ` +
-          `cannot do ${formatCount(openLoop.rate)} ops/s, and the real latencies are higher`,
+        `${formatCount(openLoop.unsent)} scheduled operations were never sent: the server or these ` +
+          `connections cannot sustain ${formatCount(openLoop.rate)} ops/s, and the real latencies are higher`,
       )
     }
   }

@@ -281,10 +281,11 @@ function tlsOf({ tls, tlsCaFile, tlsCertFile, tlsKeyFile, store }: RawOptions): 
   if (tls !== true && (tlsCaFile ?? tlsCertFile ?? tlsKeyFile) === undefined) return undefined
   if (store !== undefined) throw new Error('--store starts nodes without TLS: leave out the --tls options')
   if ((tlsCertFile === undefined) !== (tlsKeyFile === undefined))
-    throw new Error('give both --tls-cert-file and --tls-key-file, or none of them')
+    throw new Error('--tls-cert-file and --tls-key-file must be given together')
   const read = (path: string | undefined) => {
     if (path === undefined) return undefined
-    if (statSync(path).size > 4 << 20) throw new Error(`${path} has more than 4 MiB, so it is no certificate or key`)
+    if (statSync(path).size > 4 << 20)
+      throw new Error(`${path} is larger than 4 MiB, so it cannot be a certificate or key`)
     return readFileSync(path)
   }
   return { ca: read(tlsCaFile), cert: read(tlsCertFile), key: read(tlsKeyFile) }
@@ -293,7 +294,7 @@ function tlsOf({ tls, tlsCaFile, tlsCertFile, tlsKeyFile, store }: RawOptions): 
 function workloadOf(raw: RawOptions): Workload {
   const workload = workloadNamed(raw.workload)
   if (workload === undefined) {
-    throw new Error(`--workload takes ${workloads.map(({ name }) => name).join(', ')}, not '${raw.workload}'`)
+    throw new Error(`--workload must be one of ${workloads.map(({ name }) => name).join(', ')}, got '${raw.workload}'`)
   }
   const count = (name: string, text: string | undefined, fallback: number) =>
     text === undefined ? fallback : parseCount(name, text, 1, valueBytesMax)
@@ -314,15 +315,16 @@ function workloadOf(raw: RawOptions): Workload {
 
 function storesOf({ store, target }: RawOptions): StoreKind[] {
   if (store === undefined) return []
-  if (target.length > 0) throw new Error('--store starts new nodes, --target names a running one: give one of them')
+  if (target.length > 0)
+    throw new Error('--store starts new nodes, and --target names a running one: give only one of them')
   const stores = store.split(',').map((name) => choice('--store', name, storeKinds))
-  if (new Set(stores).size < stores.length) throw new Error(`--store names each backend once, not '${store}'`)
+  if (new Set(stores).size < stores.length) throw new Error(`--store must name each backend only once, got '${store}'`)
   return stores
 }
 
 function limitsOf(raw: RawOptions): { operations: number; durationMs: number } {
   if (raw.operations !== undefined && raw.duration !== undefined) {
-    throw new Error('--operations and --duration both end the run: give one of them')
+    throw new Error('--operations and --duration both end the run: give only one of them')
   }
   if (raw.operations !== undefined) {
     return { operations: parseCount('--operations', raw.operations, 1), durationMs: Number.POSITIVE_INFINITY }
@@ -339,12 +341,13 @@ function refuseContradictions(settings: Settings): void {
     throw new Error(`workload ${workload.name} scans in key order, which RESP's SCAN cannot do: use --protocol http`)
   }
   if (settings.connections * settings.pipeline * settings.readBatch > inFlightMax) {
-    throw new Error(`--connections x --pipeline x --read-batch may be ${inFlightMax} at most`)
+    throw new Error(`--connections x --pipeline x --read-batch must be at most ${inFlightMax}`)
   }
-  if (valueBytes > valueBytesMax) throw new Error(`values are ${valueBytesMax} bytes at most, not ${valueBytes}`)
+  if (valueBytes > valueBytesMax) throw new Error(`a value must have at most ${valueBytesMax} bytes, got ${valueBytes}`)
   if (verify && phase !== 'verify' && valueBytes < verifiableBytesMin) {
     throw new Error(
-      `--verify needs values of at least ${verifiableBytesMin} bytes for key, sequence and checksum, not ${valueBytes}`,
+      `--verify needs values of at least ${verifiableBytesMin} bytes for key, sequence and checksum, got ` +
+        `${valueBytes}`,
     )
   }
   if (phase === 'verify' && stateFile === undefined) {
@@ -356,7 +359,8 @@ function refuseContradictions(settings: Settings): void {
   if (stateFile !== undefined && !verify) throw new Error('--state needs --verify or --verify-only')
   if (!/^[A-Za-z0-9._~:-]{0,200}$/.test(keyPrefix)) {
     throw new Error(
-      `--key-prefix takes up to 200 letters, digits and . _ ~ : - (keys are part of URLs), not '${keyPrefix}'`,
+      '--key-prefix must have at most 200 letters, digits and . ' +
+        `_ ~ : - (keys are part of URLs), got '${keyPrefix}'`,
     )
   }
 }
@@ -371,7 +375,7 @@ function refuseForNewNodes({ stores, phase, stateFile, htmlFile, hgrmFile }: Set
 
 function choice<T extends string>(name: string, text: string, choices: readonly T[]): T {
   const found = choices.find((each) => each === text.toLowerCase())
-  if (found === undefined) throw new Error(`${name} takes ${choices.join(', ')}, not '${text}'`)
+  if (found === undefined) throw new Error(`${name} must be one of ${choices.join(', ')}, got '${text}'`)
   return found
 }
 

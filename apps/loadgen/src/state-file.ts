@@ -40,10 +40,10 @@ export function verifierFor(settings: Settings): Verifier {
     return new Verifier(records)
   }
   if (state.keyPrefix !== keyPrefix) {
-    throw new Error(`${stateFile} belongs to --key-prefix '${state.keyPrefix}', not '${keyPrefix}'`)
+    throw new Error(`${stateFile} was written with --key-prefix '${state.keyPrefix}', but this run has '${keyPrefix}'`)
   }
   if (phase !== 'verify' && state.recordCount !== records) {
-    throw new Error(`${stateFile} belongs to --records ${state.recordCount}, not ${records}`)
+    throw new Error(`${stateFile} was written with --records ${state.recordCount}, but this run has ${records}`)
   }
   return new Verifier(state.issued.length, state.acknowledged, state.issued)
 }

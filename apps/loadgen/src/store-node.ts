@@ -47,7 +47,7 @@ export class StoreNode implements AsyncDisposable {
       })
     this.#exited = new Promise((resolve) => {
       this.#child.once('error', (error) => resolve(error.message))
-      this.#child.once('close', (code, signal) => resolve(`it ended with ${code ?? signal}: ${this.#output}`))
+      this.#child.once('close', (code, signal) => resolve(`it exited with ${code ?? signal}: ${this.#output}`))
     })
   }
 
@@ -71,8 +71,8 @@ export class StoreNode implements AsyncDisposable {
         return StoreNode.start(store, triesLeft - 1)
       const { command } = nodeCommand()
       throw new Error(
-        `'${command}' did not start a node with --store ${store}: ${exitReason ?? 'it does not answer'}. ` +
-          'CASKADE_BIN names another program',
+        `'${command}' did not start a node with --store ${store}: ` +
+          `${exitReason ?? 'it does not answer'}. Set CASKADE_BIN to use another program`,
       )
     }
     return node

@@ -43,7 +43,7 @@ export class ValueWriter {
 
   constructor(valueBytes: number, verifiable: boolean, seed: number) {
     if (verifiable && valueBytes < verifiableBytesMin) {
-      throw new RangeError(`a value that can be verified needs at least ${verifiableBytesMin} bytes, not ${valueBytes}`)
+      throw new RangeError(`a verifiable value must have at least ${verifiableBytesMin} bytes, got ${valueBytes}`)
     }
     this.valueBytes = valueBytes
     this.#verifiable = verifiable

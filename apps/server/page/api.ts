@@ -42,7 +42,7 @@ async function request(method: string, path: string, body?: string, signal?: Abo
   const { error, failed } = await response.json().catch(() => ({}))
   if (failed !== undefined)
     throw new ConflictError(
-      'Nothing was changed: somebody else has written or deleted this key meanwhile. Reload it first.',
+      'Nothing was changed: another client has written or deleted this key in the meantime. Reload it first.',
     )
   const message = `The node answered: ${error?.message ?? response.statusText}.`
   if (error?.code === 'CASKADE_UPGRADE_NEEDED') throw new UpgradeNeededError(message)
@@ -128,7 +128,7 @@ type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 const preconditionOf = ({ version, context }: ExpectedVersion) =>
   context === undefined ? { condition: { ifVersion: version } } : { context }
 
-const keyExistsMessage = 'Nothing was changed: this key exists already.'
+const keyExistsMessage = 'Nothing was changed: this key already exists.'
 
 /** Sends a single write operation. `members` is JSON text that is inserted verbatim into the operation's object. */
 const write = (key: string, fields: object, members = '') =>

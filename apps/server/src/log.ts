@@ -92,7 +92,10 @@ export function createLog({ level, file, hidesData = false, onLine }: LogOptions
     reopen() {
       if (descriptor === undefined) return
       if (file === undefined) {
-        log.info({ event: 'log-not-reopened' }, 'SIGHUP reopens a log file; this node logs to standard error')
+        log.info(
+          { event: 'log-not-reopened' },
+          'SIGHUP has no log file to reopen, because this node logs to standard error',
+        )
         return
       }
       try {

@@ -43,7 +43,7 @@ describe('a node', () => {
     expect(peerAddress('10.0.0.7', 'join')).toEqual({ host: '10.0.0.7', port: 7381 })
     expect(peerAddress('[::1]', 'join')).toEqual({ host: '::1', port: 7381 })
     expect(peerAddress('node-1:9000', 'join')).toEqual({ host: 'node-1', port: 9000 })
-    expect(() => peerAddress('node-1:x', 'join')).toThrow('--join takes HOST or HOST:PORT')
+    expect(() => peerAddress('node-1:x', 'join')).toThrow('--join must be HOST or HOST:PORT')
   })
 
   test('unlocks the directory if the start fails', async () => {

@@ -377,7 +377,9 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     listening.push({ server: http })
 
     // Catch up before opening the ports. Until then, other nodes serve clients faster than this one could.
-    await partitions?.catchUp(catchUpMsMax, () => startProbes.reportWaiting('it fetches the writes that it has missed'))
+    await partitions?.catchUp(catchUpMsMax, () =>
+      startProbes.reportWaiting('it is fetching the writes that it has missed'),
+    )
     await loadRestoredBuckets(router, directory, config, log)
     await flagsApplied
     const peers = partitions && { host: config.peerHost, port: partitions.node.port }

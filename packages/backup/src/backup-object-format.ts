@@ -51,7 +51,8 @@ const checksum = (aad: Buffer, body: Buffer) =>
 export const sha256Of = (object: Uint8Array): string => createHash('sha256').update(object).digest('hex')
 
 export function checkSha256(object: Uint8Array, name: string, sha256: string | undefined): void {
-  if (sha256 !== undefined && sha256Of(object) !== sha256) throw damaged(name, 'is cut or changed, or is another one')
+  if (sha256 !== undefined && sha256Of(object) !== sha256)
+    throw damaged(name, 'is truncated or modified, or was replaced by another object')
 }
 
 /**
@@ -98,15 +99,16 @@ export async function openObject(
 ): Promise<Buffer> {
   const { name, key } = binding
   if (object.length < headerBytes + tagBytes || object.toString('latin1', 0, magic.length) !== magic)
-    throw damaged(name, 'is cut, or is no object of a backup')
-  if (object[4] !== version) throw damaged(name, `has format ${object[4]}: it is damaged, or of a later release`)
+    throw damaged(name, 'is truncated, or is not a backup object')
+  if (object[4] !== version)
+    throw damaged(name, `has the unknown format version ${object[4]}: it is damaged, or a later release wrote it`)
   const header = object.subarray(0, headerBytes)
   const [body, tag] = [object.subarray(headerBytes, -tagBytes), object.subarray(-tagBytes)]
   const aad = associatedData(header, binding)
   let verified: Buffer | undefined
   if (object[5] === modeOf(binding))
     verified = key ? decrypt(key, header, aad, body, tag) : checksum(aad, body).equals(tag) ? body : undefined
-  if (verified === undefined) throw damaged(name, 'is cut or changed, or was made for another name')
+  if (verified === undefined) throw damaged(name, 'is truncated or modified, or was written under another name')
   // Size the output chunk to fit: zlib returns a short result as a view, which keeps the entire chunk in memory.
   const options = { maxOutputLength: contentBytesMax, chunkSize: Math.min(chunkSize, 64 + 2 * verified.length) }
   return zlib[zlibMode].inflate(verified, options).catch(() => {

@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os'
+import { checkInteger, describeValue } from '@caskade/engine/internal'
 import type { TargetOptions } from './repository.js'
 
 /** How recent the keys of multi-master buckets are at a recovery point. */
@@ -96,7 +97,7 @@ export type BackupTuning = Record<'baseEveryMs' | 'pieceEveryMs' | 'partBytes' |
 
 export function checkNonNegative(name: string, value: unknown): void {
   if (value !== undefined && !(typeof value === 'number' && value >= 0))
-    throw new RangeError(`${name} is a number from 0, not ${value}`)
+    throw new RangeError(`${name} must be a number of at least 0, got ${describeValue(value)}`)
 }
 
 /**
@@ -104,8 +105,8 @@ export function checkNonNegative(name: string, value: unknown): void {
  * in memory.
  */
 export function jobsOf(jobs: number = Math.min(availableParallelism(), 8)): number {
-  if (Number.isInteger(jobs) && jobs >= 1 && jobs <= 64) return jobs
-  throw new RangeError(`jobs is a whole number from 1 to 64, not ${jobs}`)
+  checkInteger('jobs', jobs, 1, 64)
+  return jobs
 }
 
 export function tuningOf(options: BackupOptions): BackupTuning {

@@ -138,7 +138,8 @@ export class RecordCursor {
     this.keyStart = at + headerBytes + (flags & hasTime)
     this.keyEnd = this.keyStart + this.#view.getUint32(at + 1, true)
     this.end = this.keyEnd + this.#view.getUint32(at + 5, true)
-    if (this.end > this.bytes.length || kind === undefined) throw new RangeError(`there is no record at byte ${at}`)
+    if (this.end > this.bytes.length || kind === undefined)
+      throw new RangeError(`the backup object has no record at byte ${at}`)
     this.kind = kind
   }
 

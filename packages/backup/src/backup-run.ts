@@ -177,7 +177,8 @@ export class BackupRun {
     if (isHeldByOtherCopy(contents, id, began)) {
       this.#report.restorableAt = 0
       throw new TransientRefusal(
-        `another copy of this database is being backed up to ${this.#repository.location}: name another path for this one, or stop the other and restart this database`,
+        `another copy of this database is being backed up to ${this.#repository.location}: ` +
+          'choose another path for this copy, or stop the other backup and restart this database',
       )
     }
     await this.#repository.write(takeoverName((last?.number ?? 0) + 1, id), new Uint8Array())
@@ -347,7 +348,8 @@ export class BackupRun {
     this.#report.restorableAt = 0
     throw new BackupError(
       'CASKADE_CORRUPTION',
-      `objects of the backup have disappeared from ${this.#repository.location}`,
+      `backup objects have disappeared from ${this.#repository.location}: ` +
+        'check for lifecycle rules or other programs that delete them',
     )
   }
 

@@ -53,7 +53,11 @@ const isTransient = (error: unknown): boolean =>
 export async function backup(database: Database, target: string, options: BackupOptions = {}): Promise<void> {
   const { key, encryption = true, once = false, signal, onEvent } = options
   if ((key !== undefined) !== encryption)
-    throw new TypeError('give a key, or encryption: false for a backup that anyone with the objects can read; not both')
+    throw new TypeError(
+      'exactly one of key and encryption: false must be given: ' +
+        'pass key to encrypt the backup, or encryption: ' +
+        'false to let anyone with the objects read it',
+    )
   const tuning = tuningOf(options)
   const source = sourceOf(database, signal)
   using repository = await Repository.open(target, options)

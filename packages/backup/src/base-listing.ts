@@ -90,7 +90,8 @@ export async function* scanWindows(
     // The parallel scan and the scan through one node have different orders, so each resumes only its own positions.
     if (cluster !== undefined && (start.length === 0 || options.bucket !== undefined))
       return yield* new ClusterScan(cluster, options).nestedWindows(start)
-    if (options.bucket !== undefined) throw new BackupError('CASKADE_UNAVAILABLE', 'the leaders are not known yet')
+    if (options.bucket !== undefined)
+      throw new BackupError('CASKADE_UNAVAILABLE', 'the partition leaders are not known yet: try again')
   } else if (cluster !== undefined)
     try {
       for await (const listed of new ClusterScan(cluster, options).windows(start)) {

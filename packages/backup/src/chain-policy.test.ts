@@ -44,7 +44,7 @@ test('whatever the runners of three pasts have written, a base and its pieces ar
 
 test('the past that has taken the target over last counts, also if another one has later times', () => {
   const names = [...base(0, 1, a), piece(0, 50, a), takeoverName(1, a), piece(10, 20, b), takeoverName(2, b)]
-  expect(() => chooseRecoveryPoint(contentsOf(names), undefined)).toThrow('no base follows')
+  expect(() => chooseRecoveryPoint(contentsOf(names), undefined)).toThrow('no later base backup')
   const contents = contentsOf([...names, ...base(10, 11, b)])
   const timelineAt = (atMs?: number) => chooseRecoveryPoint(contents, atMs).chain.timeline
   expect([timelineAt(), timelineAt(startMs + 5), timelineAt(startMs + 15), timelineAt(startMs + 30)]).toEqual([

@@ -48,7 +48,7 @@ export class ChangeRunReader implements AsyncDisposable {
       const page = openRunBlock(bytes.subarray(0, -lengthBytes), key)
       if (page !== undefined) return page
       await rm(path, { force: true })
-      throw new BackupError('CASKADE_CORRUPTION', `the work file ${path} was damaged: run the restore again`)
+      throw new BackupError('CASKADE_CORRUPTION', `the temporary file ${path} is damaged: run the restore again`)
     }
   }
 

@@ -105,16 +105,16 @@ export function chooseRecoveryPoint(
     const base = contents.bases.at(-1)
     throw refusal(
       base === undefined
-        ? 'the target has no complete base yet'
-        : `the base ${base.name} is of no use: ${gapAfter(contents, base.from)} are missing`,
+        ? 'the target has no complete base backup yet: wait for the first one to finish'
+        : `the base backup ${base.name} cannot be restored: ${gapAfter(contents, base.from)} are missing`,
     )
   }
   // If the backup has later changes beyond a gap, never fall back silently to an older recovery point. The user must
   // request that point explicitly.
   if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
-      `the target has later changes than ${isoTimeOf(newest.to)}, but ${gapAfter(contents, newest.to)} are missing, and no base ` +
-        'follows them. To restore that moment, name it with --at',
+      `the target has changes after ${isoTimeOf(newest.to)}, but ${gapAfter(contents, newest.to)} are ` +
+        'missing, and there is no later base backup. To restore that moment, give it with --at',
     )
   const time = atMs === undefined ? newest.to : endOfMs(atMs)
   const covering = usable.filter(({ from, to }) => from <= time && time <= to)
@@ -122,8 +122,8 @@ export function chooseRecoveryPoint(
   if (last === undefined) throw refusal(`${isoTimeOf(time)} cannot be restored${nearestText(contents, time)}`)
   if (atMs !== undefined && !isInexact && exactUpTo(last.chain.unsure, time) < time)
     throw refusal(
-      `${isoTimeOf(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack earlier writes. ` +
-        `--inexact restores it all the same${nearestText(contents, time)}`,
+      `${isoTimeOf(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack ` +
+        `earlier writes. Use --inexact to restore it anyway${nearestText(contents, time)}`,
     )
   // Prefer a complete base backup. If there is none, use an incomplete one, so that the restore reports which object is
   // missing.
@@ -162,7 +162,7 @@ function nearestText(contents: RepositoryContents, time: number): string {
   const spans = restorableSpans(contents)
   const nearest = [spans.findLast(({ to }) => to < time)?.to, spans.find(({ from }) => from > time)?.from]
   const texts = nearest.flatMap((each) => (each === undefined ? [] : isoTimeOf(each)))
-  return texts.length === 0 ? '' : `. The nearest moments that can: ${texts.join(' and ')}`
+  return texts.length === 0 ? '' : `. The nearest restorable moments: ${texts.join(' and ')}`
 }
 
 /** Describes, for an error message, the first changes after `time` that are in no incremental backup. */

@@ -69,6 +69,6 @@ export async function restoreCatalog(
   if (stuck !== undefined)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `the index ${stuck.name} cannot be built: ${stuck.problem!.message}. Mend that, and run the restore again`,
+      `the index ${stuck.name} cannot be built: ${stuck.problem!.message}. Fix that, and run the restore again`,
     )
 }

@@ -55,7 +55,7 @@ export class DirectoryDestination implements Destination {
     if (content === undefined) return undefined
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `${this.#directory} is not empty: it contains ${content}. Name another directory, or move this one away`,
+      `${this.#directory} is not empty: it contains ${content}. Choose another directory, or move this one away`,
     )
   }
 

@@ -255,11 +255,11 @@ async function readAll(
   const pieces = [...contents.pieces, ...contents.multiMasterPieces]
   const objects = new Map<string, string | undefined>(pieces.map(({ name }) => [name, undefined]))
   for (const base of contents.bases) {
-    if (!usable.includes(base)) problems.push(`the base ${base.name} lacks ${gapAfter(contents, base.from)}`)
+    if (!usable.includes(base)) problems.push(`the base backup ${base.name} lacks ${gapAfter(contents, base.from)}`)
     for (const { name, sha256 } of (await repository.summaryOf(base).catch(recordProblem))?.parts ?? [])
       objects.set(name, sha256)
   }
-  if (contents.bases.length === 0) problems.push('there is no object in bases/: no base is complete')
+  if (contents.bases.length === 0) problems.push('there is no object in bases/: no base backup is complete')
   const gapBefore = gapsBefore(contents)
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({
@@ -339,7 +339,7 @@ async function prove(
   const node = await startNode(join(workPath, 'node'), throwawayKeys(options))
   try {
     const client = clientOf(node.database)
-    if (client === undefined) throw new TypeError("the database of startNode is what open('caskade://…') has returned")
+    if (client === undefined) throw new TypeError("startNode must give the database that open('caskade://…') returned")
     await using pool = new JobPool(jobsOf())
     const { records, isEqual } = await proveBuckets(client, settings, {
       repository,
@@ -353,7 +353,9 @@ async function prove(
       onProgress,
     })
     return {
-      problems: isEqual ? [] : [`a restore has other multi-master records than ${recoveryPoint.base.name} gives`],
+      problems: isEqual
+        ? []
+        : [`the multi-master records of a test restore differ from those of ${recoveryPoint.base.name}`],
       restored: { ...restored, records: restored.records + records, ...ageOf(multiMaster) },
     }
   } finally {
@@ -407,6 +409,6 @@ async function proveStrong(
     for (const record of decodeRecords(mergeWindow(window))) expected.add(record)
   const problems = damage.map((what) => `a restore from ${base.name} is damaged: ${what}`)
   if (actual.end() !== expected.end())
-    problems.push(`a restore from ${base.name} has other records than ${other.name} gives`)
+    problems.push(`the records restored from ${base.name} differ from those restored from ${other.name}`)
   return { problems, restored: { at, records, bases: other === base ? 1 : 2 } }
 }

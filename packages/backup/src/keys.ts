@@ -51,13 +51,13 @@ export function parseKey(text: string): BackupKey {
   if (x === undefined || (kind === 'restore') !== (d !== undefined))
     throw new BackupError(
       'CASKADE_WRONG_KEY',
-      'this is no key for backups: give write.key or restore.key, as "caskade key new --backup" makes them',
+      'the key is not a backup key: use write.key or restore.key, as created by "caskade key new --backup"',
     )
   const raw = Buffer.from(x, 'base64url')
   const secret = Buffer.from(secretText!, 'base64url')
   const privateKey = d === undefined ? undefined : privateKeyOf(Buffer.from(d, 'base64url'))
   if (privateKey !== undefined && !rawPublicKey(createPublicKey(privateKey)).equals(raw))
-    throw new BackupError('CASKADE_WRONG_KEY', 'this restore key is damaged: its parts do not fit together')
+    throw new BackupError('CASKADE_WRONG_KEY', 'the restore key is damaged: its private and public parts do not match')
   const fingerprint = createHash('sha256').update(raw).update(secret).digest('hex').slice(0, 16)
   return { publicKey: publicKeyOf(raw), privateKey, secret, fingerprint }
 }

@@ -17,9 +17,9 @@ import type { UnsureSpanWriter } from './unsure-span-writer.js'
 const pieceBytes = 8 << 20
 
 export const gapReasons = {
-  tooOld: 'the history no longer has the next changes',
-  reset: 'writes may be lost, or have gone past the history',
-  otherLineage: 'the database has gone back or is a copy, and lacks changes that the target has',
+  tooOld: 'the history no longer contains the next changes',
+  reset: 'writes may have been lost, or may have bypassed the history',
+  otherLineage: 'the database was rolled back or is a copy, and lacks changes that the target has',
 } as const
 
 interface PieceWriterDeps {

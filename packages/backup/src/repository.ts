@@ -156,7 +156,7 @@ export class Repository implements Disposable {
     if (needs === 'names') return
     this.#checkKey(metadata)
     if (this.#key !== undefined && this.#key.privateKey === undefined)
-      throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: give the restore key')
+      throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: use the restore key')
   }
 
   /**
@@ -174,7 +174,8 @@ export class Repository implements Disposable {
     if (metadata.databaseId !== databaseId)
       throw new BackupError(
         'CASKADE_BAD_TARGET',
-        `${this.location} has the backups of another database, or of this one before it was restored: name another path`,
+        `${this.location} contains the backups of another database, or of this one before it was restored: ` +
+          'choose another path',
       )
     this.#checkKey(metadata)
   }
@@ -197,7 +198,10 @@ export class Repository implements Disposable {
     const known: number[] = Object.values(formats)
     if (metadata && known.includes(metadata.format) && /^[0-9a-f]{32}$/.test(metadata.databaseId)) return metadata
     if (Number(metadata?.format) > Math.max(...known))
-      throw new BackupError('CASKADE_BAD_TARGET', `a later release has written ${this.location}: use that one`)
+      throw new BackupError(
+        'CASKADE_BAD_TARGET',
+        `${this.location} was written by a later release: upgrade Caskade to read it`,
+      )
     throw damaged(metadataName, 'is damaged')
   }
 

@@ -131,14 +131,14 @@ export interface Restored extends Partial<MultiMasterAge> {
  */
 export async function restore(target: string, to: string | Database, options: RestoreOptions = {}): Promise<Restored> {
   const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
-  if (at !== undefined && !(isDate(at) && Number.isFinite(at.getTime()))) throw new TypeError('at is a valid Date')
+  if (at !== undefined && !(isDate(at) && Number.isFinite(at.getTime()))) throw new TypeError('at must be a valid Date')
   checkNonNegative('bytesPerSecond', bytesPerSecond)
   // Reject file keys passed as `encryption`. Ignoring them would silently leave the restored directory unencrypted.
   if ('encryption' in options && typeof options.encryption === 'object')
-    throw new TypeError('the keys for the files of a restored directory are the option fileEncryption')
+    throw new TypeError('a restore has no option encryption for the restored files: use fileEncryption')
   const client = typeof to === 'object' && to !== null ? clientOf(to) : undefined
   if (client === undefined && (typeof to !== 'string' || to === '' || /^\w{2,}:\/\//.test(to)))
-    throw new TypeError("a restore goes to the path of a directory, or to what open('caskade://…') has returned")
+    throw new TypeError("the destination of a restore must be a directory path, or a database from open('caskade://…')")
   using repository = await Repository.open(target, options)
   await repository.attach('contents')
   await using destination =
@@ -167,8 +167,9 @@ export async function restoreTo(
   if (omittedBuckets.length > 0 && buckets)
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `a directory cannot have the buckets ${omittedBuckets.map((prefix) => prefix || '(default)').join(', ')}: restore to a running node with --url. With ` +
-        '--no-buckets, their settings and the keys of multi-master buckets are left out',
+      `the buckets ${omittedBuckets.map((prefix) => prefix || '(default)').join(', ')} cannot be restored to ` +
+        'a directory: restore to a running node with --url. ' +
+        'With --no-buckets, their settings and the keys of multi-master buckets are left out',
     )
   const { base, chain, time } = recoveryPoint
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
@@ -285,10 +286,12 @@ function recoveryPointOf(
   const refusal = (why: string) =>
     new BackupError(
       'CASKADE_BAD_DESTINATION',
-      `a restore to ${isoTimeOf(time)} has begun there, ${why}: empty the destination to begin anew`,
+      `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}: ` +
+        'empty the destination to start over',
     )
   if (plan.databaseId !== databaseId) throw refusal('from another target')
-  if (at !== undefined && at.getTime() !== lastCompleteMs(time)) throw refusal('which is another moment')
+  if (at !== undefined && at.getTime() !== lastCompleteMs(time))
+    throw refusal('which differs from the requested moment')
   const usable = usableBases(contents).find(
     ({ base, chain }) => base.name === baseName && timelineIn(chain, time) === timeline,
   )

@@ -38,7 +38,10 @@ export class S3Target implements Target {
   constructor(bucket: string, path: string, options: S3Options, signal: AbortSignal | undefined) {
     const { endpoint = process.env.AWS_ENDPOINT_URL_S3 ?? process.env.AWS_ENDPOINT_URL } = options
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-      throw new BackupError('CASKADE_BAD_TARGET', `an endpoint is a URL such as http://127.0.0.1:9000, not ${endpoint}`)
+      throw new BackupError(
+        'CASKADE_BAD_TARGET',
+        `the S3 endpoint must be a URL such as http://127.0.0.1:9000, got ${endpoint}`,
+      )
     this.#bucket = bucket
     this.#prefix = path.split('/').reduce((prefix, part) => (part === '' ? prefix : `${prefix}${part}/`), '')
     this.#signal = signal
@@ -83,7 +86,7 @@ export class S3Target implements Target {
       if (page.IsTruncated && token === undefined)
         throw new BackupError(
           'CASKADE_BAD_TARGET',
-          `the store cuts the list of ${folder} short, and tells no way to go on`,
+          `the object store truncated the listing of ${folder} without a continuation token`,
         )
     } while (token !== undefined)
     return [...names]
@@ -131,17 +134,23 @@ export class S3Target implements Target {
     const what = `s3://${this.#bucket}/${this.#prefix}${name}`
     const reason = `${cause.name}: ${cause.message || (cause as NodeJS.ErrnoException).code}`
     const refusal = (message: string) => new TransientRefusal(message, { cause })
-    if (cause.name === 'NoSuchBucket') return refusal(`there is no bucket ${this.#bucket}: create it first`)
+    if (cause.name === 'NoSuchBucket') return refusal(`the S3 bucket ${this.#bucket} does not exist: create it first`)
     if (cause.name === 'CredentialsProviderError')
       return refusal(`there are no credentials for ${what}: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`)
     if (cause.name === 'RequestTimeTooSkewed')
-      return refusal(`the store refuses the time of the request for ${what}: set the clock of this machine`)
+      return refusal(
+        `the object store rejected the timestamp of the request for ${what}: correct the clock of this machine`,
+      )
     if (isCredentialsError(cause))
-      return refusal(`the store refuses these credentials for ${what} (${reason}): check the keys and their rights`)
+      return refusal(
+        `the object store rejected the credentials for ${what} (${reason}): check the keys and their permissions`,
+      )
     const isTransient =
       status === 408 || status === 429 || /^(RequestTimeout|BadDigest|IncompleteBody)$/.test(cause.name)
     if (status >= 300 && status < 500 && !isTransient)
-      return refusal(`the store refuses the request for ${what} (${reason})`)
-    return new BackupError('CASKADE_UNAVAILABLE', `the store does not serve ${what} (${reason})`, { cause })
+      return refusal(`the object store rejected the request for ${what} (${reason})`)
+    return new BackupError('CASKADE_UNAVAILABLE', `the object store failed the request for ${what} (${reason})`, {
+      cause,
+    })
   }
 }

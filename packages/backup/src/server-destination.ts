@@ -69,7 +69,8 @@ export class ServerDestination implements Destination {
       if (!decodeRecords(page.records).next().done)
         throw new BackupError(
           'CASKADE_BAD_DESTINATION',
-          'the database has records, and a restore writes over nothing: restore to an empty one, or to a directory',
+          'the database is not empty, and a restore never overwrites records: ' +
+            'restore to an empty database, or to a directory',
         )
       after = page.last
     }
@@ -82,8 +83,9 @@ export class ServerDestination implements Destination {
     if (foreign.length > 0)
       throw new BackupError(
         'CASKADE_BAD_DESTINATION',
-        'the database has buckets that the backup lacks, or has with another kind, rule or siblingsMax: ' +
-          `${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. Delete them, since a restore brings its own`,
+        'the database has buckets that are not in the backup, or that differ in kind, rule or siblingsMax: ' +
+          `${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. ` +
+          'Delete them first: the restore creates the buckets of the backup',
       )
     await this.savePlan(plan)
     await this.createBuckets(settings)

@@ -22,7 +22,7 @@ test.each([
   '127.0.0.1:9000/backups',
   '',
 ])('%j is not taken for a directory', async (location) => {
-  await expect(openTarget(location)).rejects.toThrow('a target is s3://BUCKET/PATH or a directory')
+  await expect(openTarget(location)).rejects.toThrow('the target must be s3://BUCKET/PATH or a directory')
 })
 
 test.each(['backups', 's3/backups', './minio:backups', 'before-14:02', '2027-01-31T14:02:07', 'C:\\backups'])(

@@ -61,7 +61,8 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
   }
   if (bucket === '')
     throw refusal(
-      `a target is s3://BUCKET/PATH or a directory, not ${JSON.stringify(location)}. For a directory of such a name, give a file:// URL`,
+      `the target must be s3://BUCKET/PATH or a directory, got ${JSON.stringify(location)}. ` +
+        'For a directory with such a name, give a file:// URL',
     )
   // Import lazily, because the AWS SDK is slow to load.
   const { S3Target } = await loadS3Target()

@@ -64,8 +64,9 @@ export class UnsureSpanWriter {
     const span = this.spans.find(({ from, to }) => from < time && time <= to)
     return (
       span &&
-      `writes have got times up to ${isoTimeOf(span.to)}, ahead of the clock, so the moments after ${isoTimeOf(span.from)} ` +
-        'cannot be restored exactly. Check the clocks of the nodes and of the runner'
+      `writes have timestamps up to ${isoTimeOf(span.to)}, which is ahead of the clock, so the moments after ` +
+        `${isoTimeOf(span.from)} cannot be restored exactly. ` +
+        'Check the clocks of the nodes and of the runner'
     )
   }
 }

@@ -83,7 +83,7 @@ export class AdapterDatabase {
     const retries = this.#retryableOpen !== undefined && isRetried(error)
     if (warned.get(source) === retries) return
     warned.set(source, retries)
-    const consequence = retries ? 'Calls fail for now, and try to open it again' : 'All calls will fail'
+    const consequence = retries ? 'Calls fail for now, and each one tries to open it again' : 'All calls will fail'
     const reason = error instanceof Error ? error.message : String(error)
     process.emitWarning(`Caskade cannot open its database: ${reason}. ${consequence}.`, { code: 'CASKADE_OPEN_FAILED' })
   }

@@ -151,7 +151,7 @@ test('Keyv without key prefixes keeps what it reads, and finds nothing after a c
 test('wrong options are refused before anything is created', async () => {
   const path = join(newDirectory(), 'new')
   for (const maxmemory of [-1, 1.5, 'much', '', null])
-    await expect(open(path, { maxmemory } as OpenOptions)).rejects.toThrow('maxmemory is a whole number of bytes')
+    await expect(open(path, { maxmemory } as OpenOptions)).rejects.toThrow('maxmemory must be a whole number of bytes')
   await expect(open(path, { maxmemory: 1, maxmemoryPolicy: 'lru' as never })).rejects.toThrow('allkeys-lru')
   await expect(open('caskade://127.0.0.1:1', { maxmemory: 1 })).rejects.toThrow('CONFIG SET maxmemory')
   expect(existsSync(path)).toBe(false)

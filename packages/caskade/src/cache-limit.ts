@@ -1,5 +1,6 @@
 import type { EvictionPolicy, EvictionSettings, OpenOptions, Store } from '@caskade/engine'
 import {
+  describeValue,
   Evictor,
   envOf,
   evictionPolicies,
@@ -36,9 +37,11 @@ export function evictionFrom({
 }: CacheOptions): EvictionSettings | undefined {
   const maxmemory = typeof size === 'string' ? readMemorySize(size) : size
   if (!Number.isSafeInteger(maxmemory) || maxmemory < 0)
-    throw new RangeError(`maxmemory is a whole number of bytes, or a text such as '100mb', not ${String(size)}`)
+    throw new RangeError(
+      `maxmemory must be a whole number of bytes, or a size such as '100mb', got ${describeValue(size)}`,
+    )
   if (!evictionPolicies.includes(policy))
-    throw new TypeError(`maxmemoryPolicy is one of ${evictionPolicies.join(', ')}, not ${String(policy)}`)
+    throw new TypeError(`maxmemoryPolicy must be one of ${evictionPolicies.join(', ')}, got ${describeValue(policy)}`)
   return evicts({ maxmemory, policy }) ? { maxmemory, policy } : undefined
 }
 

@@ -5,8 +5,8 @@ import {
   checkSignal,
   expiryAfter,
   isOptionsObject,
-  kindOf,
 } from '@caskade/engine'
+import { describeValue, typeError, unknownOption } from '@caskade/engine/internal'
 import type { Condition, ContextOption, KeyRange, StreamOptions } from './database.js'
 
 // Argument checks shared by embedded and remote databases. They run before anything is read or written.
@@ -55,7 +55,7 @@ const remoteNames = { put: [...optionNames.put, 'context'], del: [...optionNames
 export function checkRemoteWrite(call: 'put' | 'del', options: (Condition & ContextOption) | undefined): void {
   checkOptions(call, options, remoteNames[call])
   if (options?.context !== undefined && (options.ifVersion !== undefined || options.ifNotExists))
-    throw new TypeError(`${call} takes a context or a condition, not both`)
+    throw new TypeError(`${call} cannot take both a context and a condition: pass only one`)
 }
 
 export function checkWatch(options: object): void {
@@ -79,11 +79,10 @@ export function checkBatch(operations: readonly { type: string }[], options: obj
   checkArray('the operations of a batch', operations)
   checkOptions('batch', options)
   for (const operation of operations) {
-    if (!isOptionsObject(operation))
-      throw new TypeError(`an operation of a batch is an object, not ${kindOf(operation)}`)
+    if (!isOptionsObject(operation)) throw typeError('each operation of a batch', 'an object', operation)
     const { type } = operation
     if (type !== 'put' && type !== 'del')
-      throw new TypeError(`an operation of a batch has the type 'put' or 'del', not ${String(type)}`)
+      throw new TypeError(`the type of a batch operation must be 'put' or 'del', got ${describeValue(type)}`)
     const call = type === 'put' ? 'put in a batch' : 'del in a batch'
     for (const name in operation) checkOption(call, operationNames[type], name, operation[name as never])
   }
@@ -100,30 +99,27 @@ export function checkExpire(ttl: number | null, options: object | undefined): vo
 }
 
 export function checkFunction(call: string, value: unknown): void {
-  if (typeof value !== 'function') throw new TypeError(`${call} takes a function, not ${kindOf(value)}`)
+  if (typeof value !== 'function') throw typeError(`the callback of ${call}`, 'a function', value)
 }
 
 function checkArray(what: string, value: unknown): void {
-  if (!Array.isArray(value)) throw new TypeError(`${what} are an array, not ${kindOf(value)}`)
+  if (!Array.isArray(value)) throw typeError(what, 'an array', value)
 }
 
 function checkOption(call: string, names: readonly string[], name: string, value: unknown): void {
-  if (!names.includes(name))
-    throw new TypeError(`${call} has no option ${name}: it takes ${names.join(', ') || 'none'}`)
+  if (!names.includes(name)) throw unknownOption(call, name, names)
   // Reject an `undefined` condition, such as `entry?.version` of a missing record: it would make the write
   // unconditional.
   if (name === 'ifVersion' && !(Number.isSafeInteger(value) && (value as number) >= 0))
-    throw new TypeError(`ifVersion is the version of a record, or 0 for no record, not ${String(value)}`)
-  if (name === 'ifNotExists' && typeof value !== 'boolean')
-    throw new TypeError(`ifNotExists is true or false, not ${kindOf(value)}`)
+    throw new TypeError(`ifVersion must be the version of a record, or 0 for no record, got ${describeValue(value)}`)
+  if (name === 'ifNotExists' && typeof value !== 'boolean') throw typeError('ifNotExists', 'true or false', value)
   if (value === undefined) return
   if (name === 'ttl') expiryAfter(value as number, 0)
   else if (name === 'encoding' && value !== 'bytes')
-    throw new TypeError(`encoding is 'bytes' or absent, not ${String(value)}`)
+    throw new TypeError(`encoding must be 'bytes' or undefined, got ${describeValue(value)}`)
   else if (name === 'reverse' || name === 'conditional' || name === 'multiMaster') checkBoolean(name, value)
   else if (name === 'context' && !(typeof value === 'string' && /^[\w-]*$/.test(value)))
-    throw new TypeError(`context is the context of a change, not ${String(value)}`)
+    throw new TypeError(`context must be the context string of a change, got ${describeValue(value)}`)
   else if (name === 'signal') checkSignal(value as AbortSignal)
-  else if (name === 'limit' && typeof value !== 'number')
-    throw new TypeError(`limit is a number of records, not ${kindOf(value)}`)
+  else if (name === 'limit' && typeof value !== 'number') throw typeError('limit', 'a number', value)
 }

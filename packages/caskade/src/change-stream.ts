@@ -3,12 +3,12 @@ import type { StoredRecord } from '@caskade/client'
 import {
   EventTurn,
   followHistory,
-  kindOf,
   type ListedRecord,
   type StoreHistory,
   type StreamEvent,
   withoutHead,
 } from '@caskade/engine'
+import { typeError } from '@caskade/engine/internal'
 import { checkOptions } from './call-options.js'
 import type { Entry, HistoryOptions, HistoryState, Key, StreamChange, StreamOptions } from './database.js'
 import { encodeKey, type RecordDecoder } from './record-codec.js'
@@ -37,7 +37,7 @@ export function changeStream<K extends Key>(
   const { since: given, signal, multiMaster } = options
   const since = isDate(given) ? Math.max(0, given.getTime()) : given
   if (isDate(given) ? Number.isNaN(since) : typeof since !== 'string')
-    throw new TypeError(`since is a cursor, a valid Date or 'snapshot', not ${kindOf(given)}`)
+    throw typeError('since', "a cursor, a valid Date or 'snapshot'", given)
   const prefix = encodeKey(options.prefix ?? '')
   return {
     async *[Symbol.asyncIterator]() {

@@ -12,7 +12,7 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
-import { defaultTimeoutMs } from '@caskade/client/internal'
+import { clientOptionNames, defaultTimeoutMs } from '@caskade/client/internal'
 import {
   checkOptionsObject,
   expiryAfter,
@@ -20,6 +20,7 @@ import {
   type StoreHistory,
   type StoreIndexes,
 } from '@caskade/engine'
+import { typeError, unknownOption } from '@caskade/engine/internal'
 import {
   checkBatch,
   checkExpire,
@@ -76,7 +77,19 @@ const noBytes = new Uint8Array()
 const backOff = (conflicts: number): Promise<void> =>
   sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
 
+const remoteOptionNames = [
+  ...clientOptionNames,
+  'encoding',
+  'keyEncoding',
+  'timeoutMs',
+  'signal',
+  'consistency',
+  'merge',
+]
+
 export async function openRemote<V>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V, never>> {
+  const unknown = Object.keys(options).find((name) => !remoteOptionNames.includes(name))
+  if (unknown !== undefined) throw unknownOption('open() of a server', unknown, remoteOptionNames)
   const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...clientOptions } = options
   const call = checkedOptions({ timeoutMs, signal, consistency, merge })
   return new ClientDatabase(await connect(url, clientOptions, call), new RecordDecoder({ encoding, keyEncoding }), call)
@@ -86,7 +99,7 @@ function checkedOptions<V>(options: RequestOptions<V>): RequestOptions<V> {
   checkOptionsObject('with', options)
   const { merge, ...call } = options
   checkCallOptions(call)
-  if (merge !== undefined && typeof merge !== 'function') throw new TypeError('merge is a function')
+  if (merge !== undefined && typeof merge !== 'function') throw typeError('merge', 'a function', merge)
   return merge === undefined ? call : { ...call, merge }
 }
 
@@ -223,7 +236,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     for (let conflicts = 0, refusals = 0; ; ) {
       const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#latestCall)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
-        throw new TypeError('the record has siblings, and update would keep only one of them: give the option merge')
+        throw new TypeError('the record has siblings, and update would keep only one of them: pass the option merge')
       refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
       const basis = options?.conditional ? { ifVersion: record?.version ?? 0 } : { replaces: record ?? null }

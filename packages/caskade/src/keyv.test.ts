@@ -25,8 +25,8 @@ test('`clear` deletes only what belongs to the namespace', async () => {
 
 test('a database that cannot be opened is an error of each call', async () => {
   const keyv = new Keyv({ store: new KeyvCaskade(open('redis://localhost')), throwOnErrors: true })
-  await expect(keyv.get('a')).rejects.toThrow('not a directory')
-  await expect(keyv.set('a', 1)).rejects.toThrow('not a directory')
+  await expect(keyv.get('a')).rejects.toThrow('unsupported URL scheme')
+  await expect(keyv.set('a', 1)).rejects.toThrow('unsupported URL scheme')
 })
 
 test('cache-manager keeps its entries in a database', async () => {

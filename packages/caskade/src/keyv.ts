@@ -61,7 +61,7 @@ export class KeyvCaskade {
    */
   constructor(database: Database | Promise<Database>) {
     if (typeof database !== 'object' || database === null)
-      throw new TypeError("KeyvCaskade takes a database, or its promise: new KeyvCaskade(open('./cache'))")
+      throw new TypeError("KeyvCaskade needs a database, or a promise of one: new KeyvCaskade(open('./cache'))")
     this.#database = new AdapterDatabase(database)
     this.#updateShared((shared) => shared.storeCount++)
   }

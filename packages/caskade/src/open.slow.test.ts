@@ -304,9 +304,9 @@ test('timers run while calls are awaited one after the other', async () => {
 })
 
 test('a path that is not a directory is refused', async () => {
-  await expect(open('caskade://')).rejects.toThrow('the URL of a server')
-  await expect(open('redis://localhost')).rejects.toThrow('not a directory')
-  await expect(open(newPath(), { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding is 'bytes'")
+  await expect(open('caskade://')).rejects.toThrow('invalid server URL: it must have the form')
+  await expect(open('redis://localhost')).rejects.toThrow('unsupported URL scheme redis://')
+  await expect(open(newPath(), { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding must be 'bytes'")
   await expect(open(undefined as unknown as string)).rejects.toThrow(TypeError)
   for (const where of [newPath(), ':memory:', 'caskade://127.0.0.1:1'])
     for (const options of [5, null, [], { durability: 'always' }])

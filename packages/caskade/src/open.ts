@@ -6,7 +6,7 @@ import {
   openStore,
   type OpenOptions as StoreOptions,
 } from '@caskade/engine'
-import { lazyImport } from '@caskade/engine/internal'
+import { checkOpenOptions, describeValue, lazyImport } from '@caskade/engine/internal'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
 import type { Encodings } from './record-codec.js'
@@ -125,6 +125,9 @@ export function open(location: string, given: OpenOptions & RemoteOptions = {}):
   }).promise
 }
 
+/** The options of an embedded database that are not options of its store. */
+const ownOptions = ['encoding', 'keyEncoding', 'maxmemory', 'maxmemoryPolicy']
+
 const schemeOf = (location: string): string | undefined => /^([a-z][a-z0-9+.-]+):\/\//i.exec(location)?.[1]
 
 export const isDirectory = (location: string): boolean =>
@@ -138,14 +141,18 @@ async function openOnce(
   checkOptionsObject('open', given)
   const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))
-    if (value !== undefined && value !== 'bytes') throw new TypeError(`${name} is 'bytes' or absent, not ${value}`)
+    if (value !== undefined && value !== 'bytes')
+      throw new TypeError(`${name} must be 'bytes' or undefined, got ${describeValue(value)}`)
   const scheme = schemeOf(location)
   if (scheme !== undefined && (maxmemory ?? maxmemoryPolicy) !== undefined)
-    throw new TypeError('maxmemory is an option for a directory: a server takes --maxmemory, or CONFIG SET maxmemory')
+    throw new TypeError(
+      'maxmemory applies only to an embedded database: on a server, use --maxmemory or CONFIG SET maxmemory',
+    )
   // Import the client lazily, so that a program with an embedded database never loads it.
   if (scheme === 'caskade' || scheme === 'caskades') return (await loadClientDatabase()).openRemote(location, given)
   if (scheme !== undefined)
-    throw new TypeError(`${scheme}://… is not a directory: give a path such as './data', or 'caskade://host:7379'`)
+    throw new TypeError(`unsupported URL scheme ${scheme}://: give a path such as './data', or 'caskade://host:7379'`)
+  if (location !== ':memory:') checkOpenOptions(location, options, { name: 'open()', ownOptions })
   const { uniqueVersions = true, segmentGrowth = segmentGrowthDefault } = options
   const eviction = evictionFrom(given)
   checkSignal(options.signal)

@@ -7,12 +7,12 @@ import {
   collectionTypeOf,
   isOfCollection,
   keptBuffer,
-  kindOf,
   type KeyRange as StoredRange,
   textOf,
   valueTag,
   withoutHead,
 } from '@caskade/engine'
+import { typeError } from '@caskade/engine/internal'
 import type { Change, Entry, Key, KeyRange } from './database.js'
 
 /** Maximum nesting depth of a value. This limit also rejects circular values. */
@@ -33,8 +33,8 @@ export function encodeValue(value: unknown): EncodedValue {
   const violation = findJsonViolation(value, 0)
   if (violation !== undefined)
     throw new TypeError(
-      `value${violation.path.slice(0, 200)} is ${violation.description}: a value is a string, a Uint8Array, or what JSON can hold ` +
-        '(null, booleans, finite numbers, arrays, plain objects)',
+      `value${violation.path.slice(0, 200)} is ${violation.description}: a value must be a string, a ` +
+        'Uint8Array, or JSON data (null, booleans, finite numbers, arrays, plain objects)',
     )
   return { data: JSON.stringify(value), tag: valueTag.json }
 }
@@ -101,9 +101,11 @@ export function encodeRange({ prefix, gt, gte, lt, lte }: KeyRange): StoredRange
 }
 
 export function checkText(key: string): void {
-  if (typeof key !== 'string') throw new TypeError(`a key is a string or a Uint8Array, not ${kindOf(key)}`)
+  if (typeof key !== 'string') throw typeError('key', 'a string or a Uint8Array', key)
   if (!key.isWellFormed())
-    throw new TypeError(`the key ${JSON.stringify(key)} has half of a surrogate pair, which has no UTF-8`)
+    throw new TypeError(
+      `the key ${JSON.stringify(key)} contains an unpaired surrogate, so it cannot be encoded as UTF-8`,
+    )
 }
 
 function decodeKey(bytes: Uint8Array, start: number, end: number): string {
@@ -122,7 +124,8 @@ const isLossless = (text: string, bytes: Uint8Array, start: number, end: number)
  */
 export function refuseCollection(call: string, record: { readonly tag: number } | undefined): void {
   const type = record && collectionTypeOf(record.tag)
-  if (type !== undefined) throw new TypeError(`this key has a ${type}, which ${call} cannot change: use Redis commands`)
+  if (type !== undefined)
+    throw new TypeError(`this key holds a ${type}, which ${call} cannot change: use Redis commands`)
 }
 
 /** Options that make a database return keys or values as bytes instead of decoding them. */

@@ -107,7 +107,7 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
    * sets store that key.
    */
   #prepareKey(key: Key): { name: string; bytes: Uint8Array } {
-    if (this.#hasEnded) throw new Error('the transaction has ended: its function must await all that it does with it')
+    if (this.#hasEnded) throw new Error('the transaction has already ended: await every call on it inside its callback')
     const bytes = Buffer.from(encodeKey(key))
     return { name: bytes.toString('latin1'), bytes }
   }

@@ -6,7 +6,6 @@ import {
   checkScan,
   type KeyRange,
   keysWithin,
-  kindOf,
   type ScanOptions,
   type StoreHistory,
   type StoreIndexes,
@@ -14,6 +13,7 @@ import {
   slotCount,
   slotOfKey,
 } from '@caskade/engine'
+import { typeError } from '@caskade/engine/internal'
 import { ClusterClears } from './cluster-clears.js'
 import { ClusterMap } from './cluster-map.js'
 import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-calls.js'
@@ -133,7 +133,7 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async getMany(keys: readonly Key[], call: CallOptions = {}): Promise<MaybeRecord[]> {
-    if (!Array.isArray(keys)) throw new TypeError(`the keys of getMany are an array, not ${kindOf(keys)}`)
+    if (!Array.isArray(keys)) throw typeError('the keys of getMany', 'an array', keys)
     checkCall(call)
     if (keys.length > 1 && keys.length <= atomicReadKeysMax && !isReplicaRead(levelOf(call))) {
       try {
@@ -206,7 +206,7 @@ export class Client implements AsyncDisposable {
   ): Promise<number | undefined> {
     const { valueBytesMax, commandBytesMax } = this.#map.hello
     if (operations.length > operationsMax)
-      throw new CaskadeError('CASKADE_TOO_LARGE', `a write has at most ${operationsMax} operations: split it`)
+      throw new CaskadeError('CASKADE_TOO_LARGE', `a write must have at most ${operationsMax} operations: split it`)
     const slots = operations.map(({ key }) => slotOf(bytesOf(key)))
     const slot = highestSlot(slots)
     const args: Argument[] = ['CASKADE.WRITE']
@@ -380,7 +380,7 @@ export class Client implements AsyncDisposable {
    * ```
    */
   watch(prefix: Key = '', call: CallOptions = {}): AsyncIterable<Change> {
-    if (!isData(prefix)) throw new TypeError(`a prefix is a string or a Uint8Array, not ${kindOf(prefix)}`)
+    if (!isData(prefix)) throw typeError('prefix', 'a string or a Uint8Array', prefix)
     checkCall(call)
     if (this.#closing !== undefined) throw closed()
     const watch: Watch = new Watch(this.#map, Buffer.from(prefix), call, () => this.#watches.delete(watch))
@@ -477,7 +477,7 @@ export class Client implements AsyncDisposable {
 }
 
 function bytesOf(key: Key): Uint8Array {
-  if (!isData(key)) throw new TypeError(`a key is a string or a Uint8Array, not ${kindOf(key)}`)
+  if (!isData(key)) throw typeError('key', 'a string or a Uint8Array', key)
   const bytes = Buffer.from(key)
   checkKey(bytes)
   return bytes
@@ -515,6 +515,6 @@ function checkLength(what: string, data: string | Uint8Array, bytesMax: number):
   if (3 * data.length > bytesMax && Buffer.byteLength(data) > bytesMax)
     throw new CaskadeError(
       'CASKADE_TOO_LARGE',
-      `at this server ${what} has at most ${bytesMax} bytes, not ${Buffer.byteLength(data)}`,
+      `${what} must have at most ${bytesMax} bytes on this server, got ${Buffer.byteLength(data)}`,
     )
 }

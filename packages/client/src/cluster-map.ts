@@ -70,7 +70,7 @@ export class ClusterMap {
       const reasons = errors.map(({ message }) => message).join('; ')
       throw (
         errors.find((error) => hasCode(error, 'CASKADE_UNAUTHORIZED')) ??
-        unavailable(`no node of Caskade answers: ${reasons}`, failure)
+        unavailable(`no Caskade node responded: ${reasons}`, failure)
       )
     }
   }
@@ -139,7 +139,7 @@ export class ClusterMap {
     const hello: Hello = JSON.parse(String(reply))
     const isSameCluster = this.hello?.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
     if (!isSameCluster && !this.#maySwitchCluster(pool, hello)) {
-      const error = unavailable(`${pool.address} is not of the same cluster as the other nodes`)
+      const error = unavailable(`${pool.address} belongs to a different cluster than the other nodes`)
       pool.state = 'down'
       pool.close(error)
       throw error

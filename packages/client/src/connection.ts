@@ -106,7 +106,7 @@ export class Connection {
       })
       .on('drain', this.#flush)
       .on('error', (error) => this.#fail(error))
-      .on('close', () => this.#fail(new Error('the node has closed the connection')))
+      .on('close', () => this.#fail(new Error('the node closed the connection')))
     this.#timer = setInterval(() => this.#checkTimeout(), checkEveryMs).unref()
     this.#allowed = options.client.user || password ? 2 : 1
     this.#handshake(password).catch((error: Error) => this.#fail(error))
@@ -177,7 +177,7 @@ export class Connection {
   }
 
   #handleReply(reply: Reply): void {
-    if (this.#replied >= this.#sent) throw new Error('a reply has come without a command')
+    if (this.#replied >= this.#sent) throw new Error('the node sent a reply although no command was pending')
     const exchange = this.#exchanges[this.#replied]!
     this.#exchanges[this.#replied] = undefined
     this.#skipDone()
@@ -192,7 +192,7 @@ export class Connection {
     const next = this.#exchanges[this.#replied]
     this.#waitedMs = next === undefined ? 0 : this.#waitedMs + checkEveryMs
     if (next !== undefined && this.#waitedMs > next.replyTimeoutMs)
-      this.#fail(new Error(`no answer for ${next.replyTimeoutMs} ms`))
+      this.#fail(new Error(`no reply within ${next.replyTimeoutMs} ms`))
     this.#exchanges.splice(0, this.#replied)
     this.#sent -= this.#replied
     this.#allowed -= this.#replied
@@ -204,9 +204,11 @@ export class Connection {
     this.#options.onFailure()
     // When all addresses of a host fail, Node's error has only a code and no message.
     const { code, reason } = error as NodeJS.ErrnoException & { reason?: unknown }
-    const text = code?.startsWith('ERR_SSL_') ? `TLS has failed: ${reason}` : error.message || code
+    const text = code?.startsWith('ERR_SSL_') ? `TLS failed: ${reason}` : error.message || code
     const isUntrusted = code?.startsWith('UNABLE_TO_GET_ISSUER_CERT')
-    const message = `${this.#address}: ${isUntrusted ? 'unable to verify its certificate: tls.ca lacks the authority' : text}`
+    const message =
+      `${this.#address}: ` +
+      `${isUntrusted ? 'unable to verify its certificate: add its certificate authority to tls.ca' : text}`
     const keepsCode = error instanceof CaskadeError && !this.#options.isUnconfirmed
     this.close(keepsCode ? new CaskadeError(error.code, message) : unavailable(message, error))
   }

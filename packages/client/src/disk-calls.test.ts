@@ -14,7 +14,7 @@ function scripted(...steps: [command: string, reply: string | object][]) {
   return { send, steps }
 }
 
-const none = 'ERR CASKADE_NOT_FOUND node 1 has not begun a compaction since its last start'
+const none = 'ERR CASKADE_NOT_FOUND node 1 has not started a compaction since its last restart'
 
 test('a server of release 0.4.0, which has neither command, causes CASKADE_UPGRADE_NEEDED', async () => {
   const unknown = "ERR unknown command 'CASKADE.COMPACT', with args beginning with: "
@@ -25,7 +25,7 @@ test('a server of release 0.4.0, which has neither command, causes CASKADE_UPGRA
 })
 
 test.each<[string, string | object, string, string]>([
-  ['restarts', none, 'UNAVAILABLE', 'it has restarted during its compaction'],
+  ['restarts', none, 'UNAVAILABLE', 'it restarted during its compaction'],
   ['is removed', 'ERR CASKADE_BAD_REQUEST there is no node 1', 'BAD_REQUEST', 'there is no node 1'],
   ['fails without a code', { state: 'failed', failure: 'why' }, 'IO', 'why'],
   ['stops', { state: 'failed', failure: 'why', failureCode: 'CASKADE_ABORTED' }, 'UNAVAILABLE', 'it has stopped: why'],

@@ -76,7 +76,7 @@ async function compactNode(send: SendCommand, node: number): Promise<CaskadeErro
   // START joins a running compaction, which may have begun before the caller's last writes. So let that one end first.
   await pollToEnd(send, 'STATUS', node)
   const report = await pollToEnd(send, 'START', node)
-  if (report === undefined) return unavailable('it has restarted during its compaction')
+  if (report === undefined) return unavailable('it restarted during its compaction')
   if (report.state === 'done') return undefined
   const { failureCode = 'CASKADE_IO', failure = '' } = report
   // To the caller, `CASKADE_CLOSED` would mean that its own client is closed.

@@ -1,5 +1,6 @@
 import { isUint8Array } from 'node:util/types'
-import { checkBoolean, checkOptionsObject, checkSignal, kindOf } from '@caskade/engine'
+import { checkBoolean, checkOptionsObject, checkSignal } from '@caskade/engine'
+import { checkInteger, describeValue, typeError, unknownOption } from '@caskade/engine/internal'
 import type { Session } from './session.js'
 
 /**
@@ -127,6 +128,17 @@ export const defaultTimeoutMs = 10_000
  * Maximum `timeoutMs`: half the time for which nodes keep an idempotency token, so that no retry outlives its token.
  */
 const timeoutMaxMs = 300_000
+const callOptionNames = ['timeoutMs', 'signal', 'consistency', 'session']
+export const clientOptionNames: readonly string[] = [
+  'user',
+  'password',
+  'tls',
+  'credentials',
+  'retryWrites',
+  'poolSize',
+  'pendingBytesMax',
+  'zone',
+]
 const [plainPort, tlsPort] = [7379, 9379]
 
 /**
@@ -136,8 +148,7 @@ const [plainPort, tlsPort] = [7379, 9379]
  */
 export function checkCallOptions(options: CallOptions): void {
   checkCall(options)
-  const { timeoutMs: _timeoutMs, signal: _signal, consistency: _consistency, session: _session, ...unknown } = options
-  refuseUnknown(unknown)
+  refuseUnknown('a call to a server', options, callOptionNames)
 }
 
 /** Validates the known options of a call. Unlike `checkCallOptions`, it ignores unknown ones. */
@@ -146,37 +157,39 @@ export function checkCall(options: CallOptions): void {
   const { timeoutMs, signal, consistency, session } = options
   checkNumber('timeoutMs', timeoutMs, timeoutMaxMs)
   checkSignal(signal)
-  if (session !== undefined && typeof session?.since !== 'function')
-    throw new TypeError(`session is a Session, not ${kindOf(session)}`)
-  if ('ifVersion' in options) throw new TypeError('ifVersion belongs to an operation, not to the options of a call')
+  if (session !== undefined && typeof session?.since !== 'function') throw typeError('session', 'a Session', session)
+  if ('ifVersion' in options)
+    throw new TypeError('ifVersion must be set on an operation, not in the options of the call')
   if (typeof consistency === 'number') checkNumber('consistency', consistency, 255)
   else if (consistency !== undefined && !levels.includes(consistency))
-    throw new TypeError(`consistency is ${levels.join(', ')} or a number of owners, not ${consistency}`)
+    throw new TypeError(
+      `consistency must be ${levels.join(', ')} or a number of replicas, got ${describeValue(consistency)}`,
+    )
 }
 
 export function checkClientOptions(options: ClientOptions): void {
   checkOptionsObject('connect', options)
-  const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, credentials, ...unknown } = options
-  refuseUnknown(unknown)
+  const { user, password, retryWrites, poolSize, pendingBytesMax, zone, tls, credentials } = options
+  refuseUnknown('a connection to a server', options, clientOptionNames)
   if (credentials !== undefined && typeof credentials !== 'function')
-    throw new TypeError(`credentials is a function, not ${kindOf(credentials)}`)
+    throw typeError('credentials', 'a function', credentials)
   if (tls !== undefined) checkTlsOptions(tls)
   checkNumber('poolSize', poolSize, 64)
   checkNumber('pendingBytesMax', pendingBytesMax, Number.MAX_SAFE_INTEGER)
   checkBoolean('retryWrites', retryWrites)
   for (const [name, text = ''] of Object.entries({ user, password, zone }))
-    if (typeof text !== 'string') throw new TypeError(`${name} is a string`)
+    if (typeof text !== 'string') throw typeError(name, 'a string', text)
 }
 
 function checkTlsOptions(options: TlsOptions): void {
   checkOptionsObject('tls', options)
-  const { ca, cert, key, passphrase: _passphrase, servername: _servername, ...unknown } = options
-  refuseUnknown(unknown)
-  if ((cert === undefined) !== (key === undefined)) throw new TypeError('tls has both cert and key, or none of them')
+  const { ca, cert, key } = options
+  refuseUnknown('tls', options, ['ca', 'cert', 'key', 'passphrase', 'servername'])
+  if ((cert === undefined) !== (key === undefined)) throw new TypeError('tls.cert and tls.key must be given together')
   // Require PEM content. Node would treat a path as an empty CA list, and an empty string as its default CA list.
   for (const [name, given] of Object.entries({ ca, cert, key }))
     if (given !== undefined && !isPem(given))
-      throw new TypeError(`tls.${name} is the content of a PEM file, as readFileSync returns it`)
+      throw new TypeError(`tls.${name} must be the content of a PEM file, not its path: read it with readFileSync`)
 }
 
 function isPem(given: unknown): boolean {
@@ -196,7 +209,8 @@ export function withTlsOf(url: string, options: ClientOptions): ClientOptions {
 export function currentCredentials(options: ClientOptions): Pick<ClientOptions, 'password' | 'tls'> {
   if (options.credentials === undefined) return options
   const given = options.credentials()
-  if (given instanceof Promise) throw new TypeError('credentials returns { password, tls }, not a promise')
+  if (given instanceof Promise)
+    throw new TypeError('credentials() must return { password, tls } synchronously, but it returned a promise')
   checkClientOptions(given)
   if (given.tls !== undefined && options.tls === undefined) throw needsTlsUrl()
   return { password: given.password ?? options.password, tls: options.tls && { ...options.tls, ...given.tls } }
@@ -205,16 +219,14 @@ export function currentCredentials(options: ClientOptions): Pick<ClientOptions, 
 const needsTlsUrl = (): TypeError => new TypeError('the option tls needs a URL that begins with caskades://')
 const isTlsUrl = (url: string) => /^caskades:/i.test(url)
 
-function refuseUnknown(options: object): void {
-  for (const name in options) throw new TypeError(`there is no option ${name} for a server`)
+function refuseUnknown(subject: string, options: object, known: readonly string[]): void {
+  for (const name of Object.keys(options)) if (!known.includes(name)) throw unknownOption(subject, name, known)
 }
 
 function checkNumber(name: string, number: number | undefined, max: number): void {
   if (number === undefined) return
-  if (typeof number !== 'number')
-    throw new TypeError(`${name} is a whole number from 1 to ${max}, not ${kindOf(number)}`)
-  if (!(Number.isInteger(number) && number >= 1 && number <= max))
-    throw new RangeError(`${name} is a whole number from 1 to ${max}, not ${number}`)
+  if (typeof number !== 'number') throw typeError(name, 'a number', number)
+  checkInteger(name, number, 1, max)
 }
 
 /**
@@ -226,7 +238,9 @@ export function parseUrl(url: string): { seeds: string[]; user: string | undefin
   const seeds = hosts.split(',').map((seed) => {
     const [, host, port = defaultPort] = /^(\[[\w:.%]+\]|[\w.-]+)(?::(\d+))?$/.exec(seed) ?? []
     if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535) return `${host}:${Number(port)}`
-    throw new TypeError('the URL of a server is caskade://[[user]:password@]host[:port][,host[:port]…]')
+    throw new TypeError(
+      'invalid server URL: it must have the form caskade://[[user]:password@]host[:port][,host[:port]…]',
+    )
   })
   try {
     return {
@@ -235,6 +249,6 @@ export function parseUrl(url: string): { seeds: string[]; user: string | undefin
       password: password && decodeURIComponent(password),
     }
   } catch {
-    throw new TypeError('a name or password in a URL is percent-encoded: write % as %25')
+    throw new TypeError('the user and password in a URL must be percent-encoded: write % as %25')
   }
 }

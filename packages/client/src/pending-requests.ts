@@ -45,7 +45,7 @@ export class PendingRequests {
       if (this.#onIdle !== undefined) request.abort(closed())
       else if (call.signal?.aborted) request.abort(call.signal.reason)
       else if (this.#bytes > this.#bytesMax && this.#all.size > 1) {
-        const message = `requests without an answer take more than ${this.#bytesMax} bytes: await some, or raise pendingBytesMax`
+        const message = `pending requests exceed ${this.#bytesMax} bytes: await some of them, or raise pendingBytesMax`
         request.abort(new CaskadeError('CASKADE_OVERLOADED', message))
       } else if (this.#holds > 0) this.#waiting.add(request)
       else this.#send(request)

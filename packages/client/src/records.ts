@@ -1,5 +1,6 @@
 import { isUint8Array } from 'node:util/types'
-import { isOptionsObject, type KeyRange, kindOf, valueTag } from '@caskade/engine'
+import { isOptionsObject, type KeyRange, valueTag } from '@caskade/engine'
+import { describeValue, typeError } from '@caskade/engine/internal'
 import type { Argument, Reply } from './resp.js'
 
 /**
@@ -88,8 +89,7 @@ export const isData = (value: unknown): value is string | Uint8Array => typeof v
 const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
 
 export function checkOperations(operations: readonly Operation[]): void {
-  if (!Array.isArray(operations))
-    throw new TypeError(`the operations of a write are an array, not ${kindOf(operations)}`)
+  if (!Array.isArray(operations)) throw typeError('the operations of a write', 'an array', operations)
   for (const operation of operations) checkOperation(operation)
 }
 
@@ -98,21 +98,22 @@ export function checkOperations(operations: readonly Operation[]): void {
  * may spread a record that they have read into an operation.
  */
 function checkOperation(operation: Operation): void {
-  if (!isOptionsObject(operation)) throw new TypeError(`an operation is an object, not ${kindOf(operation)}`)
+  if (!isOptionsObject(operation)) throw typeError('each operation', 'an object', operation)
   const { type, value, tag, ttlMs, ifVersion, replaces } = operation
   if (type !== 'put' && type !== 'delete' && type !== 'check')
-    throw new TypeError(`an operation has the type 'put', 'delete' or 'check', not ${String(type)}`)
-  if (value !== undefined && !isData(value))
-    throw new TypeError(`a value is a string or a Uint8Array, not ${kindOf(value)}`)
-  if (tag !== undefined && typeof tag !== 'number') throw new TypeError(`a tag is a number, not ${kindOf(tag)}`)
+    throw new TypeError(`the type of an operation must be 'put', 'delete' or 'check', got ${describeValue(type)}`)
+  if (value !== undefined && !isData(value)) throw typeError('value', 'a string or a Uint8Array', value)
+  if (tag !== undefined && typeof tag !== 'number') throw typeError('tag', 'a number', tag)
   if (ttlMs !== undefined && ttlMs !== 'keep' && typeof ttlMs !== 'number')
-    throw new TypeError(`ttlMs is a number of milliseconds or 'keep', not ${kindOf(ttlMs)}`)
+    throw typeError('ttlMs', "a number of milliseconds or 'keep'", ttlMs)
   if ('ifVersion' in operation && !isCount(ifVersion))
-    throw new TypeError(`ifVersion is the version of a record, or 0 for no record, not ${String(ifVersion)}`)
+    throw new TypeError(
+      `ifVersion must be the version of a record, or 0 for no record, got ${describeValue(ifVersion)}`,
+    )
   if ('replaces' in operation && replaces !== null && !isCount(replaces?.version))
-    throw new TypeError(`replaces is a record that was read, or null if there was none, not ${kindOf(replaces)}`)
+    throw typeError('replaces', 'a record that was read, or null if there was none', replaces)
   if ('ttl' in operation || 'ifNotExists' in operation)
-    throw new TypeError('an operation of the client has neither ttl nor ifNotExists: give ttlMs, or ifVersion: 0')
+    throw new TypeError('@caskade/client has no options ttl and ifNotExists: use ttlMs, or ifVersion: 0')
 }
 
 export function pushOperation(args: Argument[], operation: Operation): void {

@@ -11,7 +11,7 @@ test('a command is an array of bulk strings, its lengths in bytes', () => {
 
 test('the strings of a reply', () => {
   expect(stringsIn('*3\r\n$1\r\n0\r\n*2\r\n$4\r\na\r\nb\r\n$0\r\n\r\n$-1\r\n')).toEqual(['0', 'a\r\nb', '', null])
-  expect(() => stringsIn('*2\r\n$5\r\nab')).toThrow('not a whole reply')
+  expect(() => stringsIn('*2\r\n$5\r\nab')).toThrow('incomplete RESP reply')
 })
 
 test.each([1, 7, 1000])('values that come in pieces of %i bytes, and not a reply that is cut off', async (size) => {

@@ -53,7 +53,7 @@ export function stringsIn(reply: string): (string | null)[] {
   const strings: (string | null)[] = []
   for (let at = 0; at < bytes.length; ) {
     at = reader.next(bytes, at, bytes.length)
-    if (at < 0) throw new Error(`not a whole reply: ${reply.slice(0, 100)}`)
+    if (at < 0) throw new Error(`incomplete RESP reply: ${reply.slice(0, 100)}`)
     if (reader.type === respBulk || reader.type === respNull)
       strings.push(reader.start < 0 ? null : bytes.toString('latin1', reader.start, reader.end))
   }

@@ -41,5 +41,5 @@ test.each(['+OK\r\n', '*0\r\n', '*-1\r\n', '*2\r\n*1\r\n:1\r\n$1\r\nx\r\n', '%2\
 test('bytes that are no reply, and a reply that is too large, are refused', () => {
   expect(() => readAll('HTTP/1.1 400 Bad Request\r\n')).toThrow(ProtocolError)
   expect(() => readAll('$x\r\n')).toThrow(ProtocolError)
-  expect(() => readAll('$99999999999\r\n')).toThrow(/bulk string of 99999999999 bytes/)
+  expect(() => readAll('$99999999999\r\n')).toThrow(/bulk string length of 99999999999 bytes/)
 })

@@ -54,7 +54,7 @@ export class RespReader {
       this.end = lineEnd
       return lineEnd + 2
     }
-    if (form === 0) throw new ProtocolError(`a reply that begins with byte ${type}; is this a RESP port?`)
+    if (form === 0) throw new ProtocolError(`the reply begins with the unexpected byte ${type}: is this a RESP port?`)
     let sign = 1
     let number = 0
     for (; ; position++) {
@@ -63,7 +63,7 @@ export class RespReader {
       if (byte === 13) break
       if (byte === 45) sign = -1
       else if (byte >= 48 && byte <= 57) number = number * 10 + byte - 48
-      else throw new ProtocolError(`byte ${byte} in a RESP number`)
+      else throw new ProtocolError(`invalid byte ${byte} in a RESP number`)
     }
     position += 2
     if (position > end) return -1
@@ -76,7 +76,7 @@ export class RespReader {
       this.start = -1
       return position
     }
-    if (number > replyBytesMax) throw new ProtocolError(`a bulk string of ${number} bytes`)
+    if (number > replyBytesMax) throw new ProtocolError(`invalid bulk string length of ${number} bytes`)
     this.start = position
     this.end = position + number
     return this.end + 2 <= end ? this.end + 2 : -1

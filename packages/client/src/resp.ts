@@ -37,7 +37,7 @@ export function encodeCommand(args: readonly Argument[]): Encoded {
 const typeByte = { simple: 0x2b, error: 0x2d, integer: 0x3a, bulk: 0x24, array: 0x2a }
 const lineBytesMax = 64 * 1024
 const depthMax = 8
-const notResp = 'the answer is not in the Redis protocol: is this the Redis port of a node?'
+const notResp = 'the reply is not in the Redis protocol: is this the Redis port of a node?'
 
 /** Incrementally parses received chunks into replies. Buffers in a reply are views of the received bytes. */
 export class ReplyReader {

@@ -26,7 +26,7 @@ export class Session {
   constructor(token = '0') {
     this.#initialVersion = this.#latest = /^[0-9a-z]+$/.test(token) ? Number.parseInt(token, 36) : Number.NaN
     if (typeof token !== 'string' || !Number.isSafeInteger(this.#initialVersion))
-      throw new TypeError('this is not the token of a session')
+      throw new TypeError('invalid session token: pass the token of a Session unchanged')
   }
 
   /** A short alphanumeric string that encodes the latest version this session has seen. Pass it to `new Session`. */

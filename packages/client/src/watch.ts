@@ -44,7 +44,7 @@ export class Watch implements AsyncIterable<Change> {
     while (!this.#hasEnded && !this.#signal?.aborted) {
       try {
         const { leaders, hello } = map
-        if (leaders.includes(undefined)) throw unavailable('the address of a leader is not known')
+        if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
         this.#connections = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
         await Promise.all(
           this.#connections.map((connection) => connection.request('CASKADE.WATCH', prefix, hello.epoch)),

@@ -1,6 +1,15 @@
 import { isUint8Array } from 'node:util/types'
-import { checkBoolean, checkOptionsObject, checkSignal, isOptionsObject, kindOf } from './argument-types.js'
-import { versionMax, versionMin } from './bytes/hybrid-time.js'
+import {
+  checkBoolean,
+  checkInteger,
+  checkOptionsObject,
+  checkSignal,
+  describeValue,
+  isOptionsObject,
+  typeError,
+  unknownOption,
+} from './argument-types.js'
+import { versionMin } from './bytes/hybrid-time.js'
 import {
   type BatchOperation,
   type ChangesOptions,
@@ -19,30 +28,27 @@ import {
 
 /** Throws a `TypeError` unless `key` is a `Uint8Array`, and a `RangeError` unless it has 1 to 65,535 bytes. */
 export function checkKey(key: Uint8Array): void {
-  if (!isUint8Array(key)) throw new TypeError(`a key is a Uint8Array, not ${kindOf(key)}`)
+  if (!isUint8Array(key)) throw typeError('key', 'a Uint8Array', key)
   checkKeyLength(key.length)
 }
 
 export function checkKeyLength(length: number): void {
   if (!(length >= 1 && length <= keyBytesMax))
-    throw new RangeError(`a key has 1 to ${keyBytesMax} bytes, not ${length}`)
+    throw new RangeError(`key must have 1 to ${keyBytesMax} bytes, got ${length}`)
 }
 
 export function checkValue(value: Uint8Array): void {
-  if (!isUint8Array(value)) throw new TypeError(`a value is a Uint8Array, not ${kindOf(value)}`)
+  if (!isUint8Array(value)) throw typeError('value', 'a Uint8Array', value)
   checkValueLength(value.length)
 }
 
 export function checkValueLength(length: number): void {
   if (!(length >= 0 && length <= valueBytesMax))
-    throw new RangeError(`a value has at most ${valueBytesMax} bytes, not ${length}`)
+    throw new RangeError(`value must have at most ${valueBytesMax} bytes, got ${length}`)
 }
 
 export function checkExpiresAt(expiresAt: number): void {
-  if (!Number.isSafeInteger(expiresAt) || expiresAt < 0)
-    throw new RangeError(
-      `expiresAt is a whole number of milliseconds since the epoch, or 0 for never, not ${expiresAt}`,
-    )
+  checkInteger('expiresAt', expiresAt, 0, undefined, 'milliseconds since the epoch, or 0 for never')
 }
 
 /**
@@ -50,21 +56,19 @@ export function checkExpiresAt(expiresAt: number): void {
  * `RangeError` unless `ttl` is a positive number.
  */
 export function expiryAfter(ttl: number, now: number): number {
-  if (typeof ttl !== 'number') throw new TypeError(`ttl is a number of milliseconds, not ${kindOf(ttl)}`)
+  if (typeof ttl !== 'number') throw typeError('ttl', 'a number of milliseconds', ttl)
   const expiresAt = Math.ceil(now + ttl)
   if (!(ttl > 0 && Number.isSafeInteger(expiresAt)))
-    throw new RangeError(`ttl is a number of milliseconds above 0, not ${ttl}`)
+    throw new RangeError(`ttl must be a number of milliseconds above 0, got ${ttl}`)
   return expiresAt
 }
 
 export function checkTag(tag: number): void {
-  if (!Number.isInteger(tag) || tag < 0 || tag > tagMax)
-    throw new RangeError(`a tag is a whole number from 0 to ${tagMax}, not ${tag}`)
+  checkInteger('tag', tag, 0, tagMax)
 }
 
 export function checkStamp(stamp: number): void {
-  if (!Number.isSafeInteger(stamp) || stamp < 0)
-    throw new RangeError(`a stamp is a whole number from 0 (none) to ${versionMax}, not ${stamp}`)
+  checkInteger('stamp', stamp, 0, undefined, '0 for none')
 }
 
 /**
@@ -74,16 +78,14 @@ export function checkStamp(stamp: number): void {
 export function checkedStamp({ writtenAt, version }: WriteOptions): number {
   if (version === undefined) {
     if (writtenAt === undefined) return 0
-    if (!Number.isInteger(writtenAt) || writtenAt < 0 || writtenAt > writtenAtMax)
-      throw new RangeError(
-        `writtenAt is a whole number of milliseconds from 0 (unknown) to ${writtenAtMax}, not ${writtenAt}`,
-      )
+    checkInteger('writtenAt', writtenAt, 0, writtenAtMax, 'milliseconds since the epoch, or 0 if unknown')
     return writtenAt
   }
   if (writtenAt !== undefined)
-    throw new TypeError('a version contains the time of writing: give either version or writtenAt')
-  if (!Number.isSafeInteger(version) || version < versionMin)
-    throw new RangeError(`a version is a hybrid time from ${versionMin} to ${versionMax}, not ${version}`)
+    throw new TypeError(
+      'version and writtenAt must not be given together: a version already contains the time of writing',
+    )
+  checkInteger('version', version, versionMin, undefined, 'a hybrid timestamp')
   return version
 }
 
@@ -94,22 +96,22 @@ export function checkedStamp({ writtenAt, version }: WriteOptions): number {
 export function checkWriteOptions(options: WriteOptions): void {
   checkOptionsObject('a write', options)
   if (options.expiresAt === null || options.tag === null)
-    throw new TypeError('expiresAt and tag are numbers or absent, not null')
+    throw new TypeError('expiresAt and tag must be numbers or undefined, got null')
   if ((options as { ttl?: unknown }).ttl !== undefined)
-    throw new TypeError('a write of the engine has no option ttl: give expiresAt, in milliseconds since the epoch')
+    throw new TypeError('the engine has no write option ttl: use expiresAt, in milliseconds since the epoch')
   refuseConditions(options)
 }
 
 function refuseConditions(options: object): void {
   if ('ifVersion' in options || 'ifNotExists' in options)
-    throw new TypeError('a write of the engine has no conditions: read and write inside atomic()')
+    throw new TypeError('the engine has no conditional writes: read and write inside atomic()')
 }
 
 /** Validates read options and returns their snapshot, or `undefined` to read the latest state. */
 export function checkedSnapshot(options: ReadOptions | undefined): Snapshot | undefined {
   if (options === undefined) return undefined
   checkOptionsObject('a read', options)
-  if ('close' in options) throw new TypeError('a snapshot is given as an option: { snapshot }')
+  if ('close' in options) throw new TypeError('a snapshot must be passed as an option: { snapshot }')
   return options.snapshot
 }
 
@@ -121,13 +123,15 @@ const boundNames: readonly string[] = ['prefix', 'gt', 'gte', 'lt', 'lte']
  */
 export function checkDeletedBounds(range: object): void {
   if (!isOptionsObject(range))
-    throw new TypeError(`a range to delete is an object with bounds, such as { prefix }, not ${kindOf(range)}`)
+    throw typeError('the range to delete', 'an object with bounds, such as { prefix }', range)
   for (const name of boundNames)
     if (name in range && range[name as never] === undefined)
-      throw new TypeError(`${name} of a range to delete is undefined: leave it out if there is to be no such bound`)
+      throw new TypeError(
+        `${name} of the range to delete must not be undefined: omit it if the range has no such bound`,
+      )
   for (const name in range)
     if (!boundNames.includes(name) && name !== 'reverse' && name !== 'keysOnly' && range[name as never] !== undefined)
-      throw new TypeError(`a range to delete has no option ${name}: it takes ${boundNames.join(', ')}`)
+      throw unknownOption('the range to delete', name, boundNames)
 }
 
 export function checkDeletedRange(range: KeyRange): void {
@@ -140,11 +144,10 @@ export function checkClear(args: readonly unknown[]): void {
 }
 
 export function checkRange(range: KeyRange): void {
-  if (!isOptionsObject(range)) throw new TypeError(`a range is an object with bounds, not ${kindOf(range)}`)
+  if (!isOptionsObject(range)) throw typeError('range', 'an object with bounds', range)
   const { gt, gte, lt, lte, prefix } = range
   for (const [name, bound] of Object.entries({ gt, gte, lt, lte, prefix })) {
-    if (bound !== undefined && !isUint8Array(bound))
-      throw new TypeError(`${name} of a range is a Uint8Array, not ${kindOf(bound)}`)
+    if (bound !== undefined && !isUint8Array(bound)) throw typeError(name, 'a Uint8Array', bound)
   }
 }
 
@@ -155,22 +158,19 @@ export function checkScan(options: ScanOptions): void {
   checkBoolean('reverse', reverse)
   checkBoolean('keysOnly', keysOnly)
   checkBoolean('sortsAhead', options.sortsAhead)
-  if (onDamage !== undefined && typeof onDamage !== 'function')
-    throw new TypeError(`onDamage of a scan is a function, not ${kindOf(onDamage)}`)
-  if (after !== undefined && !isUint8Array(after))
-    throw new TypeError(`after of a scan is a Uint8Array, not ${kindOf(after)}`)
+  if (onDamage !== undefined && typeof onDamage !== 'function') throw typeError('onDamage', 'a function', onDamage)
+  if (after !== undefined && !isUint8Array(after)) throw typeError('after', 'a Uint8Array', after)
   checkLimit('a scan', limit)
 }
 
 function checkLimit(subject: string, limit: number | undefined): void {
   if (limit === undefined) return
-  if (typeof limit !== 'number') throw new TypeError(`limit of ${subject} is a number, not ${kindOf(limit)}`)
-  if (!(limit >= 0)) throw new RangeError(`limit of ${subject} is 0 or more records, not ${limit}`)
+  if (typeof limit !== 'number') throw typeError(`the limit of ${subject}`, 'a number', limit)
+  if (!(limit >= 0)) throw new RangeError(`the limit of ${subject} must be 0 or more, got ${limit}`)
 }
 
 export function checkChanges(since: number, options: ChangesOptions): void {
-  if (!Number.isSafeInteger(since) || since < 0)
-    throw new RangeError(`changes begin after a sequence, which is a whole number from 0 on, not ${since}`)
+  checkInteger('since', since, 0, undefined, 'a sequence number')
   checkOptionsObject('changes', options)
   checkLimit('changes', options.limit)
   checkBoolean('live', options.live)
@@ -180,6 +180,6 @@ export function checkChanges(since: number, options: ChangesOptions): void {
 export function checkBatchType(operation: BatchOperation): void {
   const type = operation?.type
   if (type !== 'put' && type !== 'delete')
-    throw new TypeError(`an operation of a batch is of type 'put' or 'delete', not ${String(type)}`)
+    throw new TypeError(`the type of a batch operation must be 'put' or 'delete', got ${describeValue(type)}`)
   refuseConditions(operation)
 }

@@ -93,8 +93,8 @@ export class TooOldError extends CaskadeError {
   constructor(since: number, oldest: number) {
     super(
       'CASKADE_TOO_OLD',
-      `changes since ${since} are no longer kept, only those since ${oldest}: ` +
-        'read all records again, and set changesBytes higher',
+      `the changes since ${since} are no longer kept, only those since ${oldest}: ` +
+        'read all records again, and raise changesBytes',
     )
     this.oldest = oldest
   }

@@ -1,5 +1,6 @@
 // Engine internals for Caskade's other packages. This entry point is unstable: any release may change it.
 
+export { checkInteger, describeValue, typeError, unknownOption } from './argument-types.js'
 export { type AsyncReads, asyncReadsOf, notLoaded } from './async-reads.js'
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'
@@ -75,7 +76,9 @@ export { addKeys, type CensusScope, type KeyCount, keyCensus } from './key-censu
 export * from './leak-check.js'
 export * from './listing.js'
 export { defaultSizingLimits } from './log/sizing-policy.js'
+export { didYouMean, nearestName } from './nearest-name.js'
 export { newTimelineId } from './new-ids.js'
+export { checkOpenOptions } from './open-options.js'
 export { reads, withPlainReads } from './plain-reads.js'
 export { keysPerPrefetch, prefetchAt, prefetchPrefixed } from './prefetch-keys.js'
 export { type QueryStepSink, queryStep } from './query-step.js'

@@ -39,12 +39,13 @@ export function keyRingOf(options: EncryptionOptions | undefined): KeyRing | und
   if (options === undefined) return undefined
   const { keys, ...others } = isOptionsObject(options) ? options : { keys: undefined }
   if (!Array.isArray(keys) || keys.length === 0 || Object.keys(others).length > 0)
-    throw new TypeError('the option encryption is { keys: [key, …] }, with at least one key and nothing else')
+    throw new TypeError('the option encryption must be { keys: [key, …] }, with at least one key and no other property')
   return Array.from(keys, (input: unknown, i) => {
     const key = bytesOf(input)
     if (key === undefined)
       throw new TypeError(
-        `encryption key ${i + 1} is not ${keyBytes} bytes or ${2 * keyBytes} hexadecimal digits: make one with "caskade key new"`,
+        `encryption key ${i + 1} must be ${keyBytes} bytes or ${2 * keyBytes} hexadecimal digits: ` +
+          'create one with "caskade key new"',
       )
     return { id: createHmac('sha256', key).update('caskade key id').digest('hex').slice(0, 16), key }
   })

@@ -9,7 +9,7 @@ import { checkOpenOptions } from './open-options.js'
 test.each([
   ['store', 'leveldb', TypeError, /'lsm' or 'bitcask'.*not "leveldb"/],
   ['durability', 'always', TypeError, /'os' or 'interval' or 'sync'.*"always"/],
-  ['syncIntervalMs', 0, RangeError, /whole number of milliseconds from 1.*not 0/],
+  ['syncIntervalMs', 0, RangeError, /an integer from 1.*not 0/],
   ['syncIntervalMs', 2 ** 31, RangeError, /not 2147483648/],
   ['syncIntervalMs', '100', TypeError, /not "100"/],
   ['memtableBytes', 100, RangeError, /bytes from 8192.*not 100/],
@@ -23,9 +23,9 @@ test.each([
   ['bloomBitsPerKey', 1000, RangeError, /bits from 0 to 64, not 1000/],
   ['mmap', true, TypeError, /'auto' or 'off', not true/],
   ['readOnly', 'yes', TypeError, /a boolean, not "yes"/],
-  ['clock', 17, TypeError, /a function, not 17/],
-  ['onEvent', {}, TypeError, /a function, not a value of type object/],
-  ['memtablebytes', 1 << 20, TypeError, /no option "memtablebytes"; it has store, durability/],
+  ['clock', 17, TypeError, /a function, got 17/],
+  ['onEvent', {}, TypeError, /a function, got a value of type object/],
+  ['memtablebytes', 1 << 20, TypeError, /no option "memtablebytes"\. Did you mean "memtableBytes"\?/],
 ] as const)('a wrong %s (%j) is refused, and no file is created', async (name, value, type, message) => {
   const directory = mkdtempSync(join(tmpdir(), 'caskade-options-'))
   try {

@@ -1,4 +1,4 @@
-import { checkOptionsObject, isSignal } from './argument-types.js'
+import { checkOptionsObject, describeValue, isSignal, unknownOption } from './argument-types.js'
 import { type EncryptionOptions, keyRingOf } from './key-ring.js'
 import { segmentBytesMax } from './log/segment-format.js'
 import type { RecordLogOptions } from './record-log.js'
@@ -16,7 +16,7 @@ const oneOf = (...names: string[]): OptionRule => ({
   allows: (value) => names.includes(value as string),
 })
 const wholeNumber = (unit: string, min: number, max: number): OptionRule => ({
-  expected: `a whole number of ${unit} from ${min} to ${max}`,
+  expected: `an integer from ${min} to ${max} (${unit})`,
   error: RangeError,
   allows: (value) => Number.isSafeInteger(value) && (value as number) >= min && (value as number) <= max,
 })
@@ -40,7 +40,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
     error: RangeError,
     allows: (value) => typeof value === 'number' && value >= 0.1,
   },
-  segmentGrowth: wholeNumber('times', 2, 1024),
+  segmentGrowth: wholeNumber('a factor', 2, 1024),
   staggersFlushes: ofType('boolean'),
   changesBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   dataFileBytes: wholeNumber('bytes', segmentBytesMin, segmentBytesMax),
@@ -90,31 +90,41 @@ const recordLogRules: Record<keyof RecordLogOptions, OptionRule> = {
   signal: rules.signal,
 }
 
+/** The function that the user called, and the options that it handles itself. */
+interface Caller {
+  readonly name: string
+  readonly ownOptions?: readonly string[]
+}
+
 /**
  * Validates the arguments of `openStore`. Throws a `TypeError` or `RangeError` that names the option, the expected
  * value and the actual one.
  */
-export function checkOpenOptions(directory: string, options: OpenOptions): void {
-  check('openStore', rules, directory, options)
+export function checkOpenOptions(
+  directory: string,
+  options: OpenOptions,
+  caller: Caller = { name: 'openStore' },
+): void {
+  check(caller, rules, directory, options)
   if (options.store !== 'bitcask') return
   if (options.encryption !== undefined)
     throw new TypeError('a bitcask store cannot be encrypted: turn it into an lsm store with "caskade convert"')
   for (const name of ['sequenceMax', 'beforeFlush'] as const)
-    if (options[name] !== undefined) throw new TypeError(`a bitcask store has no option ${name}: only an lsm store has`)
+    if (options[name] !== undefined) throw new TypeError(`a bitcask store has no option ${name}: it needs an lsm store`)
 }
 
 export function checkRecordLogOptions(directory: string, options: RecordLogOptions): void {
-  check('openRecordLog', recordLogRules, directory, options)
+  check({ name: 'openRecordLog' }, recordLogRules, directory, options)
 }
 
-function check(caller: string, rules: Record<string, OptionRule>, directory: string, options: object): void {
+function check(caller: Caller, rules: Record<string, OptionRule>, directory: string, options: object): void {
   if (typeof directory !== 'string' || directory === '' || directory.includes('\0'))
-    throw new TypeError(`the directory of a store is a path, not ${describeValue(directory)}`)
-  checkOptionsObject(caller, options)
+    throw new TypeError(`the directory of a store must be a path, got ${describeValue(directory)}`)
+  checkOptionsObject(caller.name, options)
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined
     if (rule === undefined)
-      throw new TypeError(`${caller} has no option ${describeValue(name)}; it has ${Object.keys(rules).join(', ')}`)
+      throw unknownOption(caller.name, name, [...Object.keys(rules), ...(caller.ownOptions ?? [])])
     checkValue(name, rule, value)
   }
 }
@@ -131,12 +141,5 @@ export function checkKnownOptions(caller: string, options: OpenOptions): void {
 function checkValue(name: string, rule: OptionRule, value: unknown): void {
   if (value === undefined || rule.allows(value)) return
   const error = rule.error === RangeError && typeof value !== 'number' ? TypeError : rule.error
-  throw new error(`the option ${name} is ${rule.expected}, not ${describeValue(value)}`)
-}
-
-function describeValue(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}…` : value)
-  if (typeof value === 'number' || typeof value === 'boolean' || value === null || value === undefined)
-    return String(value)
-  return typeof value === 'bigint' ? `${value}n` : `a value of type ${typeof value}`
+  throw new error(`the option ${name} must be ${rule.expected}, got ${describeValue(value)}`)
 }

@@ -24,7 +24,7 @@ export class OpenSnapshots<T> {
     const view = this.#open.get(snapshot)
     if (view !== undefined) return view
     if (!(snapshot instanceof OpenSnapshot && snapshot.owner === this))
-      throw new TypeError('the snapshot is not one of this store: take it with snapshot() of the store that is read')
+      throw new TypeError('the snapshot belongs to another store: use one from snapshot() of this store')
     throw new CaskadeError('CASKADE_CLOSED', 'this snapshot is closed: take a new one')
   }
 

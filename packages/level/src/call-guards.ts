@@ -1,4 +1,5 @@
 import { checkOptionsObject } from '@caskade/engine'
+import { describeValue, typeError, unknownOption } from '@caskade/engine/internal'
 
 /** The members of a database or sublevel that `guardCalls` wraps or uses. */
 interface GuardedLevel {
@@ -26,7 +27,7 @@ export function guardCalls(database: object): void {
   const guards: Partial<GuardedLevel> = {
     put(key, value, options) {
       if (options === undefined || typeof options === 'object') return put.call(level, key, value, options)
-      return Promise.reject(new TypeError(`the options of put are an object, such as { ttl }, not ${typeof options}`))
+      return Promise.reject(typeError('the options of put', 'an object, such as { ttl }', options))
     },
     async clear(options) {
       if (options !== undefined && options !== null) checkClear(level, options)
@@ -45,12 +46,12 @@ export function guardCalls(database: object): void {
 function checkClear(level: GuardedLevel, options: ClearOptions): void {
   checkOptionsObject('clear', options)
   for (const name of ['prefix', 'start', 'end'])
-    if (name in options) throw new TypeError(`clear has no option ${name}: it takes gt, gte, lt and lte`)
+    if (name in options) throw unknownOption('clear', name, ['gt', 'gte', 'lt', 'lte'])
   const { limit } = options
   if (limit !== undefined && !Number.isInteger(limit) && limit !== Number.POSITIVE_INFINITY)
-    throw new TypeError(`limit of clear is a whole number, not ${typeof limit === 'number' ? limit : typeof limit}`)
+    throw new TypeError(`the limit of clear must be an integer, got ${describeValue(limit)}`)
   if (!encodingsWithoutUndefined.includes(level.keyEncoding(options.keyEncoding).commonName)) return
   for (const name of ['gt', 'gte', 'lt', 'lte'])
     if (name in options && options[name] === undefined)
-      throw new TypeError(`${name} of clear is undefined: leave it out if there is to be no such bound`)
+      throw new TypeError(`${name} of clear must not be undefined: omit it if the range has no such bound`)
 }

@@ -94,7 +94,7 @@ describe('opening', () => {
   test.each(['readOnly', 'syncIntervalMs'])('the engine gets and checks %s', async (name) => {
     await db.close()
     await expect(db.open({ [name]: 'yes' })).rejects.toMatchObject({
-      cause: { message: expect.stringContaining(`the option ${name} is`) },
+      cause: { message: expect.stringContaining(`the option ${name} must be`) },
     })
   })
 
@@ -241,7 +241,7 @@ describe('keys and values', () => {
 
   test('a `ttl` that is no time is refused, and nothing is written', async () => {
     for (const ttl of [0, -1, Number.NaN, Number.POSITIVE_INFINITY, '60'])
-      await expect(db.put('a', 'x', { ttl: ttl as number })).rejects.toThrow('ttl is a number of milliseconds')
+      await expect(db.put('a', 'x', { ttl: ttl as number })).rejects.toThrow('ttl must be a number of milliseconds')
     const operations = [{ type: 'put', key: 'a', value: 'x' } as const]
     await expect(db.batch([...operations, { ...operations[0]!, ttl: 0 }])).rejects.toThrow(RangeError)
     expect(await db.get('a')).toBeUndefined()

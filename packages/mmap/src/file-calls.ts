@@ -31,7 +31,7 @@ export function flock(fd: number, operation: LockOperation): void {
     throw new MmapError(
       'flock',
       'EINVAL',
-      `the operation must be exclusive, shared or unlock, not ${JSON.stringify(operation)}`,
+      `the operation must be exclusive, shared or unlock, got ${JSON.stringify(operation)}`,
     )
   }
   checkDescriptor('flock', fd)

@@ -261,7 +261,7 @@ export function map(fd: number, options: MapOptions = {}): Mapping {
   const calls = native('mmap')
   const { access = 'read', offset = 0 } = options
   if (access !== 'read' && access !== 'write') {
-    throw new MmapError('mmap', 'EINVAL', `access must be 'read' or 'write', not ${JSON.stringify(access)}`)
+    throw new MmapError('mmap', 'EINVAL', `access must be 'read' or 'write', got ${JSON.stringify(access)}`)
   }
   const fileSize = regularFileSize('mmap', fd)
   const length = options.length ?? fileSize - offset

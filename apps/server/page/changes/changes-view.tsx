@@ -19,10 +19,7 @@ export function ChangesView({ live }: { live: LiveState }) {
   if (history === undefined) return <ErrorNotice text={error} />
   if (!history.isOn)
     return (
-      <Card
-        title="History is off"
-        hint="With history, programs can follow every write, and go on where they have stopped."
-      >
+      <Card title="History is off" hint="With history, programs can follow every write, and resume where they stopped.">
         <div class="row">
           {maySwitch && (
             <ConfirmButton

@@ -31,7 +31,7 @@ export async function findKeys(text: string, from: SearchPosition = { skip: 0 })
   }
   const pattern = new TextEncoder().encode(text)
   const glob = Glob.compile(pattern)
-  if (!(glob instanceof Glob)) throw new Error(`This is no pattern: ${glob.reason}.`)
+  if (!(glob instanceof Glob)) throw new Error(`This is not a valid pattern: ${glob.reason}.`)
   const matches = (key: Uint8Array) => glob.matches(key) || pattern.every((byte, at) => key[at] === byte)
   const keys: string[] = []
   let position = from

@@ -63,7 +63,7 @@ export function KeysView({ live }: { live: LiveState }) {
         <Card title="Hot keys" hint="The most operations in the last seconds, estimated from a sample.">
           <Ranking keys={live.hotKeys} text={(amount) => `${countText(amount)}/s`} empty="No key stands out now." />
         </Card>
-        <Card title="Big keys" hint="The longest values found so far. The search goes on while this page is open.">
+        <Card title="Big keys" hint="The longest values found so far. The search continues while this page is open.">
           <Ranking keys={live.bigKeys} text={bytesText} empty="None found yet." />
         </Card>
       </div>

@@ -38,7 +38,7 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
                 <ConfirmButton
                   label={`Kill node ${node}`}
                   question={`Kill node ${node}?`}
-                  consequence="Its process ends at once, as in a crash. The demo starts it again after ten seconds."
+                  consequence="Its process is killed at once, as in a crash. The demo starts it again after ten seconds."
                   action={() => killDemoNode(node)}
                 />
               )}

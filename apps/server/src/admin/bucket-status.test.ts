@@ -26,7 +26,7 @@ test.each<[Partial<BucketStatus>[], string[]]>([
     [{ n: 1, r: 1, w: 1, fewestCopies: 0, unreadable: 4, unwritable: 4, deadReplicas: [2] }],
     [
       'In the bucket "a:", reads and writes fail in 4 of 16 partitions: node 2 is dead, and the quorums are n=1 r=1 w=1.',
-      'In the bucket "a:", keys have only 1 copy, and some have none on living nodes.',
+      'In the bucket "a:", keys have only 1 copy, and some have none on live nodes.',
     ],
   ],
   [
@@ -39,13 +39,13 @@ test.each<[Partial<BucketStatus>[], string[]]>([
   [[small, { ...small, prefix: '' }], ['In the default bucket and the bucket "a:", keys have only 3 copies.']],
   [
     [{ r: 1, w: 1, withoutMajority: 4 }],
-    ['In the bucket "a:", conditional writes fail in 4 of 16 partitions, where no majority of the replicas is alive.'],
+    [
+      'In the bucket "a:", conditional writes fail in 4 of 16 partitions, because no majority of the replicas is alive.',
+    ],
   ],
   [
     [{ r: 4, w: 4, change }],
-    [
-      'In the bucket "a:", n=5 r=4 w=4 are in force until the end of the change to n=5 r=3 w=3, which waits for dead node 2.',
-    ],
+    ['In the bucket "a:", n=5 r=4 w=4 apply until the change to n=5 r=3 w=3, which waits for dead node 2.'],
   ],
 ])('status describes the buckets %j', (buckets, expected) => {
   const messages = [missingQuorumMessages, quorumChangeMessages, fewerCopiesMessages]
@@ -64,7 +64,7 @@ test.each<[Partial<BucketStatus>, string[]]>([
   [
     { prefix: "it's:", change },
     [
-      `${ifLost} remove 2 3. To take the change back: caskade bucket put 'it'\\''s:' --owners 3 --read-quorum 2 --write-quorum 2`,
+      `${ifLost} remove 2 3. To revert the change: caskade bucket put 'it'\\''s:' --owners 3 --read-quorum 2 --write-quorum 2`,
     ],
   ],
 ])('doctor advises on the bucket %j', (bucket, expected) => {

@@ -28,7 +28,7 @@ export const missingQuorumMessages = (report: Report): string[] => [
   ...plainQuorumMessages(report),
   ...grouped(report, ({ withoutMajority = 0 }) => {
     const where = `${countText(withoutMajority)} of ${countOf(report.partitions, 'partition')}`
-    return withoutMajority > 0 && `conditional writes fail in ${where}, where no majority of the replicas is alive`
+    return withoutMajority > 0 && `conditional writes fail in ${where}, because no majority of the replicas is alive`
   }),
 ]
 
@@ -54,13 +54,13 @@ export const quorumChangeMessages = (report: Report): string[] =>
     const { change } = bucket
     if (change === undefined) return undefined
     const waiting = change.waitsFor.length > 0 ? `, which waits for dead ${nodeNames(change.waitsFor)}` : ''
-    return `${quorumsText(bucket)} are in force until the end of the change to ${quorumsText(change.to)}${waiting}`
+    return `${quorumsText(bucket)} apply until the change to ${quorumsText(change.to)} has finished${waiting}`
   })
 
 /** Names the buckets that have fewer replicas than the partitions, for which the other figures are too high. */
 export const fewerCopiesMessages = (report: Report): string[] =>
   grouped(report, ({ n, fewestCopies, change }) => {
     if (n >= report.copiesWanted || change !== undefined) return undefined
-    const living = fewestCopies < n ? `, and some have ${fewestCopies || 'none'} on living nodes` : ''
+    const living = fewestCopies < n ? `, and some have ${fewestCopies || 'none'} on live nodes` : ''
     return `keys have only ${n} ${n === 1 ? 'copy' : 'copies'}${living}`
   })

@@ -11,10 +11,10 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
   if (nodes.some(({ topology }) => topology!.epoch !== epoch)) return 'the topology is changing'
   const members = new Map(nodes.map(({ strong }) => [strong!.self, strong!]))
   if (nodes[0]!.topology!.members.some(({ number, clientAddresses }) => members.has(number) && !clientAddresses))
-    return 'a node has not told its addresses'
+    return 'a node has not announced its addresses'
   for (const [number, { livingOthers }] of members) {
     const suspected = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
-    if (suspected !== undefined) return `node ${number} takes node ${suspected} for dead`
+    if (suspected !== undefined) return `node ${number} suspects that node ${suspected} is dead`
   }
   for (const [partition, configs] of rows.entries()) {
     const { leader, owners, settled } = configs.at(-1)!

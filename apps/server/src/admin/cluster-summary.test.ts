@@ -28,29 +28,29 @@ describe('the cluster in words', () => {
   }
   const fewer = { withFewerCopies: 120, fewestCopies: 2, spareNodes: 0 }
   test.each<[string, Partial<ClusterReport>, string]>([
-    ['all is well', {}, 'Every partition has a leader and 3 copies. Any node may end: the others go on with all keys.'],
+    ['all is well', {}, 'Every partition has a leader and 3 copies. Any one node can fail: all keys stay available.'],
     [
       'a new node gets copies',
       { ...fewer, copyingTo: [3] },
       '120 of 1,024 partitions have only 2 copies: they are being copied to node 3. ' +
-        'If a node ends, requests for some keys wait until it is back.',
+        'If a node fails, requests for some keys wait until it is back.',
     ],
     [
       'two new nodes get copies',
       { ...fewer, fewestCopies: 1, copyingTo: [2, 3] },
       '120 of 1,024 partitions have fewer than 3 copies, some only 1: they are being copied to nodes 2 and 3. ' +
-        'If a node ends, requests for some keys wait until it is back.',
+        'If a node fails, requests for some keys wait until it is back.',
     ],
     [
       'a node is dead',
       { ...fewer, nodes: nodes([2]) },
       '120 of 1,024 partitions have only 2 copies, because node 2 is dead. ' +
-        'If one more node ends, requests for some keys wait until it is back.',
+        'If one more node fails, requests for some keys wait until it is back.',
     ],
     [
       'a node is catching up',
       { nodes: nodes([]).map((each) => ({ ...each, partitionsBehind: each.node === 3 ? 44 : 0 })) },
-      'Node 3 is catching up in 44 partitions. If one more node ends, requests for some keys wait until it is back.',
+      'Node 3 is catching up in 44 partitions. If one more node fails, requests for some keys wait until it is back.',
     ],
     [
       'two nodes are dead',
@@ -61,42 +61,42 @@ describe('the cluster in words', () => {
     [
       'three zones',
       { spareMachines: 1, spareZones: 1, nodes: nodes([]).map((each) => ({ ...each, zone: each.machine })) },
-      'Every partition has a leader and 3 copies. Any node may end: the others go on with all keys. ' +
-        'Any machine may fail, or any zone.',
+      'Every partition has a leader and 3 copies. Any one node can fail: all keys stay available. ' +
+        'Any one machine can fail, or any one zone.',
     ],
     [
       'two machines',
       { spareMachines: 0, spareZones: 0, nodes: nodes([]).map((each) => ({ ...each, machine: `${each.node % 2}` })) },
-      'Every partition has a leader and 3 copies. Any node may end: the others go on with all keys. ' +
+      'Every partition has a leader and 3 copies. Any one node can fail: all keys stay available. ' +
         'If a whole machine fails, requests for some keys may wait until it is back.',
     ],
     [
       'a link is broken',
       { nodes: nodes([]).map((each) => ({ ...each, brokenLinks: each.node === 3 ? [{ node: 1, relay: 2 }] : [] })) },
-      'Every partition has a leader and 3 copies. If a node ends, requests for some keys wait until it is back. ' +
+      'Every partition has a leader and 3 copies. If a node fails, requests for some keys wait until it is back. ' +
         'The link between nodes 1 and 3 is broken: their messages go through node 2.',
     ],
     [
       'one replica',
       { replicas: 1, copiesWanted: 1, fewestCopies: 1, spareNodes: 0 },
-      'Every partition has a leader and 1 copy. If a node ends, requests for some keys wait until it is back. ' +
+      'Every partition has a leader and 1 copy. If a node fails, requests for some keys wait until it is back. ' +
         'There is no redundancy: with one replica, the records on a lost disk are lost.',
     ],
     [
       'one node',
       { nodes: nodes([]).slice(0, 1) },
-      'One node has all records. Others join it with: --join 127.0.0.1:7381',
+      'This standalone node has all records. Others join it with: --join 127.0.0.1:7381',
     ],
   ])('%s', (_name, changes, messages) => {
     expect(clusterSummary({ ...good, ...changes }).join(' ')).toBe(messages)
   })
 
-  test('the line below the table says how many machines may fail, unless the summary does', () => {
+  test('the line below the table says how many machines can fail, unless the summary does', () => {
     const line = (changes: Partial<ClusterReport>) =>
       layoutMessages({ ...good, replicas: 3, voters: [1, 2, 3], spareMachines: 1, ...changes }).join(' ')
     const start = 'Replication factor: 3. Voters: nodes 1, 2 and 3.'
-    expect(line({})).toBe(`${start} Any machine may fail.`)
-    expect(line({ spareMachines: 0 })).toBe(`${start} No machine may fail.`)
+    expect(line({})).toBe(`${start} Any one machine can fail.`)
+    expect(line({ spareMachines: 0 })).toBe(`${start} No machine can fail.`)
     expect(line({ nodes: nodes([]).map((each) => ({ ...each, machine: 'm' })) })).toContain('on one machine')
     expect(line({ nodes: nodes([]).map((each) => ({ ...each, zone: each.machine })) })).toBe(start)
   })

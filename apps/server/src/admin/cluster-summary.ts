@@ -20,12 +20,12 @@ const copiesText = (count: number) => `${count} ${count === 1 ? 'copy' : 'copies
 /** Describes the cluster's availability and redundancy in human-readable sentences. */
 export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[] {
   const { nodes, partitions, withoutLeader, copiesWanted, withFewerCopies, fewestCopies, copyingTo } = report
-  if (nodes.length === 1 && nodes[0]!.peers === '') return ['One node has all records.']
+  if (nodes.length === 1 && nodes[0]!.peers === '') return ['This standalone node has all records.']
   const missingData = nodes.flatMap(missingDataMessages)
   const losses = nodes.flatMap(lossMessages)
   if (nodes.length === 1)
     return [
-      `One node has all records. Others join it with: --join ${nodes[0]!.peers}`,
+      `This standalone node has all records. Others join it with: --join ${nodes[0]!.peers}`,
       ...stallMessages(nodes),
       ...nodes.flatMap(unfitMessages),
       ...missingData,
@@ -45,7 +45,7 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
   if (withFewerCopies > 0) {
     const shortfall =
       copiesWanted === 1
-        ? 'no copy on a living node'
+        ? 'no copy on a live node'
         : fewestCopies === copiesWanted - 1
           ? `only ${copiesText(fewestCopies)}`
           : `fewer than ${copiesText(copiesWanted)}, some only ${fewestCopies}`
@@ -106,14 +106,14 @@ export function stallMessages(nodes: ClusterReport['nodes']): string[] {
   const named = all.slice(0, namedPartitionsMax).join(', ') + more
   const which =
     all.length === 1 ? `Partition ${named} is stalled: it commits` : `Partitions ${named} are stalled: they commit`
-  return [`${which} nothing, although writes wait at ${nodeNames(reporters.map(({ node }) => node))}.`]
+  return [`${which} nothing, although writes are waiting on ${nodeNames(reporters.map(({ node }) => node))}.`]
 }
 
 export function pairMessages(pair: ClusterReport['pair']): string[] {
   if (pair === undefined) return []
   return [
     `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
-    `If node ${pair.owner} ends, requests wait until it is back. With a third node, any one may end.`,
+    `If node ${pair.owner} fails, requests wait until it is back. With a third node, any one node can fail.`,
   ]
 }
 

@@ -27,7 +27,8 @@ export interface ClusterViewOptions {
   isStranger?: () => boolean
 }
 
-const strangerMessage = 'This node is no member of the cluster that calls it, and serves no client.'
+const strangerMessage =
+  "Another cluster expects one of its members at this node's address, so this node serves no clients."
 
 /**
  * Builds the cluster reports for operators: cluster status, the slot map, and the replicas of a key. The HTTP cluster

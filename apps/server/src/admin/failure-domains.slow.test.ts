@@ -70,18 +70,18 @@ test.for(['drops packets', 'refuses connections'])('a third node relays where a 
 test('status names the voters and the failures that are tolerated, and the largest zone may fail', async () => {
   const { nodes, run } = await found([...'aaabc'].map((zone) => ({ zone })))
   await run('bucket', 'put', 'cart:', '--kind', 'multi-master')
-  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, or any zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any one machine can fail, or any one zone.')
   expect(await run('status')).toContain('Replication factor: 3. Voters: nodes 1, 4 and 5.')
   expect(await run('doctor')).toMatch(/^cluster +ok/)
 
   await run('replicas', '5', '--wait')
-  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, but not every zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any one machine can fail, but not every zone.')
   await expect
     .poll(() => run('doctor'), pollOptions)
     .toContain('There is a zone whose failure would leave some partitions')
 
   await run('replicas', '3', '--confirm', '--wait')
-  await expect.poll(() => run('status'), pollOptions).toContain('Any machine may fail, or any zone.')
+  await expect.poll(() => run('status'), pollOptions).toContain('Any one machine can fail, or any one zone.')
   await Promise.all(nodes.slice(0, 3).map(({ node }) => node.close()))
   await writesAll(nodes[4]!, 'without zone a')
 })

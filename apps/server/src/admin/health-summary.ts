@@ -6,9 +6,9 @@ import { nodeNames } from './node-names.js'
 type Member = ClusterReport['nodes'][number]
 
 const reasonTexts: Readonly<Record<UnfitReason, string>> = {
-  'disk-stalled': 'its disk does not finish syncs',
+  'disk-stalled': 'its disk does not complete fsyncs',
   starved: 'its process gets too little CPU time',
-  'wrong-clock': 'its clock is far from the majority',
+  'wrong-clock': 'its clock is far from the clocks of most other nodes',
   'crash-loop': 'its process keeps crashing',
 }
 
@@ -24,7 +24,8 @@ export const warmupMessages = ({ node, isWarming }: Member): string[] =>
 export function clockMessages({ node, state, clockOffsetMs = 0, isClockCorrected }: Member): string[] {
   if (state === 'dead' || Math.abs(clockOffsetMs) <= clockOffsetMaxMs) return []
   const how = `${durationText(Math.abs(clockOffsetMs))} ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
-  const effect = isClockCorrected === true ? 'it uses the time of the others' : 'records expire at wrong times'
+  const effect =
+    isClockCorrected === true ? 'it uses the time of the other nodes instead' : 'records expire at wrong times'
   return [`The clock of node ${node} is ${how}: ${effect}.`]
 }
 

@@ -3,20 +3,20 @@ import type { ClusterReport, Recopy } from './cluster-schema.js'
 import { nodeNames } from './node-names.js'
 
 const holdReasons: Record<NonNullable<Recopy['brake']>, (node: number | undefined) => string> = {
-  upgrade: () => 'that begins with "caskade upgrade finish"',
+  upgrade: () => 'automatic re-replication needs "caskade upgrade finish"',
   off: () => '--recopy-after-seconds is 0',
   'only-copy': () => 'no other node has them. If their disk is lost, see "caskade node give-up"',
   majority: () => 'no majority of the voters agrees',
-  'many-away': () => 'more than a third of the machines are away, or two fifths with five replicas',
-  machines: () => 'no living machine is left without a copy',
+  'many-away': () => 'more than a third of the machines are down, or two fifths with five replicas',
+  machines: () => 'every live machine already has a copy',
   zones: () => 'too many copies would be in one zone',
   disk: (node) => `the disk of node ${node} would be fuller than --recopy-disk-percent`,
-  'no-report': (node) => `node ${node} has not told how full its disk is`,
-  'lost-majority': () => 'most of their owners are dead. Start them, or see "caskade node give-up"',
-  'new-owner-dead': (node) => `node ${node}, which is to get them, is dead`,
+  'no-report': (node) => `node ${node} has not reported its disk usage`,
+  'lost-majority': () => 'most of their replicas are dead. Start them, or see "caskade node give-up"',
+  'new-owner-dead': (node) => `node ${node}, which would receive them, is dead`,
   damage: (node) => `node ${node} must first repair its damaged multi-master records`,
   bucket: () =>
-    'a multi-master bucket needs the dead owners for its quorum. If they are lost, see "caskade node remove"',
+    'a multi-master bucket needs the dead replicas for its quorum. If they are lost, see "caskade node remove"',
 }
 
 function recopyMessage(
@@ -25,13 +25,13 @@ function recopyMessage(
   nodeText: string,
 ) {
   const when = inMs < 1000 ? 'now' : `in ${durationText(inMs)}`
-  if (phase === 'waiting') return `The partitions of ${nodeText} get new copies on the others ${when}.`
+  if (phase === 'waiting') return `The partitions of ${nodeText} will be re-replicated ${when}.`
   if (phase === 'maintenance')
-    return `Because of maintenance, the partitions of ${nodeText} get new copies only ${when}.`
+    return `Because of maintenance, the partitions of ${nodeText} will be re-replicated only ${when}.`
   if (phase === 'copying')
-    return `The partitions of ${nodeText} are getting new copies: ${Math.floor(100 * progress)} % are done.`
+    return `The partitions of ${nodeText} are being re-replicated: ${Math.floor(100 * progress)} % are done.`
   if (phase === 'copied')
-    return `Others have taken over the partitions of ${nodeText}. A node that returns gets its share again.`
+    return `Other nodes have taken over the partitions of ${nodeText}. A node that returns gets its share again.`
   if (phase === 'returning') return `A share of the partitions goes back to ${nodeText} ${when}.`
   const reason = holdReasons[brake!](brakeNode)
   if (!isDead) return `No partitions go back to ${nodeText}: ${reason}.`
@@ -65,5 +65,5 @@ export function recopyMessages(nodes: ClusterReport['nodes']): string[] {
 export function maintenanceMessage(nodes: readonly number[], untilMs: number): string {
   if (untilMs === 0) return `The maintenance of ${nodeNames(nodes)} has ended.`
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '')
-  return `Maintenance until ${until}: the partitions of ${nodeNames(nodes)} get no new copies before then.`
+  return `Maintenance until ${until}: the partitions of ${nodeNames(nodes)} are not re-replicated before then.`
 }

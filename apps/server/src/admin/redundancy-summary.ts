@@ -16,7 +16,7 @@ export const reportedTolerance = ({ spareNodes, spareMachines = 0, spareZones = 
 export const countDomains = (nodes: readonly Member[], kind: 'machine' | 'zone'): number =>
   new Set(nodes.map(({ machine, zone }) => JSON.stringify([zone, kind === 'machine' && machine]))).size
 
-const quantity = (count: number, name: string): string => (count === 1 ? name : `${count} ${name}s`)
+const quantity = (count: number, name: string): string => (count === 1 ? `one ${name}` : `${count} ${name}s`)
 
 /**
  * Whether machine and zone failures need their own report: there are several zones, or several machines of which at
@@ -32,14 +32,14 @@ const hasDomains = (nodes: readonly Member[]): boolean =>
 export function toleranceMessages(report: Report, unavailableCount: number): string[] {
   const { nodes, machines, zones } = reportedTolerance(report)
   if (nodes === 0)
-    return [`If ${unavailableCount > 0 ? 'one more' : 'a'} node ends, requests for some keys wait until it is back.`]
-  const message = `Any ${quantity(nodes, 'node')} may end: the others go on with all keys.`
+    return [`If ${unavailableCount > 0 ? 'one more' : 'a'} node fails, requests for some keys wait until it is back.`]
+  const message = `Any ${quantity(nodes, 'node')} can fail: all keys stay available.`
   if (report.spareMachines === undefined || !hasDomains(report.nodes)) return [message]
   if (machines === 0) return [message, 'If a whole machine fails, requests for some keys may wait until it is back.']
   const zonesText = zones === 0 ? ', but not every zone' : `, or any ${quantity(zones, 'zone')}`
   return [
     message,
-    `Any ${quantity(machines, 'machine')} may fail${countDomains(report.nodes, 'zone') > 1 ? zonesText : ''}.`,
+    `Any ${quantity(machines, 'machine')} can fail${countDomains(report.nodes, 'zone') > 1 ? zonesText : ''}.`,
   ]
 }
 
@@ -64,15 +64,15 @@ export function linkMessages(nodes: readonly Member[]): string[] {
 }
 
 /**
- * Describes the replication factor and the nodes that vote on topology changes. Adds how many machines may fail, unless
+ * Describes the replication factor and the nodes that vote on topology changes. Adds how many machines can fail, unless
  * `toleranceMessages` covers that. Returns an empty list for a report from an earlier release.
  */
 export function layoutMessages({ replicas, voters = [], nodes, spareMachines = 0 }: Report): string[] {
   if (replicas === undefined) return []
   const machinesText =
     countDomains(nodes, 'machine') === 1
-      ? 'All nodes are on one machine, which must not fail.'
-      : `${spareMachines === 0 ? 'No machine' : `Any ${quantity(spareMachines, 'machine')}`} may fail.`
+      ? 'All nodes are on one machine, which is a single point of failure.'
+      : `${spareMachines === 0 ? 'No machine' : `Any ${quantity(spareMachines, 'machine')}`} can fail.`
   return [
     `Replication factor: ${replicas}.`,
     voters.length === 0 ? 'The topology is in etcd.' : `Voters: ${nodeNames(voters)}.`,

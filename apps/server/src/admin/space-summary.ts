@@ -4,7 +4,7 @@ import { bytesText } from '../number-text.js'
 import { nodeNames } from './node-names.js'
 
 export const pauseAdvice =
-  'Free space or enlarge the disk, and the copies resume by themselves. Or add nodes, or take the change back.'
+  'Free space or enlarge the disk, and the copies resume by themselves. Or add nodes, or revert the change.'
 
 /** Says for each node why the copies to it are paused. */
 export const pauseMessages = (paused: readonly PausedMember[] = []): string[] =>

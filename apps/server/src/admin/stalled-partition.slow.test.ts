@@ -24,7 +24,7 @@ test('a partition that commits nothing, although all nodes are alive, shows in t
   const written = (await redisClient(leader.server)).last(`SET a ${'x'.repeat(50_000)}`)
   written.catch(() => {})
   await expect.poll(metrics, { ...pollOptions, interval: 500 }).toContain('caskade_cluster_partitions_stalled 1')
-  const expectedSummary = `Partition 0 is stalled: it commits nothing, although writes wait at node ${leader.number}.`
+  const expectedSummary = `Partition 0 is stalled: it commits nothing, although writes are waiting on node ${leader.number}.`
   await expect.poll(status, pollOptions).toContain(expectedSummary)
   const report = (await (await fetch(`${url}/api/v1/cluster`)).json()) as ClusterReport
   expect(new HealthTracker().next(report, [], 0).health).toEqual({

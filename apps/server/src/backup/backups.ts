@@ -121,7 +121,8 @@ export class Backups {
     if (!validNamePattern.test(name))
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        `a backup has a name, not a path: up to 100 letters, digits, ".", "_" and "-", not ${JSON.stringify(name)}`,
+        'a backup name must have at most 100 letters, digits, ".", "_" and "-", and must not be a path, got ' +
+          `${JSON.stringify(name)}`,
       )
     if (this.runningSince !== undefined)
       throw new RequestError(
@@ -171,7 +172,7 @@ export class Backups {
     if (existing === undefined || (existing.isDirectory() && (await readdir(path)).includes(unfinishedMarker))) return
     throw new RequestError(
       'CASKADE_BACKUP_EXISTS',
-      `there is already a ${name} in ${this.directory}: choose another name, or none for one with the date`,
+      `there is already a ${name} in ${this.directory}: choose another name, or omit it for a name with the date`,
     )
   }
 

@@ -80,12 +80,12 @@ export async function loadRestoredBuckets(
   const node = router.partitions?.node
   const warn = (where: string, reason: string) =>
     log.warn({ event: 'buckets-not-restored', file: where }, `the buckets of the backup are missing: ${reason}`)
-  if (node === undefined) return warn(file, 'a start with a free peer port loads them')
+  if (node === undefined) return warn(file, 'start the node with a free peer port to load them')
   if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
     // Set the file aside, so that a later start cannot overwrite newer values with its records.
     await rename(file, `${file}.unused`)
     await syncDirectory(directory)
-    return warn(`${file}.unused`, 'restore it again, and start this node alone at first')
+    return warn(`${file}.unused`, 'restore it again, and first start this node without other nodes')
   }
   try {
     await load(router, blocks, log, signal)

@@ -79,7 +79,7 @@ async function* readBlocks(path: string): BucketBlocks {
   await using file = await open(path)
   const { size } = await file.stat()
   const read = async (offset: number, length: number) => {
-    if (offset + length > size) throw new CorruptionError(path, offset, 'the file ends too early')
+    if (offset + length > size) throw new CorruptionError(path, offset, 'the file is truncated')
     return (await file.read(Buffer.alloc(length), 0, length, offset)).buffer
   }
   for (let offset = 0; ; ) {

@@ -199,8 +199,8 @@ export class ClusterCheckpoint {
     if (wallMsOf(latest) - clockMs <= clockLeadMsMax) return
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
-      `a clock is or was wrong: no backup of one moment can be made until all clocks have reached ${new Date(wallMsOf(latest)).toISOString()}. ` +
-        '"caskade export" copies the records meanwhile',
+      'a clock is or was wrong: no consistent backup can be made until all clocks have reached ' +
+        `${new Date(wallMsOf(latest)).toISOString()}. Until then, use "caskade export" to copy the records`,
     )
   }
 }
@@ -212,7 +212,7 @@ export class ClusterCheckpoint {
 function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array | undefined): void {
   const { type, key, value, tag, expiresAt, version } = change
   if (type === 'reset')
-    throw new RequestError('CASKADE_UNAVAILABLE', 'the cluster may have lost writes during the backup: make it again')
+    throw new RequestError('CASKADE_UNAVAILABLE', 'the cluster may have lost writes during the backup: run it again')
   if (type === 'put' && isOfCollection(tag)) admitCollections({ store, partitions: undefined })
   if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
   else if (listedUpTo !== undefined && Buffer.compare(key, listedUpTo) > 0) return

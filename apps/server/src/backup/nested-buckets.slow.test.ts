@@ -106,7 +106,9 @@ test('a base of nested buckets survives interruptions, and is restored to every 
     expect(await inOslo(to)).toContain('lock:user:1')
   }
   const directory = await temporaryDirectory()
-  await expect(restore(target, directory)).rejects.toThrow('cannot have the buckets (default), a:, lock:, lock:cart:')
+  await expect(restore(target, directory)).rejects.toThrow(
+    'the buckets (default), a:, lock:, lock:cart: cannot be restored',
+  )
   const { err, out } = await caskade(['restore', target, '--data-dir', directory, '--no-buckets', '--jobs', '1'])
   expect(err).toContain('the bucket (default) is left out')
   expect(out).toContain(`${keys.filter((key) => /^lock:(?!cart:)/.test(key)).length + 4} records`)
@@ -128,7 +130,7 @@ test('a restore refuses a default bucket that the backup lacks, and only nesting
   expect(await readFile(join(target, 'repository.json'), 'utf8')).toContain('"format":2')
   expect(await from.redis.last('CASKADE.BACKUP SETTINGS')).toContain('"prefix":"a:b:"')
   expect(await to.redis.last('CASKADE.BACKUP SETTINGS')).toMatch(/^-ERR CASKADE_UPGRADE_NEEDED .* after 0\.4\.0/)
-  await expect(restore(target, await connectTo(to))).rejects.toThrow(/buckets that the backup lacks.*\(default\)/)
+  await expect(restore(target, await connectTo(to))).rejects.toThrow(/buckets that are not in the backup.*\(default\)/)
   await to.http.drop('')
   expect(await restore(target, await connectTo(to))).toMatchObject({ records: 1 })
 })
@@ -166,7 +168,11 @@ test('keys of a base come back only if their bucket is the same at the restored 
   })
   onTestFinished(() => stop.abort())
   await redis.all(...['a:1', 'b:1', 'c:1', 'lock:cart:1', 'lock:x:1', 'lock:x:list'].map((key) => `DEL ${key}`))
-  const changes = [await http.drop('a:'), await http.drop('lock:cart:'), await http.create('b:', { kind: 'strong' })]
+  const changes = [
+    await http.drop('a:'),
+    await http.drop('lock:cart: cannot be restored'),
+    await http.create('b:', { kind: 'strong' }),
+  ]
   changes.push(await http.create('c:'), await http.create('lock:x:'))
   expect(changes.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200])
   await redis.all('SET b:new new', 'SET lock:cart:new new')
@@ -190,7 +196,7 @@ test('a moment between two records of the settings has the buckets that its stro
   const target = await temporaryDirectory()
   await backUp(from, target)
   await redis.last('DEL queue:old')
-  const changes = [await http.create('queue:', { kind: 'strong' }), await http.drop('lock:cart:')]
+  const changes = [await http.create('queue:', { kind: 'strong' }), await http.drop('lock:cart: cannot be restored')]
   await redis.all('RPUSH queue:1 job', 'SADD lock:cart:1 tea', 'SELECT 3', 'SET a:2 three', 'SELECT 0')
   const at = new Date(Date.now() + 1)
   await expect.poll(Date.now, pollOptions).toBeGreaterThan(+at)

@@ -150,7 +150,8 @@ export async function siblingsPage(partitions: Partitions, after: Uint8Array, li
   const all = Array.from(decodeRecords(list), ({ key }) => key)
   const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)
   const [bucket, ...others] = new Set(keys.map((key) => partitions.buckets?.multiMasterOf(key)))
-  if (bucket === undefined || others.length > 0) throw new RangeError('these are not keys of one multi-master bucket')
+  if (bucket === undefined || others.length > 0)
+    throw new RangeError('the keys must all belong to one multi-master bucket')
   const page = { keys: keys.map((key) => ({ key, differs: true })), last: keys.at(-1) }
   const { found, last } = await partitions.bucketPages.read(bucket, page, bucketPageLimits)
   return { records: encodeSiblings(found), last }

@@ -30,7 +30,8 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   const operations: Operation[] = []
   let siblings: Operation[] = []
   for (const put of puts) {
-    if (kindOf(put.tag) === 'page' && !isPageKey(put.key)) throw new RangeError('this is not the key of a page')
+    if (kindOf(put.tag) === 'page' && !isPageKey(put.key))
+      throw new RangeError('the key must be that of a collection page')
     if (router.multiMasterOf(put.key) === undefined) operations.push(put)
     else if (isOfCollection(put.tag)) {
       // A base backup may have a collection that expired before its key became multi-master.

@@ -131,7 +131,7 @@ test('a target is proven only if its buckets were restored and compared', async 
     return node
   }
   const { problems } = await verifyBackup(target, { restore: true, startNode })
-  expect(problems).toEqual([expect.stringContaining('other multi-master records')])
+  expect(problems).toEqual([expect.stringContaining('multi-master records of a test restore differ')])
   expect((await listBackup(target)).provenAt).toBeUndefined()
 
   expect(await succeeds('backup', 'verify', target, '--restore')).toContain('was restored, with 6 records')

@@ -41,7 +41,7 @@ export class TargetState {
       [restorableAt, provenAt, multiMasterAt, lastFailure ? lastFailure.at : 0].every(isTime) &&
       Array.isArray(problems) &&
       [failures, unreachableNodes].every((count) => Number.isSafeInteger(count) && count >= 0)
-    if (!isValid) throw new RangeError('this is not the report of a backup')
+    if (!isValid) throw new RangeError('the backup status report is malformed')
     this.#adopt(report)
     await this.#partitions?.callOthers({ about: 'backup-target', ...this.reported })
   }

@@ -38,7 +38,7 @@ export async function clientFrom(config: Config): Promise<Client> {
     }
     throw new CliError(
       exitCode.failed,
-      `${problem}. Backups and restores need a Redis port: name one with --url ${scheme}://HOST:PORT`,
+      `${problem}. Backups and restores need a Redis port: give one with --url ${scheme}://HOST:PORT`,
     )
   } finally {
     http.close()

@@ -14,7 +14,7 @@ test('back up a running node, restore into a new directory, and go on from there
   await server.caskade('put', 'a', '2')
   const again = await server.caskade('backup', 'one')
   expect([again.code, again.err]).toEqual([1, expect.stringContaining('there is already a one')])
-  expect((await server.caskade('backup', '../two')).err).toContain('a name, not a path')
+  expect((await server.caskade('backup', '../two')).err).toContain('name must have at most')
   const dated = JSON.parse((await server.caskade('backup', '--keep', '1', '-o', 'json')).out)
   expect(dated.path).toBe(join(directory, 'data-backups', dated.name))
   expect((await server.caskade('backup', '--keep', '1')).out).toContain(`removed: ${dated.name}\n`)
@@ -31,7 +31,7 @@ test('back up a running node, restore into a new directory, and go on from there
   await second.caskade('put', 'a', '3')
   expect((await server.caskade('get', 'a')).out).toBe('2')
   // The restored node shares files with the backup, and changes none of them.
-  expect(await caskade(['check', path])).toMatchObject({ code: 0, out: expect.stringContaining('is sound') })
+  expect(await caskade(['check', path])).toMatchObject({ code: 0, out: expect.stringContaining('is intact') })
 })
 
 test('`backup --data-dir` copies a directory that no node has open, and refuses others', async () => {

@@ -40,7 +40,8 @@ export const backup: Command = async ({ config, args, out, err }) => {
   if (!offline && isFlag('backup-dir'))
     throw new CliError(
       exitCode.usage,
-      'a running node makes backups in its own backup-dir: start it with another one, or give --data-dir for a directory that no node has open',
+      'a running node writes backups only to its own backup-dir: ' +
+        'restart it with another backup-dir, or use --data-dir for a directory that no node has open',
     )
   const { name, path, removed, omittedBuckets }: BackupResponse = await (offline
     ? backUpDirectory(config, request, err)
@@ -76,7 +77,8 @@ async function checkMember(
   if (missingKeys.length > 0 && !config.boolean('partial'))
     throw new CliError(
       exitCode.failed,
-      `no backup was made of this member of a cluster: ${missingKeys.join('; ')}. ${advice}. To copy what it has, give --partial`,
+      'no backup was made, because this directory belongs to a cluster member: ' +
+        `${missingKeys.join('; ')}. ${advice}. To copy what it has, use --partial`,
     )
   const all = [...missingKeys, ...caveats]
   if (all.length > 0)
@@ -129,7 +131,8 @@ export const restore: Command = async (context) => {
     if (isCheckpoint && config.resolved.get(name)?.source === 'flag')
       throw new CliError(
         exitCode.usage,
-        `--${name} needs the target of "caskade backup run". A backup such as ${from} has one moment, and becomes a data directory`,
+        `--${name} applies only to the target of "caskade backup run". ` +
+          `A backup such as ${from} has only one point in time, and is restored to a data directory`,
       )
   const to = resolve(config.text('data-dir'))
   // Fail early on a non-empty destination. The store checks this too, but only after the slow verification.
@@ -138,7 +141,8 @@ export const restore: Command = async (context) => {
   if (content !== undefined && !present.includes(unfinishedMarker))
     throw new CliError(
       exitCode.failed,
-      `${to} is not empty: it contains ${content}. Name another directory with --data-dir, or move this one away`,
+      `${to} is not empty: it contains ${content}. Choose another directory with --data-dir, or move this ` +
+        'one away',
     )
   const encryption = await encryptionFrom(config)
   await using store = await openExisting(from, encryption)

@@ -134,7 +134,7 @@ export const bench: Command = async ({ config, out }) => {
     if (!(error instanceof PreflightError)) throw error
     throw new CliError(
       exitCode.cannotConnect,
-      `${error.message} (${access.tls ? 'caskades://' : '--resp-port'} names the Redis port)`,
+      `${error.message} (give the Redis port with ${access.tls ? 'caskades://' : '--resp-port'})`,
     )
   } finally {
     process.off('SIGINT', onInterrupt)

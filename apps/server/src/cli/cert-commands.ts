@@ -31,7 +31,7 @@ export const init: Command = async ({ config, out }) => {
   ] as const
   const existing = files.map(([name]) => join(directory, name)).find((path) => existsSync(path))
   if (existing !== undefined)
-    throw new CliError(exitCode.failed, `${existing} exists already: for a new authority, name another --cert-dir`)
+    throw new CliError(exitCode.failed, `${existing} already exists: for a new authority, choose another --cert-dir`)
   await mkdir(directory, { recursive: true })
   for (const [name, text, mode, use] of files) {
     await writeFile(join(directory, name), text, { mode, flag: 'wx', flush: true })
@@ -44,26 +44,35 @@ const isHostName = (text: string) => /^(\*\.)?([\w-]{1,63}\.)*[\w-]{1,63}$/.test
 
 export const issue: Command = async ({ config, args: [name = '', ...hosts], out }) => {
   if (!/^\w[\w.-]{0,63}$/.test(name) || name.toLowerCase() === 'ca')
-    throw new CliError(exitCode.usage, `a name has up to 64 letters, digits and . _ -, and is not "ca"; not "${name}"`)
+    throw new CliError(
+      exitCode.usage,
+      `the name must have at most 64 letters, digits and . _ -, and must not be "ca", got "${name}"`,
+    )
   const wrong = hosts.find((host) => (isIP(host) ? /^(0\.0\.0\.0|::)$|%/.test(host) : !isHostName(host)))
   if (wrong !== undefined)
     throw new CliError(
       exitCode.usage,
-      `a host is a name or an IP address that clients connect to, without a port; not "${wrong}"`,
+      `each host must be a name or an IP address that clients connect to, without a port, got "${wrong}"`,
     )
   const path = (file: string) => join(config.text('cert-dir'), file)
   if (!existsSync(path('ca.key')) || !existsSync(path('ca.crt')))
-    throw new CliError(exitCode.failed, `${path('')} has no authority: run "caskade cert init", or name its --cert-dir`)
+    throw new CliError(
+      exitCode.failed,
+      `${path('')} has no certificate authority: run "caskade cert init", or give its directory with --cert-dir`,
+    )
   const { cert: caCert = '', key: caKey = '' } = readMatchingPems({ certFile: path('ca.crt'), keyFile: path('ca.key') })
   const authority = new X509Certificate(caCert)
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
-    throw new CliError(exitCode.failed, `${path('ca.key')} is no P-256 key, as "caskade cert init" makes them`)
+    throw new CliError(exitCode.failed, `${path('ca.key')} must be a P-256 key, as "caskade cert init" creates them`)
   const requested = validFor(config.optionalNumber('valid-days') ?? 365)
   // Cap the expiry at that of the CA certificate. The node's expiry warning, which is based on its own certificate,
   // then comes before the CA expires.
   const notAfter = new Date(Math.min(requested.notAfter.getTime(), Date.parse(authority.validTo)))
   if (notAfter.getTime() < Date.now())
-    throw new CliError(exitCode.failed, `${path('ca.crt')} has expired: make a new authority`)
+    throw new CliError(
+      exitCode.failed,
+      `${path('ca.crt')} has expired: create a new authority with "caskade cert init"`,
+    )
   const { key, cert } = await issueCertificate({ cert: caCert, key: caKey }, name, hosts, { ...requested, notAfter })
   await replace(path(`${name}.key`), key, secretMode)
   await replace(path(`${name}.crt`), cert, publicMode)

@@ -12,8 +12,7 @@ const pollMs = 200
 const progressEveryMs = 2000
 
 export const checkCluster: Command = async ({ config, args, out, err }) => {
-  if (args.length > 0)
-    throw new CliError(exitCode.usage, 'with --cluster there is no directory to name: give a node with --url')
+  if (args.length > 0) throw new CliError(exitCode.usage, '--cluster does not take a directory: give a node with --url')
   const client = await NodeClient.from(config)
   const request = async (method: 'GET' | 'POST', notFoundMessage: string): Promise<ScrubReport> => {
     const { status, body } = await client.ask({ method, path, accept: [404] })
@@ -42,5 +41,7 @@ function progressText({ step, done, bytes, records, damagedNodes }: ScrubReport)
   const percentText = `${Math.floor(100 * done)} %`
   if (step === 'files') return `verifying checksums: ${percentText}, ${bytesText(bytes)}`
   if (step === 'copies') return `comparing copies: ${percentText}, ${countText(records)} records`
-  return damagedNodes.length === 0 ? 'asking the nodes for damage' : `waiting for ${nodeNames(damagedNodes)} to heal`
+  return damagedNodes.length === 0
+    ? 'asking the nodes for damage'
+    : `waiting for the repair of ${nodeNames(damagedNodes)}`
 }

@@ -176,7 +176,7 @@ describe.each(deployments)('files $where', ({ testNode }) => {
     const failed = await server.caskade('import', path, '--batch-records', '10', '--in-flight', '1')
     expect([failed.code, failed.out]).toEqual([1, ''])
     expect(failed.err).toMatch(
-      /in\.ndjson: line 57, column 22: .*CASKADE_INVALID_JSON\)\n50 records are stored; mend the line, then run it again/s,
+      /in\.ndjson: line 57, column 22: .*CASKADE_INVALID_JSON\)\n50 records are stored; fix the line, then run the command again/s,
     )
     await writeFile(path, '')
     expect((await server.caskade('import', path)).out).toContain('imported 0 records')
@@ -245,7 +245,7 @@ describe('exit codes', () => {
     expect(run).toEqual({
       code: 3,
       out: '',
-      err: `caskade: nothing answers at http://127.0.0.1:${port}: start a node with "caskade server", or name another one with --url\n`,
+      err: `caskade: nothing answers at http://127.0.0.1:${port}: start a node with "caskade server", or give another one with --url\n`,
     })
     const silent = createServer(() => {}).listen(0, '127.0.0.1')
     await new Promise((resolve) => silent.once('listening', resolve))
@@ -267,7 +267,7 @@ describe('exit codes', () => {
     expect([second.code, second.err]).toEqual([5, expect.stringContaining(`process ${server.child.pid}`)])
     server.child.kill('SIGTERM')
     await server.ended
-    expect(await caskade(['check', data])).toMatchObject({ code: 0, out: expect.stringContaining('is sound') })
+    expect(await caskade(['check', data])).toMatchObject({ code: 0, out: expect.stringContaining('is intact') })
     expect(JSON.parse((await caskade(['check', '--data-dir', data, '-o', 'json'])).out)).toMatchObject({
       records: 1,
       errors: [],
@@ -406,6 +406,6 @@ test('config print shows where each value comes from and hides secrets', async (
   expect(await caskade(['config', 'print', '--config', wrong])).toEqual({
     code: 2,
     out: '',
-    err: `caskade: ${wrong}: there is no setting "durabilty"; did you mean durability?\n`,
+    err: `caskade: ${wrong}: there is no setting "durabilty". Did you mean "durability"?\n`,
   })
 })

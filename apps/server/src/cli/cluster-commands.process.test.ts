@@ -127,7 +127,7 @@ test('a node of the demo that was killed starts again, with its records', async 
   expect(printed).toEqual([
     'Node 1 was killed. It starts again in 0 seconds.',
     `Node 1 starts again, as process ${node!.child.process.pid}.`,
-    expect.stringMatching(/^One node has all records/),
+    expect.stringMatching(/^This standalone node has all records/),
   ])
   expect(node!.child.process.pid).not.toBe(pid)
   expect(await rawExchange(resp, 'GET greeting\r\nQUIT\r\n')).toContain('hello')

@@ -26,7 +26,8 @@ export const compact: Command = async (context) => {
 
 async function compactDirectory(context: Context, directory: string): Promise<void> {
   const { config, out } = context
-  if (config.has('only-node')) throw new CliError(exitCode.usage, 'give either a directory or --only-node')
+  if (config.has('only-node'))
+    throw new CliError(exitCode.usage, 'a directory and --only-node must not be given together')
   const kind = storeExists(directory) ? storeKind(directory) : undefined
   if (kind === undefined) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
   await using store = await openStore(directory, {

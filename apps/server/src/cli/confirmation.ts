@@ -6,7 +6,7 @@ export const canPrompt = ({ input, err }: CommandContext): boolean =>
 
 /** Prints the warning and asks on the terminal whether to continue. The default is no. */
 export async function isConfirmed({ input, err }: CommandContext, warning: string): Promise<boolean> {
-  err.write(`${warning} Go on? [y/N] `)
+  err.write(`${warning} Continue? [y/N] `)
   const lines = createInterface({ input })
   const { value = '' } = await lines[Symbol.asyncIterator]().next()
   lines.close()

@@ -49,7 +49,8 @@ export async function deletePrefix(
     progress.stop()
     client.close()
   }
-  if (deleted === 0 && prefix.includes('*')) err.write('warning: a prefix is no pattern, so * stands for itself\n')
+  if (deleted === 0 && prefix.includes('*'))
+    err.write('warning: --prefix is not a pattern, so * matches only a literal *\n')
   out.write(
     config.text('output') === 'table'
       ? `${dryRun ? 'would delete' : 'deleted'} ${countOf(deleted, 'record')}\n`
@@ -80,7 +81,9 @@ async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Del
   if (status !== 200 || last.isDone) return status === 200
   throw new CliError(
     exitCode.failed,
-    last.error ? `${last.error.message} (${last.error.code})` : 'the answer of the node is incomplete',
+    last.error
+      ? `${last.error.message} (${last.error.code})`
+      : 'the response of the node is incomplete: run the same command again',
   )
 }
 

@@ -98,7 +98,7 @@ export class DemoCluster {
       if (this.isStopping) return
       if (node.child.isRemoved) {
         this.nodes = this.nodes.filter((each) => each !== node)
-        return print(`Node ${node.number} was removed from the cluster, and has ended.`)
+        return print(`Node ${node.number} was removed from the cluster, and has exited.`)
       }
       print(`Node ${node.number} ${exitText}. It starts again in ${Math.round(restartMs / 1000)} seconds.`)
       await sleep(restartMs)

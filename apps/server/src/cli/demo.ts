@@ -30,7 +30,7 @@ export const demo: Command = async ({ config, out }) => {
   await stopped
   await cluster.stop()
   await shown
-  out.write('\nThe nodes have ended, and their data is removed.\n')
+  out.write('\nThe nodes have stopped, and their data is removed.\n')
   return exitCode.ok
 }
 
@@ -60,11 +60,11 @@ async function show(cluster: DemoCluster, defaultBucket: string, out: Output): P
     `  ${command} status --watch${url}`,
     '',
     ...(defaultBucket === 'strong' ? [] : multiMasterHint),
-    'Ctrl-C ends the nodes and removes their data.',
+    'Ctrl-C stops the nodes and removes their data.',
     '',
   ]
   out.write(`${lines.join('\n')}\n`)
   await cluster.reportWhenReplicated()
   if (cluster.isStopping || cluster.toleratedFailures === 0) return
-  out.write(`Kill one, and go on:\n\n  kill -9 ${last.child.process.pid}\n\n`)
+  out.write(`Kill one, and keep working:\n\n  kill -9 ${last.child.process.pid}\n\n`)
 }

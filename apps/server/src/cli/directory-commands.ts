@@ -61,16 +61,16 @@ export const check: Command = async (context) => {
   else {
     for (const { key, message } of collections) out.write(`key ${JSON.stringify(key)}: ${message}\n`)
     if (isMember && collections.length > 0)
-      out.write('This is no damage if the node was stopped while a partition with these keys was moving.\n')
+      out.write('This is expected if the node was stopped while a partition with these keys was moving.\n')
     for (const { file, offset, message } of errors) out.write(`${file} at offset ${offset}: ${message}\n`)
     for (const { message } of report.unusable) out.write(`${message}\n`)
     const read = `${report.files} files, ${bytesText(report.bytes)}, ${count(report.records)} records`
     const locationsText = damaged === 1 ? '1 place' : `${damaged} places`
     out.write(
-      damaged === 0 ? `${directory} is sound: ${read}\n` : `${directory} is damaged in ${locationsText}: ${read}\n`,
+      damaged === 0 ? `${directory} is intact: ${read}\n` : `${directory} is damaged in ${locationsText}: ${read}\n`,
     )
     if (isMember && errors.length > 0)
-      out.write('This node is a member of a cluster. To heal it, start it and run "caskade check --cluster".\n')
+      out.write('This node is a member of a cluster. To repair it, start it and run "caskade check --cluster".\n')
   }
   return damaged === 0 ? exitCode.ok : exitCode.corruption
 }
@@ -104,16 +104,19 @@ export const repair: Command = async ({ config, args, out }) => {
     return exitCode.ok
   }
   if (report.damage.length === 0) {
-    out.write(`${directory} is sound: nothing was changed\n`)
+    out.write(`${directory} is intact: nothing was changed\n`)
     return exitCode.ok
   }
   for (const { file, offset, message } of report.damage) out.write(`${file} at offset ${offset}: ${message}\n`)
   for (const file of report.lost) out.write(`moved: ${file}\n`)
   if (report.manifestRebuilt) out.write('the manifest was rebuilt: deleted records may be back\n')
-  out.write(`${directory} opens again; ${count(report.recordsSalvaged)} records were copied out of damaged files\n`)
+  out.write(
+    `${directory} can be opened again; ${count(report.recordsSalvaged)} records were copied out of damaged files\n`,
+  )
   if (storeExists(stateDirectoryOf(directory)))
     out.write(
-      'This node is a member of a cluster. At its next start it learns its records again from the other replicas. Without any, what was unreadable may be lost.\n',
+      'This node is a member of a cluster. At its next start it fetches its records again from the other ' +
+        'replicas. If there are none, what was unreadable may be lost.\n',
     )
   return exitCode.ok
 }
@@ -145,7 +148,10 @@ export const convert: Command = async ({ config, args, out, err }) => {
   const isPlainCopy = !config.boolean('encryption') && config.resolved.get('encryption')?.source === 'flag'
   const encryption = isPlainCopy ? undefined : keys
   if (store === 'bitcask' && encryption !== undefined)
-    throw new CliError(exitCode.usage, 'a bitcask store cannot be encrypted: for a plain copy, give --no-encryption')
+    throw new CliError(
+      exitCode.usage,
+      'a bitcask store cannot be encrypted: for an unencrypted copy, use --no-encryption',
+    )
   const isEncrypted = fileKeys(from).some(({ keyId }) => keyId !== undefined)
   await using source = await openStore(from, {
     store: kind,
@@ -172,7 +178,7 @@ export const convert: Command = async ({ config, args, out, err }) => {
       [...missingKeys, ...caveats].map((gap) => `this is a member of a cluster: ${gap}`),
     )
   }
-  out.write(`${count(records)} records from ${from} (${kind}) are in ${to} (${store})\n`)
+  out.write(`copied ${count(records)} records from ${from} (${kind}) to ${to} (${store})\n`)
   return exitCode.ok
 }
 

@@ -52,7 +52,7 @@ describe('--url', () => {
     const set = (url: string) => caskade(['set', 'a', '1', '--url', url])
     expect((await set(`caskade://:s%40cret@${hosts}`)).code).toBe(0)
     expect((await set(`caskade://${hosts}`)).err).toContain('needs a password')
-    expect((await set(`caskade://:hush@${hosts}`)).err).toMatch(/^caskade: \S+ does not take this password\n$/)
+    expect((await set(`caskade://:hush@${hosts}`)).err).toMatch(/^caskade: \S+ rejected the password\n$/)
     expect(await set('ftp://:hush@127.0.0.1')).toMatchObject({ code: 2, err: expect.not.stringContaining('hush') })
   })
 
@@ -62,7 +62,7 @@ describe('--url', () => {
     await once(tunnel.listen(0, '127.0.0.1'), 'listening')
     onTestFinished(() => void tunnel.close())
     const set = ['set', 'a', '1', '--url', `caskade://127.0.0.1:${(tunnel.address() as AddressInfo).port}`]
-    expect(await caskade(set)).toMatchObject({ code: 2, err: expect.stringContaining('name it with --http-port') })
+    expect(await caskade(set)).toMatchObject({ code: 2, err: expect.stringContaining('give it with --http-port') })
     expect((await caskade([...set, '--http-port', `${node.http.port}`])).code).toBe(0)
   })
 })

@@ -24,7 +24,7 @@ export const on: Command = (context) => {
   if (keep !== undefined && !keepMs)
     throw new CliError(
       exitCode.usage,
-      `--keep-for takes a time such as 90s, 10m, 12h or 7d, not ${JSON.stringify(keep)}`,
+      `--keep-for must be a time such as 90s, 10m, 12h or 7d, got ${JSON.stringify(keep)}`,
     )
   const body = JSON.stringify({ keepMs, bytesMax: config.optionalNumber('keep-bytes') })
   return show(context, { method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
@@ -62,7 +62,8 @@ function timeOf(text: string, err: Output): number {
   if (day === undefined || !(time.getTime() > 0) || !new Date(day).toJSON()?.startsWith(day))
     throw new CliError(
       exitCode.usage,
-      `--since takes a cursor, an age such as 10m, a time such as 2027-01-31T12:00Z, or snapshot, not ${JSON.stringify(text)}`,
+      '--since must be a cursor, an age such as 10m, a time such as 2027-01-31T12:00Z, or snapshot, got ' +
+        `${JSON.stringify(text)}`,
     )
   if (!/Z|UT|GMT|[CEMP][DS]T|[+-]\d/i.test(rest) && time.getTimezoneOffset() !== 0)
     warn(err, [
@@ -151,8 +152,9 @@ export const watch: Command = async (context) => {
         })
       if (controller.signal.reason instanceof CliError) throw controller.signal.reason
       if (remaining === 0) break
-      if (since === 'snapshot') throw new ConnectionError('the connection has ended within the snapshot: begin again')
-      if (state === 'reading') err.write(`the connection has ended: trying to go on after ${since}\n`)
+      if (since === 'snapshot')
+        throw new ConnectionError('the connection was closed during the snapshot: run the command again')
+      if (state === 'reading') err.write(`the connection was closed: trying to resume after ${since}\n`)
       state = 'waiting'
       await sleep(retryMs)
     }

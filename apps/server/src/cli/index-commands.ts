@@ -17,7 +17,10 @@ const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
 function pathOf({ args: [name] }: CommandContext): string {
   // Validate the index name here, because an invalid name would make the URL match no endpoint, or an unrelated one.
   if (!/^[\w-][\w.-]*$/.test(name!))
-    throw new CliError(exitCode.usage, 'the name of an index has letters, digits, "_", "-" and ".", and no "." first')
+    throw new CliError(
+      exitCode.usage,
+      'the index name must have only letters, digits, "_", "-" and ".", and must not begin with "."',
+    )
   return `/api/v1/indexes/${name}`
 }
 
@@ -73,8 +76,11 @@ export const put: Command = withClient(async (context, client) => {
   let status: IndexStatus = JSON.parse(response.body.toString())
   while (!status.isReady) {
     if (status.problem !== undefined)
-      throw new CliError(exitCode.failed, `${status.problem.message} (${status.problem.code}). The node goes on trying`)
-    showProgress(context, `${countOf(status.scanned ?? 0, 'record')} indexed. After Ctrl-C the node goes on.`)
+      throw new CliError(exitCode.failed, `${status.problem.message} (${status.problem.code}). The node keeps trying`)
+    showProgress(
+      context,
+      `${countOf(status.scanned ?? 0, 'record')} indexed. After Ctrl-C the node keeps building the index.`,
+    )
     await sleep(pollMs)
     status = await client.json(path)
   }
@@ -115,7 +121,7 @@ export const check: Command = withClient(async (context, client) => {
     ...all.missingKeys.map((key) => `lacks an entry: ${JSON.stringify(key)}`),
     ...all.extraKeys.map((key) => `has a wrong entry: ${JSON.stringify(key)}`),
     isIntact
-      ? 'The index is sound.'
+      ? 'The index matches the records.'
       : `Missing entries: ${all.missing}. Wrong entries: ${all.extra}. Drop the index, and create it again.`,
   ]
   print(context, all, `${lines.join('\n')}\n`)

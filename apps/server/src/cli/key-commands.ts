@@ -16,7 +16,10 @@ export const newKey: Command = async (context) => {
   const { config, args, out } = context
   if (config.boolean('backup')) return (await import('./target-commands.js')).newKey(context)
   if (args.length > 0)
-    throw new CliError(exitCode.usage, 'only the keys of --backup are written to a directory: this key is printed')
+    throw new CliError(
+      exitCode.usage,
+      'a directory can be given only with --backup: a key for encryption at rest is printed',
+    )
   const key = newEncryptionKey()
   const [id] = encryptionKeyIds({ keys: [key] })
   out.write(`${config.text('output') === 'table' ? key : JSON.stringify({ key, id })}\n`)
@@ -105,6 +108,6 @@ export const rewrite: Command = async (context) => {
   const backups = config.optionalText('backup-dir') ?? `${directory}-backups`
   const others = existsSync(backups) ? (await filesIn(backups)).filter(({ keyId }) => keyId !== id) : []
   if (others.length > 0)
-    err.write(`warning: the backups in ${backups} are plain or have an older key: rewrite or remove them\n`)
+    err.write(`warning: the backups in ${backups} are unencrypted or use an older key: rewrite or remove them\n`)
   return exitCode.ok
 }

@@ -54,5 +54,5 @@ test.each([
   [{ store: 'bitcask' }, '--store lsm'],
   [{ 'peer-port': 0 }, 'fixed --peer-port'],
   [{ 'http-port': 7382 }, '7382 would be used twice'],
-  [{ 'http-port': 65_535 }, '65538 is no port'],
+  [{ 'http-port': 65_535 }, '65538 is not a valid port'],
 ])('%j is refused', (flags, message) => expect(plan({ nodes: 2, ...flags })).rejects.toThrow(message))

@@ -76,7 +76,7 @@ export function nodeCount(config: Config): number {
 
 /** Returns the settings of each node that `caskade server --nodes` runs on this machine. */
 export function planMachine(config: Config, count: number): ChildSettings[] {
-  if (config.text('store') !== 'lsm') throw new ConfigError('several nodes need their keys in order: use --store lsm')
+  if (config.text('store') !== 'lsm') throw new ConfigError('several nodes need an ordered store: use --store lsm')
   const [host, port] = [reachable(config.text('peer-host')), config.number('peer-port')]
   if (port === 0) throw new ConfigError('several nodes need a fixed --peer-port to find each other after a restart')
   const members = [0, ...storedNodes(config)].map((index) => addressText({ host, port: portOfChild(port, index) }))
@@ -131,6 +131,8 @@ function checkPorts(plan: readonly ChildSettings[]): void {
   const ports = plan.flatMap((settings) => listeners.map(([name]) => Number(settings[name] ?? 0)))
   const wrong = ports.find((port, i) => port > 65_535 || (port !== 0 && ports.indexOf(port) < i))
   if (wrong === undefined) return
-  const problem = wrong > 65_535 ? 'is no port' : 'would be used twice'
-  throw new ConfigError(`each node has the ports of the one before plus 3, and ${wrong} ${problem}: choose others`)
+  const problem = wrong > 65_535 ? 'is not a valid port' : 'would be used twice'
+  throw new ConfigError(
+    `each node uses the ports of the previous one plus 3, but ${wrong} ${problem}: choose other ports`,
+  )
 }

@@ -28,8 +28,8 @@ export interface NodeAccess {
 const invalidUrlError = (text: string) =>
   new CliError(
     exitCode.usage,
-    'url must be an address such as http://127.0.0.1:7380, 127.0.0.1:7380 or caskade://127.0.0.1:7379, ' +
-      `or begin with https:// or caskades://; not ${text.replace(/[^/]*@/g, '…@') || 'empty'}`,
+    'url must be an address such as http://127.0.0.1:7380, 127.0.0.1:7380 or caskade://127.0.0.1:7379, or ' +
+      `begin with https:// or caskades://, got ${text.replace(/[^/]*@/g, '…@') || 'an empty string'}`,
   )
 
 /** Builds an HTTP URL from `address`, which is HOST or HOST:PORT. */
@@ -83,7 +83,7 @@ export async function nodeAccess(config: Config, needsHttp = true): Promise<Node
     password ??= decodeURIComponent(login.replace(/^[^:]*:?/, '')) || undefined
     user ??= decodeURIComponent(login.replace(/:.*/s, '')) || undefined
   } catch {
-    throw new CliError(exitCode.usage, 'a name or password in a URL is percent-encoded: write % as %25')
+    throw new CliError(exitCode.usage, 'the user and password in a URL must be percent-encoded: write % as %25')
   }
   const tls = tlsFor(scheme, config)
   const credentials = renewedCredentials({ password, tls }, config, 'password', pemPathsOf(config))
@@ -150,14 +150,15 @@ async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: 
   if (/^-NOPERM/m.test(info))
     throw new CliError(
       exitCode.failed,
-      `this user lacks +info, which finds the HTTP port of ${address}: name that port with http://`,
+      `this user lacks the permission +info, which is needed to find the HTTP port of ${address}: ` +
+        'give that port with http://',
     )
   if (/^-(?:NOAUTH|WRONGPASS)/m.test(info))
     throw new CliError(
       exitCode.failed,
       password === undefined
         ? `${address} needs a password: give it in the URL, or with --password-file FILE`
-        : `${address} does not take this password`,
+        : `${address} rejected the password`,
     )
   const field = (name: string) => new RegExp(`^${name}:(.*)\r$`, 'm').exec(info)?.[1]
   if (field('server_name') !== 'caskade')
@@ -175,7 +176,7 @@ async function accessViaRespPort(access: NodeAccess, config: Config, needsHttp: 
   if (!reportedPort && !isGiven)
     throw new CliError(
       exitCode.usage,
-      `the HTTP port of the node at ${address} is not known: name it with --${setting}`,
+      `the HTTP port of the node at ${address} is not known: give it with --${setting}`,
     )
   return { ...access, url: urlAt(`${seed.hostname}:${reportedPort || config.number(setting)}`, tls), respPort }
 }
@@ -206,11 +207,11 @@ export function connectionError(origin: string, error: NodeJS.ErrnoException, ma
   const hint = mayBeResp ? `. If this is a Redis port, write ${origin.replace(/^http/, 'caskade')}` : ''
   const tlsFailure = tlsFailureOf(error)
   if (tlsFailure !== undefined) return new ConnectionError(`no TLS connection to ${origin}: ${tlsFailure}`)
-  const orElse = /^\w+s:/.test(origin) ? 'refuse the certificate of this client' : 'want TLS at this port'
+  const orElse = /^\w+s:/.test(origin) ? 'refuse the certificate of this client' : 'require TLS on this port'
   switch (error.code) {
     case 'ECONNREFUSED':
       return new ConnectionError(
-        `nothing answers at ${origin}: start a node with "caskade server", or name another one with --url`,
+        `nothing answers at ${origin}: start a node with "caskade server", or give another one with --url`,
       )
     case 'ECONNRESET':
     case 'EPIPE':

@@ -145,7 +145,7 @@ export class NodeClient {
     if (tls !== undefined) return tls.ports.resp
     throw new CliError(
       exitCode.failed,
-      `the node behind ${this.url.origin} has no Redis port with TLS: name one with caskades://`,
+      `the node behind ${this.url.origin} has no Redis port with TLS: give one with caskades://`,
     )
   }
 
@@ -179,7 +179,10 @@ export class NodeClient {
     if (status === 401 && this.#password === undefined)
       return `${this.url.origin} needs a password: give it with --password-file FILE, and its user with --user NAME`
     if (status === 401)
-      return `${this.url.origin} does not take this password for the user ${user ?? 'default'}: the password is wrong, or the user is unknown or off (--user NAME)`
+      return (
+        `${this.url.origin} rejected the password for the user ${user ?? 'default'}: ` +
+        'the password is wrong, or the user is unknown or disabled (--user NAME)'
+      )
     try {
       const { error } = JSON.parse(body.toString()) as { error: { code: string; message: string } }
       return `${error.message} (${error.code})`

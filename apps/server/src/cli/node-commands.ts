@@ -26,7 +26,7 @@ const isNumber = (text: string) => /^\d+$/.test(text)
 
 function nodeNumber(text: string): number {
   if (isNumber(text)) return Number(text)
-  throw new CliError(exitCode.usage, `name a node by its number, which "caskade status" shows, not by ${text}`)
+  throw new CliError(exitCode.usage, `a node must be given by its number, which "caskade status" shows, got ${text}`)
 }
 
 export const drain: Command = (context) => run(context, { drain: context.args.map(nodeNumber) })
@@ -48,7 +48,7 @@ export const maintenance: Command = async ({ args, config, out }) => {
   const text = config.optionalText('for') ?? ''
   const forMs = text === '0' ? 0 : durationOf(text)
   if (forMs === undefined)
-    throw new CliError(exitCode.usage, '--for takes a time such as 90s, 10m, 2h or 7d, or 0 to end the maintenance')
+    throw new CliError(exitCode.usage, '--for must be a time such as 90s, 10m, 2h or 7d, or 0 to end the maintenance')
   const nodes = args.map(nodeNumber)
   const client = await NodeClient.from(config)
   try {
@@ -123,7 +123,7 @@ async function resolve(
     )
     if (isMember && report.nodes.length > 1 && report.node !== request.replaces) continue
     if (self === undefined || report.nodes.length > 1)
-      throw new CliError(exitCode.failed, `${client.url.host} is in a cluster already, or is joining one`)
+      throw new CliError(exitCode.failed, `${client.url.host} is already in a cluster, or is joining one`)
     join.push({ machine: self.machine, zone: self.zone, ...(checksDisks && self.disk && { disk: self.disk }) })
     newNodes.push(client)
   }
@@ -139,6 +139,6 @@ function urlOf(text: string, tls: Pems | undefined): URL {
   if (url.startsWith(scheme) && URL.canParse(url)) return new URL(url)
   throw new CliError(
     exitCode.usage,
-    `a new node is named by HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, not by ${text}`,
+    `a new node must be given as HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, got ${text}`,
   )
 }

@@ -59,7 +59,7 @@ export class NodeSupervisor {
     await onStopSignal(() => {
       for (const child of this.#children) child.kill()
     })
-    this.#out.write('Stopping: running requests end, then everything is flushed. A second signal kills the nodes.\n')
+    this.#out.write('Stopping: running requests finish, then everything is flushed. A second signal kills the nodes.\n')
   }
 
   async #serve(): Promise<void> {
@@ -102,7 +102,7 @@ export class NodeSupervisor {
       const exit = await child.ended
       if (child.isRemoved) {
         await writeFile(removedMarkerPath(this.#plan[index]!), '').catch((error) => this.#out.write(`${error}\n`))
-        return void this.#out.write(`${name} was removed from the cluster, and has ended.\n`)
+        return void this.#out.write(`${name} was removed from the cluster, and has exited.\n`)
       }
       signal.throwIfAborted()
       if (performance.now() - startMs > 1000 * pauseSecondsMax) pauseSeconds = 1

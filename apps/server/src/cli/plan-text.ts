@@ -3,7 +3,8 @@ import { countText } from '../number-text.js'
 import { Table } from './table.js'
 
 export const dryRunText = 'Nothing was changed, because of --dry-run.\n'
-export const notWaitingText = 'The cluster goes on by itself. The same command with --wait shows how far it is.\n'
+export const notWaitingText =
+  'The cluster continues in the background. The same command with --wait shows the progress.\n'
 
 /** Formats a rebalancing plan: the partitions that each node gains and loses, followed by the summary. */
 export function planText({ nodes, summary }: Plan): string {

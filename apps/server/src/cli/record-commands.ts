@@ -13,7 +13,7 @@ function keyBytes(key: string, config: Config): Buffer {
   const bytes = Buffer.from(key, config.boolean('key-base64') ? 'base64' : 'utf8')
   if (config.boolean('key-base64') && bytes.toString('base64') !== key)
     throw new CliError(exitCode.usage, `the key is not base64: ${key}`)
-  if (bytes.length === 0) throw new CliError(exitCode.usage, 'a key has at least one byte')
+  if (bytes.length === 0) throw new CliError(exitCode.usage, 'the key must not be empty')
   return bytes
 }
 
@@ -34,10 +34,7 @@ function contextHeaders(config: Config): Record<string, string> {
   const context = config.optionalText('context')
   if (context === undefined) return {}
   if (/[^\t -~]/.test(context))
-    throw new CliError(
-      exitCode.usage,
-      `--context takes the context that get has printed, not ${JSON.stringify(context)}`,
-    )
+    throw new CliError(exitCode.usage, `--context must be the context that get printed, got ${JSON.stringify(context)}`)
   return { 'caskade-context': context }
 }
 
@@ -87,7 +84,7 @@ export const get: Command = async ({ config, args, out }) => {
     else
       throw new CliError(
         exitCode.failed,
-        `the value is ${body.length} bytes and no text: redirect the output to a file, or use -o json`,
+        `the value is ${body.length} bytes of binary data: redirect the output to a file, or use -o json`,
       )
     return exitCode.ok
   } finally {
@@ -154,10 +151,10 @@ function prefixToDelete({ config, args }: CommandContext): Buffer | undefined {
   }
   if (isFlag('prefix') === args.length > 0) refuse('give either a key, or --prefix for all keys that start with it')
   if (!isFlag('prefix'))
-    return isFlag('dry-run') && config.boolean('dry-run') ? refuse('--dry-run is for --prefix') : undefined
-  if (config.has('if-version') || config.has('context')) refuse('--if-version and --context are for one key')
+    return isFlag('dry-run') && config.boolean('dry-run') ? refuse('--dry-run needs --prefix') : undefined
+  if (config.has('if-version') || config.has('context')) refuse('--if-version and --context apply only to a single key')
   if (config.text('prefix') === '')
-    refuse('the prefix is empty, and would delete all keys: FLUSHDB on the Redis port does that')
+    refuse('the prefix is empty, and would delete all keys: to do that, use FLUSHDB on the Redis port')
   return keyBytes(config.text('prefix'), config)
 }
 
@@ -177,9 +174,9 @@ export const del: Command = async (context) => {
     })
     if (status === 412) {
       const { version } = JSON.parse(body.toString()) as { version: number }
-      const hint = args[0]!.endsWith('*') ? `: --prefix ${args[0]!.slice(0, -1)} deletes the keys that start so` : ''
+      const hint = args[0]!.endsWith('*') ? `: --prefix ${args[0]!.slice(0, -1)} deletes all keys with that prefix` : ''
       if (version === 0) throw missingRecord(config, `there is no record under ${args[0]}${hint}`)
-      throw new CliError(exitCode.failed, `the record is at version ${version}, not ${ifVersion}`)
+      throw new CliError(exitCode.failed, `the record is at version ${version}, but --if-version is ${ifVersion}`)
     }
     out.write(config.text('output') === 'table' ? `deleted\n${siblingsText(body)}` : `${body}\n`)
     return exitCode.ok

@@ -52,11 +52,13 @@ export const replicas: Command = async (context) => {
 
 function parseFactor(text: string): number {
   if (/^\d+$/.test(text)) return replicationFactorOf(Number(text))
-  throw new CliError(exitCode.usage, `the replication factor is a number, not ${text}`)
+  throw new CliError(exitCode.usage, `the replication factor must be a number, got ${text}`)
 }
 
 async function confirmLowering({ before, replicas }: ReplicasPlan, context: CommandContext): Promise<void> {
-  const warning = `the replication factor from ${before} to ${replicas} deletes copies, and fewer nodes may fail`
+  const warning =
+    `the replication factor from ${before} to ${replicas} deletes copies, and the cluster then tolerates fewer ` +
+    'failures'
   if (!canPrompt(context)) throw new CliError(exitCode.usage, `lowering ${warning}: repeat the command with --confirm`)
   if (!(await isConfirmed(context, `Lowering ${warning}.`))) throw new CliError(exitCode.failed, 'nothing was changed')
 }

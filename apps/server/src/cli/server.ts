@@ -87,7 +87,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
       'The cluster has removed this node. Its data directory is not needed any more.\n' +
         'If it was removed while unreachable, first save its bucket records with "caskade export FILE --data-dir DIR".\n',
     )
-  out.write('Stopping: running requests end, then everything is flushed. A second signal cuts them off.\n')
+  out.write('Stopping: running requests finish, then everything is flushed. A second signal cuts them off.\n')
   // Skip the leadership transfer if the parent process is stopping all nodes of the cluster, because no node could take
   // over.
   const hasOtherMachines = node.partitions?.node.overview?.members.some(({ host }) => host !== nodeConfig.machine)

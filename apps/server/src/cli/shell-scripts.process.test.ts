@@ -132,8 +132,8 @@ test('only a missing record gives the code of --missing-exit-code, and a wrong p
     for (const [login, code, message] of [
       [' --password secret', 10, 'there is no record'],
       ['', 1, 'needs a password'],
-      [' --password wrong', 1, 'does not take this password for the user default'],
-      [' --user ada --password wrong', 1, 'does not take this password for the user ada'],
+      [' --password wrong', 1, 'rejected the password for the user default'],
+      [' --user ada --password wrong', 1, 'rejected the password for the user ada'],
       [' --user ada:x --password hush', 1, 'its name has a colon'],
       [' --user ada --password hush', 1, 'CASKADE_FORBIDDEN'],
     ] as const)

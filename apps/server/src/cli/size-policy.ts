@@ -216,7 +216,7 @@ export function diskOfNode(nodeDataBytes: number): number {
   return storeBytes + Math.min(logDiskBytesMin + nodeDataBytes / 2, logDiskBytesMax)
 }
 
-/** Returns how many machines may fail. The remaining machines need the capacity to take over. */
+/** Returns how many machines can fail. The remaining machines need the capacity to take over. */
 export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
 
 const recordOverheadOf = ({ kind }: Workload): number => (kind === 'multi-master' ? causalityBytes : 0)

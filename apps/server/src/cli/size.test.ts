@@ -28,7 +28,7 @@ test('the estimate follows the protocol and the kind of bucket', async () => {
 test('requests at any node get a hint at clients that know the slots', async () => {
   const { cpuUsPerOp } = JSON.parse((await size('--machine-count 60 -o json')).out)
   expect((await size('--machine-count 60 --routing any')).out).toContain(
-    'On 60 nodes, 98.3 % of the keys are forwarded. That is paid per message, and the more nodes there are, the fewer keys share a message.\n' +
+    'On 60 nodes, 98.3 % of the keys are forwarded. Forwarding costs CPU time per message, and the more nodes there are, the fewer keys share a message.\n' +
       `With clients or a proxy that know the slots (--routing leaders), an operation takes ${cpuUsPerOp} µs.`,
   )
   for (const flags of ['--machine-count 60', '--routing any --replicas 1'])
@@ -60,9 +60,9 @@ test.each(['', ' --machine-count 10'])('a key that is too hot for one node is na
 })
 
 test.each([
-  ['4.2', 'is a fraction from 0 to 1, not 4.2: write 0.05'],
-  ['5%', 'takes a number, not "5%"'],
-  ['-0.1', 'takes a number, not "-0.1"'],
+  ['4.2', 'must be a fraction from 0 to 1, got 4.2: write 0.05'],
+  ['5%', 'must be a number, got "5%"'],
+  ['-0.1', 'must be a number, got "-0.1"'],
 ])('--hottest-share=%s is rejected', async (share, message) => {
   expect(await size(`--hottest-share=${share}`)).toMatchObject({
     code: 2,

@@ -53,7 +53,8 @@ function forwardingLines(workload: Workload, machines: number, cores: number): s
   const growth =
     scatterOf(workload.pipeline, nodes) > 0 ? ', and the more nodes there are, the fewer keys share a message' : ''
   return [
-    `On ${nodes} nodes, ${percentText(1 - 1 / nodes)} of the keys are forwarded. That is paid per message${growth}.`,
+    `On ${nodes} nodes, ${percentText(1 - 1 / nodes)} of the keys are forwarded. ` +
+      `Forwarding costs CPU time per message${growth}.`,
     `With clients or a proxy that know the slots (--routing leaders), an operation takes ${atLeadersUs} µs.`,
   ]
 }
@@ -90,7 +91,8 @@ export const size: Command = async ({ config, out }) => {
   if (hottestShare > 1)
     throw new CliError(
       exitCode.usage,
-      `--hottest-share is a fraction from 0 to 1, not ${hottestShare}: write 0.05 for a key with 5 % of the operations`,
+      `--hottest-share must be a fraction from 0 to 1, got ${hottestShare}: ` +
+        'write 0.05 for a key with 5 % of the operations',
     )
   const workload = {
     keys: config.number('keys'),
@@ -106,7 +108,8 @@ export const size: Command = async ({ config, out }) => {
   if (machineCount !== undefined && machineCount < workload.replicas)
     throw new CliError(
       exitCode.usage,
-      `${workload.replicas} replicas need as many machines, and --machine-count is ${machineCount}: raise it, or lower --replicas`,
+      `${workload.replicas} replicas need as many machines, but --machine-count is ${machineCount}: ` +
+        'raise it, or lower --replicas',
     )
   /** Returns the number of machines, or `undefined` if the load needs too many nodes. */
   const machinesWith = (load: Workload): number | undefined => {

@@ -70,7 +70,10 @@ function backupRows({
     const reason = problems.includes(lastFailure.reason) ? '' : `: ${lastFailure.reason}`
     lines.push(`${countOf(failures, 'failure')}, the last at ${timeText(lastFailure.at)}${reason}`)
   }
-  return [['backup', `${restorable}, last proven ${timeText(provenAt)}`], ...lines.map((line) => ['', printable(line)])]
+  return [
+    ['backup', `${restorable}, last test restore ${timeText(provenAt)}`],
+    ...lines.map((line) => ['', printable(line)]),
+  ]
 }
 
 function historyRows({ history, bucketKeysEstimate }: Status): string[][] {

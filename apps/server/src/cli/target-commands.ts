@@ -36,7 +36,7 @@ async function targetOptions(
   stopMessage: string,
 ): Promise<TargetOptions & { signal: AbortSignal }> {
   if (config.resolved.get('s3-endpoint')?.source === 'flag' && !args[0]!.startsWith('s3://'))
-    throw usage(`with --s3-endpoint the target is s3://BUCKET/PATH, not ${JSON.stringify(args[0])}`)
+    throw usage(`with --s3-endpoint the target must be s3://BUCKET/PATH, got ${JSON.stringify(args[0])}`)
   // Silence the AWS SDK's Node version warning, which concerns later SDK releases that this program does not install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
   const path = config.optionalText('key-file')
@@ -86,11 +86,17 @@ function baseProgress({ config, err }: CommandContext): (event: Extract<BackupEv
 function eventText(event: BackupEvent): string | undefined {
   switch (event.type) {
     case 'base':
-      return `a base of ${countOf(event.records, 'record')} is complete: moments from ${event.at.toISOString()} on can be restored`
+      return (
+        `a base backup of ${countOf(event.records, 'record')} is complete: ` +
+        `moments from ${event.at.toISOString()} on can be restored`
+      )
     case 'gap':
-      return `${event.reason}, so the moments until the next base cannot be restored`
+      return `${event.reason}, so the moments until the next base backup cannot be restored`
     case 'multi-master-gap':
-      return 'the target lacks changes of multi-master keys, so these keys fall behind until the next base, which begins now'
+      return (
+        'the target lacks changes of multi-master keys, so these keys fall behind until the next base backup, ' +
+        'which begins now'
+      )
     case 'unsure':
       return event.reason
     case 'pruned':
@@ -107,7 +113,10 @@ export const run: Command = async (context) => {
   const encryption = config.boolean('encryption')
   if (config.has('key-file') !== encryption)
     throw usage('give either --key-file with the write.key of "caskade key new --backup", or --no-encryption')
-  const options = await targetOptions(context, 'stopped before the base was complete: the same command goes on')
+  const options = await targetOptions(
+    context,
+    'stopped before the base backup was complete: run the same command to resume',
+  )
   const keepDays = config.optionalNumber('keep-days')
   const onProgress = baseProgress(context)
   await using client = await clientFrom(config)
@@ -147,15 +156,16 @@ export const list: Command = async (context) => {
         `not exact between ${from.toISOString()} and ${to.toISOString()}: a clock was wrong, or writes were lost`,
     ),
     ...ageLines(listing, listing.spans.at(-1)?.to).map((line) => `any ${line}`),
-    `${countOf(listing.bases.length, 'base')}; last proven: ${listing.provenAt?.toISOString() ?? 'never'}`,
+    `${countOf(listing.bases.length, 'base backup')}; ` +
+      `last test restore: ${listing.provenAt?.toISOString() ?? 'never'}`,
   ])
   return listing.spans.length > 0 ? exitCode.ok : exitCode.failed
 }
 
 export const prune: Command = async (context) => {
   const { config, args } = context
-  if (!config.has('keep-days')) throw usage('say with --keep-days how many days must stay restorable')
-  const options = await targetOptions(context, 'stopped: the same command goes on')
+  if (!config.has('keep-days')) throw usage('--keep-days is required: the number of days that must stay restorable')
+  const options = await targetOptions(context, 'stopped: run the same command to resume')
   const result = await pruneBackup(args[0]!, { ...options, keepMs: config.number('keep-days') * dayMs })
   print(context, result, [`removed ${countOf(result.objects, 'old object')}`])
   return exitCode.ok
@@ -179,7 +189,10 @@ export const verify: Command = async (context) => {
     `${countOf(objects, 'object')}, ${problems.length === 0 ? 'all verified' : countOf(problems.length, 'problem')}`,
     ...ageLines(restored ?? {}, restored?.at),
     ...(restored
-      ? [`proven: ${restored.at.toISOString()} was restored, with ${countOf(restored.records, 'record')}`]
+      ? [
+          `test restore passed: ${restored.at.toISOString()} was restored, with ` +
+            `${countOf(restored.records, 'record')}`,
+        ]
       : []),
   ])
   return problems.length === 0 ? exitCode.ok : exitCode.corruption
@@ -192,7 +205,7 @@ function parseTimestamp(text: string): Date {
   // Check the day, because `Date` rolls February 30 over into March.
   if (day !== undefined && !Number.isNaN(at.getTime()) && new Date(day).toISOString().startsWith(day)) return at
   throw usage(
-    `--at takes a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, not ${text}`,
+    `--at must be a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, got ${text}`,
   )
 }
 
@@ -201,11 +214,12 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const { config, args, err } = context
   // Choose between `--url` and `--data-dir` only by flags, because the environment or config file may set both.
   const isFlag = (name: 'url' | 'data-dir') => config.resolved.get(name)?.source === 'flag'
-  if (isFlag('url') && isFlag('data-dir')) throw usage('restore either to --data-dir or to --url')
+  if (isFlag('url') && isFlag('data-dir'))
+    throw usage('--data-dir and --url must not be given together: restore to one of them')
   const at = config.optionalText('at')
   const options = {
     at: at === undefined ? undefined : parseTimestamp(at),
-    ...(await targetOptions(context, 'stopped: the same command goes on')),
+    ...(await targetOptions(context, 'stopped: run the same command to resume')),
     jobs: config.optionalNumber('jobs'),
     inexact: config.boolean('inexact'),
     buckets: config.boolean('buckets'),
@@ -232,8 +246,8 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
     warn(err, [`the N of the bucket ${prefix || '(default)'} was lowered to the replication factor of this cluster`])
   if (result.inexactUpTo !== undefined)
     err.write(
-      'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and of later ones those ' +
-        `with times up to ${result.inexactUpTo.toISOString()}\n`,
+      'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and ' +
+        `also later writes with timestamps up to ${result.inexactUpTo.toISOString()}\n`,
     )
   print(context, { ...result, directory }, [
     ...ageLines(result, result.at),
@@ -247,7 +261,7 @@ export const newKey: Command = async (context) => {
   const paths = { writeKey: join(directory, 'write.key'), restoreKey: join(directory, 'restore.key') }
   for (const path of Object.values(paths))
     if (existsSync(path))
-      throw new CliError(exitCode.failed, `${path} is there already, and backups may need it: name another directory`)
+      throw new CliError(exitCode.failed, `${path} already exists, and backups may need it: choose another directory`)
   const keys = newKeys()
   await mkdir(directory, { recursive: true, mode: 0o700 })
   for (const kind of ['restoreKey', 'writeKey'] as const)

@@ -33,7 +33,7 @@ async function run(
 const oldReleaseError = ({ url }: NodeClient): CliError =>
   new CliError(
     exitCode.failed,
-    `${url.origin} still runs an old release: restart it with the new one, or name another node with --url`,
+    `${url.origin} still runs an old release: restart it with the new one, or give another node with --url`,
   )
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('')

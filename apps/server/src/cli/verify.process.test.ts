@@ -74,6 +74,6 @@ test('the strong keys have a bucket of their own', async () => {
 test('there is no verdict if the --chaos command fails', async () => {
   const { code, out, err } = await verify('--no-multi-master', '--chaos', 'exit 7')
   expect([code, out]).toEqual([1, ''])
-  expect(err).toContain('the --chaos command ended with 7')
+  expect(err).toContain('the --chaos command exited with 7')
   expect(await keys()).not.toContain('caskade-verify')
 })

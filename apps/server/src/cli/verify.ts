@@ -129,5 +129,5 @@ async function causeFault(
   const child = spawn(command, { shell: true, env: { ...process.env, ...variables }, stdio: ['ignore', 2, 2] })
   const [code, signal] = await once(child, 'exit')
   if (code !== 0 && signal !== 'SIGINT')
-    throw new CliError(exitCode.failed, `the --chaos command ended with ${code ?? signal}`)
+    throw new CliError(exitCode.failed, `the --chaos command exited with ${code ?? signal}`)
 }

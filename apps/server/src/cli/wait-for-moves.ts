@@ -70,7 +70,7 @@ export function progressText(
     return `Dropping surplus copies of partitions: ${countText(surplusCopies)} left.`
   if (copiesLeft === 0 && bucketMovesLeft !== undefined)
     return `Moving multi-master buckets: ${countOf(bucketMovesLeft, 'partition')} left.`
-  if (copiesLeft === 0) return 'The copies are complete. The partitions are changing their owners.'
+  if (copiesLeft === 0) return 'The copies are complete. The partitions are switching to their new replicas.'
   const fraction = 1 - copiesLeft / total
   const left = fraction > 0.02 ? `, about ${durationText(Math.max(1000, elapsedMs / fraction - elapsedMs))} left` : ''
   return `Copying: ${Math.floor(100 * fraction)} % of ${countText(total)} copies of partitions${left}.`

@@ -23,7 +23,7 @@ test('the file has one secret or two', async () => {
 test('TLS between nodes needs a secret that is not the password', async () => {
   await expect(clusterSecretFrom(await loadConfig({ 'peer-tls': 'required' }, {}))).rejects.toThrow('needs')
   const clusterSecret = await read(`${first}\n${second}`)
-  expect(() => checkClusterSecret({ password: second, clusterSecret })).toThrow('is the password')
+  expect(() => checkClusterSecret({ password: second, clusterSecret })).toThrow('must differ from the client password')
 })
 
 test.each([

@@ -49,13 +49,14 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
   const comments = file.comments.map(({ text }) => text)
   if (secrets.length === 0 && comments.length > 0)
     throw new ConfigError(
-      `${path} has only comments: add a line with a secret from "openssl rand -hex 32", the same at all nodes`,
+      `${path} has only comments: add a line with a secret from "openssl rand -hex 32", the same on all nodes`,
     )
   if (secrets.length < 1 || secrets.length > 2)
-    throw new ConfigError(`${path} has ${secrets.length} lines: it takes one secret, or two during a change`)
+    throw new ConfigError(`${path} has ${secrets.length} lines: it must have one secret, or two during a rotation`)
   if (secrets.some((secret) => secret.length < secretLengthMin || secret.includes('\uFFFD')))
     throw new ConfigError(
-      `a cluster secret is a text of at least ${secretLengthMin} characters, and one in ${path} is not: make one with "openssl rand -hex 32"`,
+      `each cluster secret in ${path} must be text of at least ${secretLengthMin} characters: ` +
+        'create one with "openssl rand -hex 32"',
     )
   // Keep at most two comment lines for peers of releases up to 0.1.0, which treat comments as secrets. Those releases
   // refuse to start with a file of more than two lines.
@@ -70,9 +71,9 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
 export function checkClusterSecret({ password, clusterSecret }: Secrets): void {
   if (clusterSecret === undefined) return
   if (clusterSecret.secrets.length === 0 || clusterSecret.secrets.includes(''))
-    throw new ConfigError('the cluster secret is empty')
+    throw new ConfigError('the cluster secret must not be empty')
   if (password !== undefined && clusterSecret.secrets.includes(password))
-    throw new ConfigError('the cluster secret is the password of the clients: choose another one')
+    throw new ConfigError('the cluster secret must differ from the client password: choose another one')
 }
 
 /** Returns warnings about lines of the cluster secret file that may be a comment read as a secret, or the reverse. */
@@ -80,12 +81,10 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
   const warnings: string[] = []
   if (clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret)))
     warnings.push(
-      'a cluster secret has a blank or begins with #: a comment needs a line of its own that begins with "# "',
+      'a cluster secret contains a space or begins with #: a comment needs its own line that begins with "# "',
     )
   if (clusterSecret?.formerSecrets?.some(isHashPrefixedWord))
-    warnings.push(
-      'a word that begins with # is passed over in the cluster secret file, because another line has a secret',
-    )
+    warnings.push('a line that begins with # is ignored in the cluster secret file, because another line has a secret')
   return warnings
 }
 

@@ -21,10 +21,10 @@ import { type Setting, settingNamed } from './settings.js'
  */
 const causes: Partial<Record<YAMLError['code'], string>> = {
   BAD_DQ_ESCAPE: 'in double quotes a backslash begins an escape: use single quotes',
-  BAD_INDENT: 'the line is not indented as the others, or a bracket is not closed',
+  BAD_INDENT: 'the line is indented differently from the others, or a bracket is not closed',
   DUPLICATE_KEY: 'the setting is given twice',
   MISSING_CHAR: 'a closing quote or bracket, a comma or a colon is missing',
-  MULTIPLE_DOCS: 'a second document begins',
+  MULTIPLE_DOCS: 'a second YAML document begins here, but only one is allowed',
   TAB_AS_INDENT: 'the line is indented with a tab',
 }
 const otherCause = 'write each setting as "name: value", and put a value with special characters in single quotes'
@@ -35,8 +35,8 @@ const otherCause = 'write each setting as "name: value", and put a value with sp
  */
 const foreignSyntax: [RegExp, string][] = [
   [/^```/m, 'remove the lines with ```, which belong to Markdown'],
-  [/\/[/*](?<=^[ \t]*..)/m, 'a comment begins with #'],
-  [/\u00A0(?<=^[\w" \t-]*:?.)/m, 'this is a no-break space, as web pages have them: type a usual one'],
+  [/\/[/*](?<=^[ \t]*..)/m, 'a comment must begin with #'],
+  [/\u00A0(?<=^[\w" \t-]*:?.)/m, 'this is a no-break space, probably copied from a web page: type a normal space'],
 ]
 
 function explainError({ pos, code }: YAMLError, document: Document, text: string): { offset: number; cause: string } {
@@ -69,7 +69,8 @@ function checkLength(path: string, text: string): void {
     length += /^\s*#/.test(line) ? 1 : line.length + 1
     if (length > charactersMax)
       throw new ConfigError(
-        `${path}, line ${index + 1}: a config file has at most ${countText(charactersMax)} characters besides its comments: name another file`,
+        `${path}, line ${index + 1}: a config file must have at most ${countText(charactersMax)} characters ` +
+          'besides its comments: is this the right file?',
       )
   }
 }
@@ -120,14 +121,14 @@ function settingValue(
   if (isSeq(node)) return node.items.map((item) => settingValue(setting, item, text, env, isJson))
   if (isMap(node)) return {}
   if (!isScalar(node) || node.anchor !== undefined || !(node.tag ?? 'tag:yaml.org').startsWith('tag:yaml.org'))
-    throw new ConfigError('begins with *, & or !, which have a meaning in YAML: put the value in single quotes')
+    throw new ConfigError('begins with *, & or !, which have a special meaning in YAML: put the value in single quotes')
   const isText = setting.type === 'text' || setting.type === 'path'
   const written = text.slice(node.range[0], node.range[1])
   if (node.value === null)
     return emptyValue(setting, written, isText && /^[ \t]*#\S/.test(text.slice(node.range[1])), isJson)
   if (typeof node.value !== 'string') return isText ? node.source : node.value
   if (setting.secret === true && node.type === 'PLAIN' && written.includes('\n'))
-    throw new ConfigError('goes on in the next line, which is indented: put it in quotes, on one line')
+    throw new ConfigError('continues on the next line, which is indented: put it in quotes, on one line')
   return isVerbatim(setting) ? node.value : textOf(node, env)
 }
 
@@ -135,8 +136,7 @@ function settingValue(
 function emptyValue(setting: Setting, written: string, hasHash: boolean, isJson: boolean): undefined {
   if (written === '' && (setting.secret === true || hasHash))
     throw new ConfigError('is empty; put a value that begins with # in quotes')
-  if (setting.secret === true && !isJson)
-    throw new ConfigError('is null, which means none: leave it out, or put the value in quotes')
+  if (setting.secret === true && !isJson) throw new ConfigError('is null: leave it out, or put the value in quotes')
   return undefined
 }
 

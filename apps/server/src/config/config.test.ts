@@ -3,7 +3,6 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { temporaryDirectory } from '../testing/test-node.js'
 import { loadConfig, passwordFrom, worldAccessibleSecretFiles } from './load-config.js'
-import { nearestName } from './nearest-name.js'
 import { nodeConfigFrom } from './node-config.js'
 import { Config, resolveConfig } from './resolve-config.js'
 import { describeType, parseSetting } from './setting-type.js'
@@ -62,17 +61,17 @@ describe('mistakes', () => {
       { 'cache-bytes': 'lots' },
       'c.yaml: cache-bytes takes a number of bytes, such as 1048576, 64MiB or 512k, not "lots"',
     ],
-    [{}, {}, { 'http-prot': 1 }, 'c.yaml: there is no setting "http-prot"; did you mean http-port?'],
+    [{}, {}, { 'http-prot': 1 }, 'c.yaml: there is no setting "http-prot". Did you mean "http-port"?'],
     [{}, {}, { zzzzzzzz: 1 }, 'c.yaml: there is no setting "zzzzzzzz"'],
-    [{}, {}, [1], 'c.yaml: a config file holds settings by name'],
+    [{}, {}, [1], 'c.yaml: a config file must contain named settings'],
     [
       {},
       { CASKADE_HTTP_PROT: '1' },
       undefined,
-      'there is no setting for CASKADE_HTTP_PROT; did you mean CASKADE_HTTP_PORT?',
+      'there is no setting for CASKADE_HTTP_PROT. Did you mean CASKADE_HTTP_PORT?',
     ],
-    [{ 'value-bytes-max': '10' }, {}, undefined, '--value-bytes-max is from 65536 to 268435456, not 10'],
-    [{ 'max-clients': '0' }, {}, undefined, '--max-clients is at least 1, not 0'],
+    [{ 'value-bytes-max': '10' }, {}, undefined, '--value-bytes-max must be from 65536 to 268435456, got 10'],
+    [{ 'max-clients': '0' }, {}, undefined, '--max-clients must be at least 1, got 0'],
     [{}, {}, { password: ['secret'] }, 'c.yaml: password takes text, not (hidden)'],
   ])('%j %j %j', (flags, environment, content, message) => {
     expect(() => resolve(flags, environment as Record<string, string>, content)).toThrow(message)
@@ -103,13 +102,13 @@ describe('mistakes', () => {
     const joinOf = async (join: unknown) => (await nodeConfigFrom(new Config(resolve({}, {}, { join })), 'info')).join
     for (const join of ['a,b:1', 'a, b:1,', 'a\nb:1\n', ['a', 'b:1']]) expect(await joinOf(join)).toEqual(['a', 'b:1'])
     for (const join of ['', ' ,', []]) await expect(joinOf(join)).rejects.toThrow('--join is empty')
-    await expect(joinOf('$(PEER).caskade')).rejects.toThrow('--join takes HOST or HOST:PORT, not $(PEER).caskade')
+    await expect(joinOf('$(PEER).caskade')).rejects.toThrow('--join must be HOST or HOST:PORT, got $(PEER).caskade')
   })
 
   test('sentinel-name is one word', async () => {
     const configWith = (name: string) => nodeConfigFrom(new Config(resolve({}, {}, { 'sentinel-name': name })), 'info')
     expect((await configWith('my-shop')).sentinelName).toBe('my-shop')
-    await expect(configWith('my shop')).rejects.toThrow('--sentinel-name takes one word')
+    await expect(configWith('my shop')).rejects.toThrow('--sentinel-name must be one word')
   })
 
   test('unrelated variables are ignored', () => {
@@ -134,13 +133,6 @@ test.each([
   ['path', ' ', undefined],
 ] as const)('%s of %j is %s', (type, text, value) => {
   expect(parseSetting(type, text)).toBe(value)
-})
-
-test('the nearest name', () => {
-  const known = ['http-port', 'resp-port', 'data-dir']
-  expect(nearestName('htpt-port', known)).toBe('http-port')
-  expect(nearestName('datadir', known)).toBe('data-dir')
-  expect(nearestName('colour', known)).toBeUndefined()
 })
 
 describe('files', () => {

@@ -20,11 +20,11 @@ export async function encryptionFrom(config: Config): Promise<EncryptionOptions 
   const path = config.optionalText('encryption-key-file')
   const command = config.optionalText('encryption-key-command')
   if (path !== undefined && command !== undefined)
-    throw new ConfigError('both encryption-key-file and encryption-key-command are set: give one of them')
+    throw new ConfigError('both encryption-key-file and encryption-key-command are set: give only one of them')
   if (path !== undefined) return { keys: keysIn(readSecretFile(path, 'the encryption key file'), path) }
   if (command === undefined) return undefined
   // Reject an empty command, so that an unset template variable cannot silently disable encryption.
-  if (command.trim() === '') throw new ConfigError('encryption-key-command is empty: leave it out, or give one')
+  if (command.trim() === '') throw new ConfigError('encryption-key-command is empty: leave it out, or give a command')
   return { keys: keysIn(secretLinesOf(await outputOf(command)), 'the output of encryption-key-command') }
 }
 
@@ -33,8 +33,8 @@ function keysIn(file: SecretLines, source: string): string[] {
   const lines = keyLinesOf(file)
   const wrong = lines.find(({ text }) => !/^[0-9a-f]{64}$/i.test(text))
   if (wrong === undefined && lines.length > 0) return lines.map(({ text }) => text)
-  const what = wrong === undefined ? `${source} has no key` : `line ${wrong.number} of ${source} is no key`
-  throw new ConfigError(`${what}: a key has 64 hexadecimal digits, as "caskade key new" prints them`)
+  const what = wrong === undefined ? `${source} has no key` : `line ${wrong.number} of ${source} is not a valid key`
+  throw new ConfigError(`${what}: a key must have 64 hexadecimal digits, as "caskade key new" prints them`)
 }
 
 async function outputOf(command: string): Promise<string> {
@@ -47,11 +47,10 @@ async function outputOf(command: string): Promise<string> {
     (error: Error) => {
       child.kill('SIGKILL')
       child.stdout.destroy()
-      const reason = error.name === 'AbortError' ? `it has not ended after ${commandTimeoutMs / 1000} s` : error.message
-      throw new ConfigError(`encryption-key-command has failed: ${reason}`)
+      const reason = error.name === 'AbortError' ? `it did not exit within ${commandTimeoutMs / 1000} s` : error.message
+      throw new ConfigError(`encryption-key-command failed: ${reason}`)
     },
   )
-  if (code !== 0)
-    throw new ConfigError(`encryption-key-command has failed: it has ended with ${signal ?? `exit code ${code}`}`)
+  if (code !== 0) throw new ConfigError(`encryption-key-command failed: it ended with ${signal ?? `exit code ${code}`}`)
   return decodeText(output)
 }

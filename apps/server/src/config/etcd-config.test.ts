@@ -15,10 +15,10 @@ test('endpoints get a scheme and a port', async () => {
 
 test.each([
   [{ 'etcd-prefix': '/x' }, 'needs --etcd'],
-  [{ etcd: 'a,' }, 'takes URLs'],
-  [{ etcd: 'unix://a' }, 'takes URLs'],
-  [{ etcd: 'a:70000' }, 'takes URLs'],
-  [{ etcd: 'http://me:secret@a' }, 'takes no user'],
+  [{ etcd: 'a,' }, 'must be URLs'],
+  [{ etcd: 'unix://a' }, 'must be URLs'],
+  [{ etcd: 'a:70000' }, 'must be URLs'],
+  [{ etcd: 'http://me:secret@a' }, 'must not have a user'],
   [{ etcd: 'a', 'etcd-user': 'me' }, 'give both'],
   [{ etcd: 'a', 'etcd-key': 'key' }, 'give both'],
   [{ etcd: 'http://a', 'etcd-cacert': 'ca' }, 'would not use the certificates'],

@@ -55,8 +55,8 @@ export function givenPassword(config: Config, name: PasswordName = 'password'): 
   const given = config.optionalText(name)
   const path = config.optionalText(`${name}-file`)
   if (given !== undefined && path !== undefined)
-    throw new ConfigError(`both ${name} and ${name}-file are set: give one of them`)
-  if (given?.trim() === '') throw new ConfigError(`the ${name} is empty: leave it out, or give one`)
+    throw new ConfigError(`both ${name} and ${name}-file are set: give only one of them`)
+  if (given?.trim() === '') throw new ConfigError(`the ${name} is empty: leave it out, or give a value`)
   if (path !== undefined) return readPasswordFile(path, name)
   if (given !== undefined) checkPassword(given, `the ${name}`)
   return { password: given }
@@ -67,7 +67,7 @@ function checkPassword(password: string, subject: string): void {
     throw new ConfigError(`${subject} has bytes that are not UTF-8: save it as UTF-8, or write random bytes as base64`)
   // Reject control characters, because an HTTP header cannot carry them.
   if (/(?!\t)\p{Cc}/u.test(password))
-    throw new ConfigError(`${subject} has a line end or another control character: choose one without`)
+    throw new ConfigError(`${subject} contains a line break or another control character: choose one without`)
 }
 
 /**
@@ -83,10 +83,11 @@ export async function passwordWarnings(
   )
   for (const name of passwordNames) {
     const password = passwords[name] ?? ''
-    if (password !== password.trim()) warnings.push(`the ${name} begins or ends with a blank, which is a part of it`)
-    else if (/^["'“‘„].*["'”’“]$/.test(password)) warnings.push(`the ${name} is in quotes, which are a part of it`)
+    if (password !== password.trim())
+      warnings.push(`the ${name} begins or ends with a space, which counts as part of it`)
+    else if (/^["'“‘„].*["'”’“]$/.test(password)) warnings.push(`the ${name} is in quotes, which count as part of it`)
     else if (password.startsWith('#') && config.has(`${name}-file`))
-      warnings.push(`the ${name} begins with #: if that line is meant as a comment, put a blank after the #`)
+      warnings.push(`the ${name} begins with #: if that line is meant as a comment, put a space after the #`)
   }
   return warnings
 }

@@ -413,7 +413,9 @@ const text = (name: string) => settingNamed.get(name)?.default as string
  */
 export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
   if (![undefined, 'strong', 'multi-master'].includes(given.defaultBucket))
-    throw new ConfigError(`defaultBucket is "strong" or "multi-master", not ${JSON.stringify(given.defaultBucket)}`)
+    throw new ConfigError(
+      `defaultBucket must be "strong" or "multi-master", got ${JSON.stringify(given.defaultBucket)}`,
+    )
   const memory = given.memoryLimitBytes ?? memoryLimitBytes()
   const memtableBytes = sizeForMemory(number('memtable-bytes'), memory)
   return {
@@ -549,7 +551,7 @@ export const clientBufferBytes = (bytes: number, { memoryLimitBytes, valueBytesM
 export function peerAddress(text: string, setting: string, port = number('peer-port')): Address {
   const address = addressFrom(text) ?? addressFrom(`${text}:${port}`)
   if (address === undefined || address.port > 65_535)
-    throw new ConfigError(`--${setting} takes HOST or HOST:PORT, not ${text}`)
+    throw new ConfigError(`--${setting} must be HOST or HOST:PORT, got ${text}`)
   return address
 }
 
@@ -597,7 +599,7 @@ const isConnectable = ({ host, port }: Address) => !isWildcardHost(host) && port
 function partitionsFrom(config: Config): Partial<NodeConfig> {
   const partitions = config.number('partitions')
   if (!Number.isInteger(Math.log2(partitions)))
-    throw new ConfigError(`--partitions is a power of two, not ${partitions}`)
+    throw new ConfigError(`--partitions must be a power of two, got ${partitions}`)
   if (partitions !== number('partitions')) return { partitions, needsHighestProtocol: true }
   return { partitions: Number(process.env.CASKADE_TEST_PARTITIONS || partitions) }
 }
@@ -609,7 +611,7 @@ function joinFrom(config: Config): string[] {
   // Reject an empty list, so that an unset template variable cannot make a cluster node start as a standalone node.
   if (list.length === 0) throw new ConfigError('--join is empty: name the nodes of the cluster, or leave it out')
   const wrong = list.find((each) => /[$(){}<>"']/.test(peerAddress(each, 'join').host))
-  if (wrong !== undefined) throw new ConfigError(`--join takes HOST or HOST:PORT, not ${wrong}`)
+  if (wrong !== undefined) throw new ConfigError(`--join must be HOST or HOST:PORT, got ${wrong}`)
   return list
 }
 
@@ -617,7 +619,7 @@ function advertisedFrom(config: Config, setting: SettingName): string | undefine
   const text = config.optionalText(setting)
   if (text === undefined) return undefined
   if (!isConnectable(peerAddress(text, setting)))
-    throw new ConfigError(`--${setting} takes an address that others can connect to, not ${text}`)
+    throw new ConfigError(`--${setting} must be an address that others can connect to, got ${text}`)
   return text
 }
 
@@ -629,7 +631,7 @@ const garbageRatioFrom = (config: Config): number =>
 function keyspaceEventsFrom(config: Config): string {
   const text = config.optionalText('notify-keyspace-events') ?? ''
   if (readEventClasses(text) === undefined)
-    throw new ConfigError(`notify-keyspace-events is "${text}". ${invalidClasses}`)
+    throw new ConfigError(`notify-keyspace-events has the invalid value "${text}". ${invalidClasses}`)
   return text
 }
 
@@ -638,7 +640,7 @@ function evictionFrom(config: Config): Pick<NodeConfig, 'maxmemory' | 'maxmemory
   const name = config.optionalText('maxmemory-policy')
   const maxmemoryPolicy = evictionPolicies.find((policy) => policy === name)
   if (maxmemoryPolicy !== name)
-    throw new ConfigError(`--maxmemory-policy is one of ${evictionPolicies.join(', ')}, not "${name}"`)
+    throw new ConfigError(`--maxmemory-policy must be one of ${evictionPolicies.join(', ')}, got "${name}"`)
   if (maxmemory && name === undefined)
     throw new ConfigError(
       '--maxmemory needs --maxmemory-policy: allkeys-lru evicts any key, volatile-lru only those with an expiry',
@@ -652,6 +654,7 @@ function evictionFrom(config: Config): Pick<NodeConfig, 'maxmemory' | 'maxmemory
  */
 function sentinelNameFrom(config: Config): string {
   const name = config.text('sentinel-name')
-  if (!/^[!-~]+$/.test(name)) throw new ConfigError(`--sentinel-name takes one word of ASCII, not "${name}"`)
+  if (!/^[!-~]+$/.test(name))
+    throw new ConfigError(`--sentinel-name must be one word of ASCII characters, got "${name}"`)
   return name
 }

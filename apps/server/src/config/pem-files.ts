@@ -36,7 +36,7 @@ export function readPems(paths: PemPaths, flag = '--tls'): Pems {
  */
 export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag = '--tls'): Pems {
   if ((certFile === undefined) !== (keyFile === undefined))
-    throw new ConfigError(`give both ${flag}-cert-file and ${flag}-key-file, or none of them`)
+    throw new ConfigError(`${flag}-cert-file and ${flag}-key-file must be given together`)
   const pems = {
     cert: readPem(certFile, `${flag}-cert-file`),
     key: readPem(keyFile, `${flag}-key-file`),
@@ -52,7 +52,7 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
   const { key } = pems
   const keyMatches = orConfigError(
     () => new X509Certificate(pems.cert!).checkPrivateKey(createPrivateKey(key!)),
-    `${keyFile} has no private key in PEM format, or one with a passphrase`,
+    `${keyFile} has no private key in PEM format, or the key has a passphrase, which is not supported`,
   )
   if (!keyMatches) throw new ConfigError(`${keyFile} is not the key of the certificate in ${certFile}`)
   return pems
@@ -62,7 +62,7 @@ export function readMatchingPems({ certFile, keyFile, caFile }: PemPaths, flag =
 function validityProblems(pem: string | undefined, nowMs: number): (string | undefined)[] {
   return (pem?.match(/-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]+-----END [^-]+-----/g) ?? []).map((text) => {
     const { validFrom, validTo } = new X509Certificate(text)
-    if (nowMs < Date.parse(validFrom)) return `is not valid yet, but from ${new Date(validFrom).toISOString()}`
+    if (nowMs < Date.parse(validFrom)) return `is not valid before ${new Date(validFrom).toISOString()}`
     return nowMs > Date.parse(validTo) ? 'has expired' : undefined
   })
 }
@@ -78,9 +78,10 @@ export function checkRenewal(current: Pems, next: Pems, { certFile, caFile }: Pe
   // A certificate chain may include an issuer that is not needed. So reject a new chain for an invalid issuer only if
   // the chain in use has no invalid certificate.
   if (issuerProblem !== undefined && !validityProblems(current.cert, nowMs).some(Boolean))
-    throw new ConfigError(`an authority in ${certFile} ${issuerProblem}`)
+    throw new ConfigError(`a CA certificate in ${certFile} ${issuerProblem}`)
   const trusted = next.ca === current.ca ? [] : validityProblems(next.ca, nowMs)
-  if (trusted.length > 0 && trusted.every(Boolean)) throw new ConfigError(`the authority in ${caFile} ${trusted[0]}`)
+  if (trusted.length > 0 && trusted.every(Boolean))
+    throw new ConfigError(`the CA certificate in ${caFile} ${trusted[0]}`)
 }
 
 function orConfigError<T>(run: () => T, otherwise: string): T {

@@ -1,5 +1,5 @@
+import { didYouMean, nearestName } from '@caskade/engine/internal'
 import { ConfigError } from './config-error.js'
-import { nearestName } from './nearest-name.js'
 import { normalizeText } from './setting-text.js'
 import { describeType, parseSetting, type SettingValue } from './setting-type.js'
 import { type Setting, type SettingName, settingNamed, settings, variableOf } from './settings.js'
@@ -25,18 +25,13 @@ export interface ConfigInputs {
 /** The settings that a config file may give as a list. */
 const lists: readonly SettingName[] = ['join', 'etcd']
 
-const suggestion = (name: string, known: Iterable<string>) => {
-  const nearest = nearestName(name, known)
-  return nearest === undefined ? '' : `; did you mean ${nearest}?`
-}
-
 function fileMembers(file: ConfigInputs['file']): Record<string, unknown> {
   if (file === undefined || file.content === null || file.content === undefined) return {}
   if (typeof file.content !== 'object' || Array.isArray(file.content))
-    throw new ConfigError(`${file.path}: a config file holds settings by name, such as "http-port: 7380"`)
+    throw new ConfigError(`${file.path}: a config file must contain named settings, such as "http-port: 7380"`)
   for (const name of Object.keys(file.content))
     if (!settingNamed.has(name))
-      throw new ConfigError(`${file.path}: there is no setting "${name}"${suggestion(name, settingNamed.keys())}`)
+      throw new ConfigError(`${file.path}: there is no setting "${name}"${didYouMean(name, settingNamed.keys())}`)
   return file.content as Record<string, unknown>
 }
 
@@ -62,7 +57,7 @@ function checkVariables(environment: ConfigInputs['environment']): void {
     if (!variable.startsWith('CASKADE_') || knownVariables.has(variable)) continue
     const nearest = nearestName(variable.slice('CASKADE_'.length).replaceAll('_', '-'), known, 2)
     if (nearest !== undefined)
-      throw new ConfigError(`there is no setting for ${variable}; did you mean ${variableOf(nearest)}?`)
+      throw new ConfigError(`there is no setting for ${variable}. Did you mean ${variableOf(nearest)}?`)
   }
 }
 
@@ -101,10 +96,10 @@ export function resolveConfig(inputs: ConfigInputs): ResolvedConfig {
     const { min, max } = setting as Setting
     if (value === undefined) {
       const shown = 'secret' in setting ? '(hidden)' : JSON.stringify(input)
-      throw new ConfigError(`${where} takes ${describeType(type, min)}, not ${shown}`)
+      throw new ConfigError(`${where} must be ${describeType(type, min)}, got ${shown}`)
     }
     if (typeof value === 'number' && (value < (min ?? value) || value > (max ?? value)))
-      throw new ConfigError(`${where} is ${rangeText(min, max)}, not ${value}`)
+      throw new ConfigError(`${where} must be ${rangeText(min, max)}, got ${value}`)
     resolved.set(name, { value, source, from })
   }
   return resolved

@@ -63,8 +63,8 @@ test.each([
 
 test.each([
   [`#${comment}\n#${secret}`, [`#${secret}`], 'begins with #'],
-  [`#${other}\n${secret}`, [secret], 'is passed over'],
-  [`${comment}\n${secret}`, [comment, secret], 'has a blank'],
+  [`#${other}\n${secret}`, [secret], 'is ignored'],
+  [`${comment}\n${secret}`, [comment, secret], 'contains a space'],
 ])('a cluster secret that may be meant otherwise gets a warning: %j', async (text, secrets, warning) => {
   const clusterSecret = await clusterSecretFrom(await configWith('cluster-secret-file', text))
   expect(clusterSecret!.secrets).toEqual(secrets)

@@ -78,7 +78,7 @@ describe('a config file', () => {
     ['password: null', 'password is null'],
     ['password: "s3cret\n', 'line 1, column 11: this quote is not closed'],
     ['```yaml\npassword: s3cret\n```\n', 'line 1, column 1: remove the lines with ```'],
-    ['// mine\n{"password": "s3cret",\n"zone": "a"}', 'line 1, column 1: a comment begins with #'],
+    ['// mine\n{"password": "s3cret",\n"zone": "a"}', 'line 1, column 1: a comment must begin with #'],
     ['password:\u00A0s3cret\nzone: a', 'line 1, column 10: this is a no-break space'],
     ['zone: a\npassword: @s3cret', 'line 2, column 11: write each setting'],
     ['password: s3cret: a', 'line 1, column 11'],
@@ -88,15 +88,15 @@ describe('a config file', () => {
     ['password: &s3cret a', 'begins with *, & or !'],
     ['password: !s3cret a', 'begins with *, & or !'],
     ['password: {s3cret}', 'password takes text, not (hidden)'],
-    ['password: s3cret\n  zone', 'goes on in the next line'],
-    ['password:s3cret', 'holds settings by name'],
+    ['password: s3cret\n  zone', 'continues on the next line'],
+    ['password:s3cret', 'must contain named settings'],
     ['{password:s3cret}', 'there is no setting "password:…"'],
     ['password: ${NOT_SET}', 'names the variable NOT_SET, which is empty or not set'],
     ['password: ${EMPTY}', 'names the variable EMPTY'],
     ['password: a${s3cret!}', 'without the name of a variable'],
     ['password: $CASKADE_SECRET', 'looks like a variable'],
     ['data-dir: $HOME/data', 'looks like a variable'],
-    ['data-dir: ~ada/data', 'write the whole path'],
+    ['data-dir: ~ada/data', 'write the full path'],
     ['data-dir: "C:\\temp"', 'has a control character'],
     [Buffer.from('password: s3cretä', 'latin1'), 'save the file as UTF-8'],
     [Buffer.from('password: s3cret', 'utf16le'), 'save it as UTF-8'],
@@ -151,19 +151,19 @@ describe('flags and variables', () => {
 
   test.each([
     [{ password: '--insecure' }, {}, '--password has no value: the next flag follows it'],
-    [{ password: 'a\nb' }, {}, 'has a line end'],
+    [{ password: 'a\nb' }, {}, 'contains a line break'],
     [{ password: ' ' }, {}, 'the password is empty'],
-    [{}, { CASKADE_PASSWORD: '${SECRET}' }, 'CASKADE_PASSWORD has the name of a variable'],
-    [{}, { CASKADE_MACHINE: '$(NODE_NAME)' }, 'CASKADE_MACHINE has the name of a variable'],
-    [{}, { CASKADE_DATA_DIR: '${HOME}/data' }, 'CASKADE_DATA_DIR has the name of a variable'],
+    [{}, { CASKADE_PASSWORD: '${SECRET}' }, 'CASKADE_PASSWORD contains the name of a variable'],
+    [{}, { CASKADE_MACHINE: '$(NODE_NAME)' }, 'CASKADE_MACHINE contains the name of a variable'],
+    [{}, { CASKADE_DATA_DIR: '${HOME}/data' }, 'CASKADE_DATA_DIR contains the name of a variable'],
   ])('%j %j is refused', (flags, variables, cause) => expect(read(flags, variables)).rejects.toThrow(cause))
 
   test('blanks and quotes around a password are kept, with a warning', async () => {
     const config = await loadConfig({}, {})
     expect((await read({ password: 'a ' })).password).toBe('a ')
     expect(await passwordWarnings(config, { password: 'a ', 'etcd-password': '"b"' })).toEqual([
-      'the password begins or ends with a blank, which is a part of it',
-      'the etcd-password is in quotes, which are a part of it',
+      'the password begins or ends with a space, which counts as part of it',
+      'the etcd-password is in quotes, which count as part of it',
     ])
     expect(await passwordWarnings(config, { password: 'a "b"', 'etcd-password': undefined })).toEqual([])
   })

@@ -20,7 +20,7 @@ export const isVerbatim = ({ name }: Setting): boolean =>
  * with the setting's name.
  */
 export function expandVariables(text: string, environment: Environment): string {
-  const orLiteral = 'if it is meant as it stands, put it in single quotes'
+  const orLiteral = 'if it is meant literally, put it in single quotes'
   if (/^(?:\$[A-Z_][A-Z\d_]*|\$\(\w+\)|\$env:\w+|%\w+%)(?:$|[\\/])/.test(text))
     throw new ConfigError(`looks like a variable: write that as \${NAME}, or ${orLiteral}`)
   return text.replace(/\$(\$?)\{([^}]*)\}/g, (match, isEscaped: string, inside: string) => {
@@ -53,11 +53,11 @@ export function normalizeText(setting: Setting, given: string, source: string, w
   // YAML blocks.
   const text = given.replace(/^\uFEFF|[\r\n]+$/g, '')
   if (source === 'flag' && text.startsWith('--') && settingNamed.has(text.slice(2).split('=')[0]!))
-    throw new ConfigError(`${where} has no value: the next flag follows it. Is a variable of the shell empty?`)
+    throw new ConfigError(`${where} has no value: the next flag follows it. Is a shell variable empty?`)
   if (source !== 'file' && /^(?:\$\{\w+\}|\$\(\w+\))(?:$|[\\/])/.test(text))
-    throw new ConfigError(`${where} has the name of a variable, which nothing has replaced with its value`)
+    throw new ConfigError(`${where} contains the name of a variable that was not expanded: give the value itself`)
   if (setting.type !== 'path') return text
   if (/^~[a-z][\w-]*\//.test(text) && !existsSync(text))
-    throw new ConfigError(`${where} begins with ~ and the name of a user: write the whole path`)
+    throw new ConfigError(`${where} begins with ~ and a user name, which is not expanded: write the full path`)
   return expandHome(text)
 }

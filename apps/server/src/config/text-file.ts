@@ -49,9 +49,10 @@ export function readTextFile(path: string, what: string, form: keyof typeof byte
   const text = decodeText(bytes)
   if (bytes.length > bytesMax)
     throw new ConfigError(
-      `${path}, line ${text.split('\n').length}: the file goes on after ${bytesText(bytesMax)}, which is too long for ${what}: name another file`,
+      `${path}, line ${text.split('\n').length}: the file exceeds ${bytesText(bytesMax)}, which is too long ` +
+        `for ${what}: is this the right file?`,
     )
   if (text.includes('\0'))
-    throw new ConfigError(`${path} has zero bytes, so it is no text or in an unknown encoding: save it as ${form}`)
+    throw new ConfigError(`${path} contains zero bytes, so it is binary or in an unknown encoding: save it as ${form}`)
   return text
 }

@@ -202,7 +202,7 @@ export class ConnectionBudget implements ConnectionStats {
     this.#log(
       'warn',
       { event: 'clients-closed', count, limit: this.#share.limit },
-      'client connections were closed, because the node needs their files',
+      'client connections were closed, because the node needs their file descriptors',
     )
   }
 }

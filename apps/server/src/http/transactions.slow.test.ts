@@ -280,7 +280,7 @@ test('a node alone keeps tokens for 10 minutes, also when it starts again', asyn
 test('clients cannot use the keys under which transactions are noted', async () => {
   const { node, ask } = clientOf((await testNode()).node)
   const key = '\0caskade\0{1}\u0003token'
-  expect(await redis(node.resp.port, 'SET', key, '1')).toMatch(/^-ERR invalid key: .* kept for transactions/)
+  expect(await redis(node.resp.port, 'SET', key, '1')).toMatch(/^-ERR invalid key: .* reserved for transactions/)
   expect((await ask('GET', `/api/v1/kv/${encodeURIComponent(key)}`)).body.error.code).toBe('CASKADE_INVALID_KEY')
   expect(await redis(node.resp.port, 'SET', '\0caskade', '1')).toBe('+OK\r\n')
 })

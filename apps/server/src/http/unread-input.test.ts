@@ -148,7 +148,7 @@ test('a tag that a proxy has changed holds, and one that can never hold is no co
     expect((await get('1', { 'if-match': tag })).status).toBe(400)
     expect((await get('1', { 'if-none-match': tag })).status).toBe(200)
   }
-  expect((await put('1', '{"value":1}', { 'if-none-match': '"*"' })).text).toContain('without quotes')
+  expect((await put('1', '{"value":1}', { 'if-none-match': '"*"' })).text).toContain('must not be in quotes')
 })
 
 test('the 404 for a batch read with GET names POST', async () => {

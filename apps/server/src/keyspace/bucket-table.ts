@@ -142,7 +142,7 @@ export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string =>
 export const strongBucketAdvice = 'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong"'
 
 export const needsStrongMessage = (what: string, bucket: KeyBucket): string =>
-  `${what} needs a strong bucket, and the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`
+  `${what} needs a strong bucket, but the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`
 
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)

@@ -80,7 +80,7 @@ function versionsOf(header: string, name: 'If-Match' | 'If-None-Match'): number[
     if (tag === null)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        `${name} takes "*" or entity tags in double quotes such as "17", not ${JSON.stringify(item.trim())}`,
+        `${name} must be "*" or entity tags in double quotes such as "17", got ${JSON.stringify(item.trim())}`,
       )
     const version = Number(versionTag.exec(tag[1]!)?.[1])
     if (Number.isSafeInteger(version)) versions.push(version)
@@ -94,8 +94,9 @@ function requiredVersions(ifMatch: string): number[] {
   if (versions.length > 0) return versions
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
-    `If-Match: ${ifMatch} names no version of a record. If a proxy has changed the ETag, use the "version" of the answer, ` +
-      'as in "17" or "condition": {"ifVersion": 17}. "If-None-Match: *" requires that the key does not exist',
+    `If-Match: ${ifMatch} is not the version of a record. If a proxy has changed the ETag, use the "version" ` +
+      'of the response, as in "17" or "condition": {"ifVersion": ' +
+      '17}. "If-None-Match: *" requires that the key does not exist',
   )
 }
 
@@ -105,7 +106,7 @@ function requiredVersions(ifMatch: string): number[] {
  */
 function excludedVersions(ifNoneMatch: string): number[] {
   if (ifNoneMatch.trim() !== '"*"') return versionsOf(ifNoneMatch, 'If-None-Match')
-  throw new RequestError('CASKADE_BAD_REQUEST', 'If-None-Match takes the * without quotes')
+  throw new RequestError('CASKADE_BAD_REQUEST', 'the * in If-None-Match must not be in quotes')
 }
 
 /**

@@ -29,7 +29,8 @@ export const keyName = (source: Uint8Array, start = 0, end: number = source.leng
   Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
 
 const reservedKeys =
-  'keys that begin with a zero byte, "caskade", a zero byte and "{" or "db" are kept for transactions and databases'
+  'keys that begin with a zero byte, "caskade", a zero byte and "{" or "db" are reserved for transactions ' +
+  'and databases'
 
 /**
  * Returns the reason why a client cannot use this key, or `undefined` if the key is valid. If `database` is
@@ -43,7 +44,7 @@ export function keyProblem(
 ): string | undefined {
   const length = end - start
   const bytesMax = database ? keyBytesMax - databasePrefixes[database]!.length : keyBytesMax
-  if (length === 0 || length > bytesMax) return `a key has 1 to ${bytesMax} bytes, not ${length}`
+  if (length === 0 || length > bytesMax) return `a key must have 1 to ${bytesMax} bytes, got ${length}`
   if (source[start] !== 0) return undefined
   const prefixed = databaseOfKey(source, start, end)
   const isReserved = isReservedKey(source, start, end) || (database === undefined ? prefixed < 0 : prefixed !== 0)

@@ -87,7 +87,7 @@ test('operations that read more than fits into an answer write nothing', () => {
   const long = Buffer.alloc(6 * 1024 * 1024)
   for (const key of ['a', 'b']) store.putSync(bytes(key), long)
   const operations = [get('a'), put('c', ''), get('b')]
-  expect(() => runOperations(store, operations, 0)).toThrow('a transaction has at most 11534336 bytes')
+  expect(() => runOperations(store, operations, 0)).toThrow('a transaction must have at most 11534336 bytes')
   expect(() => runOperations(store, [get('a'), put('c', '', { value: long })], 0)).toThrow('split it')
   expect(store.getEntry(bytes('c'))).toBeUndefined()
   expect(runOperations(store, operations.slice(0, 2), 0).records[0]?.value).toHaveLength(long.length)

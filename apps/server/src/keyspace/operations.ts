@@ -266,7 +266,7 @@ function readAll(store: RecordView, operations: readonly RecordOperation[]): (En
   if (records.length === keys.length) return records
   throw new RequestError(
     'CASKADE_TOO_LARGE',
-    `a transaction has at most ${transactionBytesMax} bytes, with the records that it reads: split it`,
+    `a transaction must have at most ${transactionBytesMax} bytes, including the records that it reads: split it`,
   )
 }
 

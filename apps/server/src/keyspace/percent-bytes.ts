@@ -25,7 +25,7 @@ export function percentDecode(text: string, plusIsSpace = false): Buffer {
       if (high < 0 || low < 0)
         throw new RequestError(
           'CASKADE_BAD_REQUEST',
-          `a "%" in the URL must have two hexadecimal digits after it, not "${text.slice(i + 1, i + 3)}"`,
+          `a "%" in the URL must be followed by two hexadecimal digits, got "${text.slice(i + 1, i + 3)}"`,
         )
       bytes[length++] = high * 16 + low
       i += 2
@@ -85,7 +85,8 @@ export function parseQuery(text: string): Record<string, string> {
     if (pair === '') continue
     const equals = pair.indexOf('=')
     const name = percentDecode(equals === -1 ? pair : pair.slice(0, equals), true).toString('latin1')
-    if (name in parsed) throw new RequestError('CASKADE_BAD_REQUEST', `the query has "${name}" twice`)
+    if (name in parsed)
+      throw new RequestError('CASKADE_BAD_REQUEST', `the query parameter "${name}" must not be given twice`)
     parsed[name] = equals === -1 ? '' : percentDecode(pair.slice(equals + 1), true).toString('latin1')
   }
   return parsed

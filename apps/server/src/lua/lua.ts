@@ -165,7 +165,7 @@ export class Lua {
     const imports: Record<string, unknown> = this.#imports()
     for (const { name } of WebAssembly.Module.imports(modules.interpreter))
       imports[name] ??= () => {
-        throw new Error(`the Lua interpreter has called ${name}`)
+        throw new Error(`the Lua interpreter called the unsupported function ${name}`)
       }
     const exports = instantiate(modules.interpreter, imports)
     // Make a copy of the exports the prototype of `c`, because V8 compiles a prototype's properties to constants. V8

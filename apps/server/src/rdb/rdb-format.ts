@@ -65,7 +65,7 @@ export const counterText = (count: number): string => `${Math.min(count, counter
  * commands.
  */
 export const keyWarning = {
-  expiringFields: 'its fields expire',
+  expiringFields: 'it has fields with their own expiry, which Caskade does not support',
   producers: 'the ids by which XADD IDMP finds repeated entries are not kept',
   released: 'entries that XNACK has released are pending for a consumer with the empty name',
 } as const

@@ -71,7 +71,7 @@ export class RdbInput {
   }
 
   #expect(length: number): void {
-    if (length > this.size - this.offset) throw new RdbError('it ends too early, or a length is wrong')
+    if (length > this.size - this.offset) throw new RdbError('it is truncated, or a length is wrong')
   }
 
   /** Consumes `length` bytes, loading another chunk if necessary, and returns their offset in `#chunk`. */

@@ -28,7 +28,7 @@ const typeMax = 127
 
 function readVersion(input: RdbInput): number {
   const magic = input.bytes(9).toString('latin1')
-  if (!isRdb(magic)) throw new RdbError('it does not begin as an RDB file')
+  if (!isRdb(magic)) throw new RdbError('it does not begin with the header of an RDB file')
   return Number(magic.replace(/^\D+/, ''))
 }
 
@@ -96,12 +96,12 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
       expiresAt = undefined
     }
   }
-  if (version >= 5 && !verifyChecksum(input)) throw new RdbError('its checksum is wrong, so a byte before is')
+  if (version >= 5 && !verifyChecksum(input)) throw new RdbError('its checksum is wrong, so its content is damaged')
   if (input.offset < input.size)
     throw new RdbError(
       input.byte() === 0x2a
         ? `commands follow, so it is an append-only file (AOF): ${appendOnlyAdvice}`
-        : 'more bytes follow its end',
+        : 'unexpected bytes follow its end',
     )
 }
 

@@ -195,7 +195,7 @@ export class ValueReader {
       args = []
       bytes = 0
     }
-    if (args.length % width !== 0) this.markDamaged('a member lacks its value')
+    if (args.length % width !== 0) this.markDamaged('a member has no value')
     if (args.length > 0) yield [name, this.key, ...args]
   }
 
@@ -222,7 +222,7 @@ export class ValueReader {
 
   #checkedScore(score: Buffer): Buffer {
     if (!/^[+-]?(?:inf|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?)$/i.test(score.toString('latin1', 0, 400)))
-      this.markDamaged('a score is no number')
+      this.markDamaged('a score is not a number')
     return score
   }
 }

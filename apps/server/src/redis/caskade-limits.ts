@@ -16,7 +16,7 @@ export const redisValueBytesMax: number = 512 << 20
 
 /** Appended to Redis's own error text if `value-bytes-max` is the cause. */
 export const valueLimitHint = (valueBytesMax: number): string =>
-  `: a value has at most ${valueBytesMax} bytes (setting value-bytes-max)`
+  `: a value must have at most ${valueBytesMax} bytes (setting value-bytes-max)`
 
 class LimitReplyError extends ReplyError {}
 

@@ -124,7 +124,10 @@ export class CommandRequest implements Request {
     if (recordSpec !== undefined) return undefined
     if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket)
     if (!hasStrongKeys || merge !== undefined) return undefined
-    return `${name.toUpperCase()} has keys of a strong bucket and of the multi-master ${bucketLabel(bucket)}: split it`
+    return (
+      `${name.toUpperCase()} cannot combine keys of a strong bucket and of the multi-master ` +
+      `${bucketLabel(bucket)}: split it`
+    )
   }
 
   lockedKeys(): Transaction['keys'] {

@@ -30,7 +30,7 @@ export class Glob {
   }
 
   static compile(pattern: Uint8Array): Glob | GlobError {
-    if (pattern.length > globBytesMax) return { reason: `a pattern has at most ${globBytesMax} bytes` }
+    if (pattern.length > globBytesMax) return { reason: `a pattern must have at most ${globBytesMax} bytes` }
     const elements = new Uint16Array(pattern.length)
     const classes: Uint8Array[] = []
     const known = new Map<string, number>()
@@ -58,7 +58,8 @@ export class Glob {
         element = firstClass + index
       }
       elements[count++] = element
-      if (++run > runMax && starred) return { reason: `a pattern has at most ${runMax} characters in a row after a *` }
+      if (++run > runMax && starred)
+        return { reason: `a pattern must have at most ${runMax} characters in a row after a *` }
     }
     return new Glob(elements.slice(0, count), classes)
   }

@@ -28,7 +28,7 @@ export async function listenForClusterClients(
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     const port = await resp.listenForClusterClients(0, tls)
-    log.info({ event: 'cluster-client-port-taken', usual, port }, 'cluster clients are sent to another port')
+    log.info({ event: 'cluster-client-port-taken', usual, port }, 'Redis Cluster clients are directed to another port')
     return port
   }
 }

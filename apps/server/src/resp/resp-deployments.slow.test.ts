@@ -64,12 +64,12 @@ describe.each([
     const client = await connect()
     expect(await client.call('SET', 'k'.repeat(65_535), 'v')).toBe('+OK\r\n')
     expect(await client.call('SET', 'k'.repeat(65_536), 'v')).toBe(
-      '-ERR invalid key: a key has 1 to 65535 bytes, not 65536\r\n',
+      '-ERR invalid key: a key must have 1 to 65535 bytes, got 65536\r\n',
     )
-    expect(await client.call('SET', '', '1')).toBe('-ERR invalid key: a key has 1 to 65535 bytes, not 0\r\n')
+    expect(await client.call('SET', '', '1')).toBe('-ERR invalid key: a key must have 1 to 65535 bytes, got 0\r\n')
     client.send(`*3\r\n$3\r\nSET\r\n$1\r\na\r\n$${8 * 1024 * 1024 + 1}\r\n`)
     expect(await client.untilClosed()).toBe(
-      '-ERR Protocol error: invalid bulk length: a value has at most 8388608 bytes (setting value-bytes-max), not 8388609\r\n',
+      '-ERR Protocol error: invalid bulk length: a value must have at most 8388608 bytes (setting value-bytes-max), got 8388609\r\n',
     )
   })
 

@@ -117,7 +117,7 @@ describe('RespParser', () => {
     ['*1\r\n$-10\r\n', 'Protocol error: invalid bulk length'],
     [
       '*1\r\n$100001\r\n',
-      'Protocol error: invalid bulk length: a value has at most 100000 bytes (setting value-bytes-max), not 100001',
+      'Protocol error: invalid bulk length: a value must have at most 100000 bytes (setting value-bytes-max), got 100001',
     ],
     ['*1\r\n$2000000000\r\n', 'Protocol error: invalid bulk length'],
     ['*1\r\n$blabla\r\n', 'Protocol error: invalid bulk length'],

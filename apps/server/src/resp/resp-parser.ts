@@ -206,7 +206,7 @@ export class RespParser {
     this.isTooLong = true
     const bytesMax = this.#limits.bulkBytesMax
     return this.#protocolError(
-      `invalid bulk length: a value has at most ${bytesMax} bytes (setting value-bytes-max), not ${length}`,
+      `invalid bulk length: a value must have at most ${bytesMax} bytes (setting value-bytes-max), got ${length}`,
     )
   }
 

@@ -133,7 +133,9 @@ export class RespServer {
     this.#connectionBudget = options.connectionBudget
     const valueBytesMax = options.valueBytesMax ?? 8 * 1024 * 1024
     if (!(valueBytesMax > keyBytesMax && valueBytesMax <= storeValueBytesMax))
-      throw new RangeError(`valueBytesMax is ${keyBytesMax + 1} to ${storeValueBytesMax}, not ${valueBytesMax}`)
+      throw new RangeError(
+        `valueBytesMax must be from ${keyBytesMax + 1} to ${storeValueBytesMax}, got ${valueBytesMax}`,
+      )
     const limits: RespLimits = { ...defaultLimits, ...options.limits }
     limits.queryBytesMax = Math.max(limits.queryBytesMax, 2 * valueBytesMax)
     limits.outputBytesMax = Math.max(limits.outputBytesMax, 2 * valueBytesMax)

@@ -117,10 +117,14 @@ export class UnreadReplies {
     if (this.#stalledMs === 0) return
     const isFull = this.backlogBytes >= limits.queryBytesMax
     if (isFull && this.#stalledMs >= fullMs) {
-      onEvent('warn', 'connection closed: it sends more than client-query-buffer-limit, and reads no replies', {
-        client: `${this.#socket.remoteAddress}:${this.#socket.remotePort}`,
-        bytesMax: limits.queryBytesMax,
-      })
+      onEvent(
+        'warn',
+        'connection closed: the client sent more than client-query-buffer-limit without reading its replies',
+        {
+          client: `${this.#socket.remoteAddress}:${this.#socket.remotePort}`,
+          bytesMax: limits.queryBytesMax,
+        },
+      )
       this.#host.disconnect()
     } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {

@@ -104,7 +104,9 @@ describe.each(deployments)('$where', ({ testNode }) => {
   test('a refusal has a status and says what to do; later it is the last line', async () => {
     const { url, oldest } = await start()
     const foreign = oldest.replace(/\d{3}$/, (check) => (check === '001' ? '002' : '001'))
-    expect(await refusal(url, 'since=yesterday')).toMatch(/^400 CASKADE_BAD_CURSOR .*pass the cursor of a change/)
+    expect(await refusal(url, 'since=yesterday')).toMatch(
+      /^400 CASKADE_BAD_CURSOR .*pass the unchanged cursor of a change/,
+    )
     expect(await refusal(url, `since=${foreign}`)).toMatch(/^400 CASKADE_BAD_CURSOR .*another database.*snapshot/)
     expect(await refusal(url, 'since=1700000000000')).toMatch(new RegExp(`^410 CASKADE_TOO_OLD .*${oldest}.*snapshot`))
     expect((await switchOn(url, { keepMs: 5 })).error?.code).toBe('CASKADE_BAD_REQUEST')

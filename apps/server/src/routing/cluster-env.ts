@@ -166,7 +166,10 @@ export class ClusterEnv implements DatabaseEnv {
     } finally {
       cancelTimer()
     }
-    throw new RequestError('CASKADE_UNAVAILABLE', 'the owners of a partition have not synced their journals')
+    throw new RequestError(
+      'CASKADE_UNAVAILABLE',
+      'the replicas of a partition did not fsync their journals in time: try again',
+    )
   }
 
   #partitionOf(key: Uint8Array): number {

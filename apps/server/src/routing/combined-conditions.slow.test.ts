@@ -195,7 +195,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
         expect([await again(), await again()]).toEqual([response, response])
         expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
       }
-      expect(await byLane(2, 1)).toContain('this lane has had a later write')
+      expect(await byLane(2, 1)).toContain('this idempotency token was already used for a later write')
       expect((await transact([{ key: 'a', value: 'other' }], `token ${names}`)).status).toBe(409)
       expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
     }

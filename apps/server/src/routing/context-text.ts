@@ -5,7 +5,10 @@ export const contextHeader = 'caskade-context'
 export const contextText = (context: Uint8Array): string => Buffer.from(context).toString('base64url')
 
 export const badContext = (): RequestError =>
-  new RequestError('CASKADE_BAD_REQUEST', 'this is no context of the key: pass it as an answer had it')
+  new RequestError(
+    'CASKADE_BAD_REQUEST',
+    'the context is not valid for this key: pass the context of an earlier response for it, unchanged',
+  )
 
 export function contextFrom(text: string): Uint8Array {
   if (!/^[\w-]*$/.test(text)) throw badContext()

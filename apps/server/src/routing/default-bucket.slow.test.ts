@@ -92,7 +92,7 @@ test('a node on which the setting cannot take effect refuses to start, and keeps
   await expect(start(0, { defaultBucket })).rejects.toThrow('this data directory has keys')
   await expect(start(2, { defaultBucket, store: 'bitcask' })).rejects.toThrow('needs --store lsm')
   await expect(start(3, { defaultBucket, peerPort: undefined })).rejects.toThrow('needs the option peerPort')
-  await expect(testNode({ defaultBucket: 'lww' as never })).rejects.toThrow('"strong" or "multi-master", not "lww"')
+  await expect(testNode({ defaultBucket: 'lww' as never })).rejects.toThrow('"strong" or "multi-master", got "lww"')
   await expect(createTestCluster({ defaultBucket: 'lww' as never })).rejects.toThrow(RangeError)
   const again = await start(0)
   expect([again.partitions!.isClustered, await run(again, 'DEL a')]).toEqual([false, ':1'])
@@ -104,7 +104,7 @@ test('a node that the setting has made a cluster says why it cannot join another
   const { start, peer } = await fixedNodes({ partitions: 4, defaultBucket })
   const [, second] = await Promise.all([start(0), start(1)])
   const { text } = await clientOf(second).ask('POST', '/api/v1/cluster/join', JSON.stringify({ members: [peer(0)] }))
-  expect(text).toContain('which --default-bucket has founded')
+  expect(text).toContain('which --default-bucket created')
 })
 
 test('the command line and the HTTP API create, show and delete the default bucket', async () => {

@@ -78,7 +78,7 @@ test('indexes, the history and a restore of collections are to be tried again', 
   const commands = ['CASKADE.INDEX CREATE by-n doc: n', 'CASKADE.HISTORY ON', `CASKADE.LOAD head x ${valueTag.hash} 0`]
   const release = await holdTopology(node)
   const redis = await redisClient(node)
-  for (const command of commands) expect(await redis.last(command)).toMatch(/^-TRYAGAIN .*becoming a member/)
+  for (const command of commands) expect(await redis.last(command)).toMatch(/^-TRYAGAIN .*is joining a cluster/)
   release()
   expect(await redis.all('EXISTS head', ...commands)).toEqual([':0', ':1', '+OK', '+OK'])
 })
@@ -104,7 +104,7 @@ test('a member that starts with a full disk refuses what must reach all nodes', 
   const sha = await redis.last('SCRIPT LOAD return(7)')
   const commands = ['PUBLISH channel hello', 'PUBSUB NUMSUB channel', 'SCRIPT FLUSH']
   expect(await redis.all(...commands)).toEqual(commands.map(() => expect.stringMatching(/^-TRYAGAIN /)))
-  expect(await redis.last('MULTI', 'PUBLISH channel hello', 'EXEC')).toMatch(/-.*becoming a member/)
+  expect(await redis.last('MULTI', 'PUBLISH channel hello', 'EXEC')).toMatch(/-.*is joining a cluster/)
   expect(await redis.last("EVAL return(redis.call('publish','channel','hello')) 0")).toMatch(/^-/)
   expect(await redis.last('SENTINEL MASTERS')).toBe('*0')
   isFull = false

@@ -242,7 +242,7 @@ export class MultiMasterRoute {
     const { n } = bucket.replication
     const level = levelOf(quorum, bucket)
     const w = quorum.w ?? (level === 'all' ? n : 0)
-    if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, not ${w}`)
+    if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, got ${w}`)
     this.#partitions.conditionalWrites.checkProtocol()
     return conditionalWriteOf(bucket, operations, w, this.#partitions.node.records.clock.now())
   }

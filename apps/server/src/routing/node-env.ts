@@ -26,7 +26,7 @@ const requestCodes: ReadonlySet<string> = new Set<RequestErrorCode>([
  */
 export function asRequestError(error: unknown): never {
   if (error instanceof CaskadeError && error.code === 'CASKADE_CLOSED')
-    throw new RequestError('CASKADE_UNAVAILABLE', 'this node is stopping: ask another one')
+    throw new RequestError('CASKADE_UNAVAILABLE', 'this node is shutting down: send the request to another node')
   if (error instanceof CaskadeError && requestCodes.has(error.code))
     throw new RequestError(error.code as RequestErrorCode, error.message)
   const isArgumentError = error instanceof RangeError || error instanceof TypeError

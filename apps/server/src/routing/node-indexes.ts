@@ -49,7 +49,8 @@ export class NodeIndexes implements StoreIndexes {
       if (isMultiMaster(bucket))
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',
-          `an index needs strong buckets, and its prefix has keys of the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`,
+          'an index needs strong buckets, but its prefix covers keys of the multi-master ' +
+            `${bucketLabel(bucket)}: ${strongBucketAdvice}`,
         )
     }
     return this.#indexes.create(name, definition).catch(asRequestError)

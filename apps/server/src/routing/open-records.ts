@@ -81,7 +81,7 @@ export async function openRecords(
   for (const each of [directory, join(clusterDirectory, 'node'), join(clusterDirectory, 'journal')])
     checkEncryption(each, config.encryption)
   if (config.store === 'bitcask' && hasOthers)
-    throw new ConfigError('a node of a cluster needs its keys in order: use --store lsm')
+    throw new ConfigError('a node of a cluster needs an ordered store: use --store lsm')
   if (config.join.length > 0 && config.peerPort === undefined)
     throw new ConfigError('join needs the option peerPort, on which other nodes reach this one')
   const needsCluster = config.defaultBucket === 'multi-master'
@@ -323,7 +323,7 @@ function warnOfIgnoredDefaultBucket({ defaultBucket: given }: NodeConfig, { pref
 }
 
 function endMember(log: Logger, error: unknown): never {
-  log.fatal({ event: 'cluster-failed', err: error }, 'this node can take no more writes, and ends')
+  log.fatal({ event: 'cluster-failed', err: error }, 'this node can no longer accept writes, and exits')
   throw error
 }
 

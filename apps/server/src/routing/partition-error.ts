@@ -11,11 +11,12 @@ export const tooLongMessage =
 const errorsByOutcome = {
   unavailable: [
     'CASKADE_UNAVAILABLE',
-    'nothing was done in a partition, because it had no leader, a key was locked for too long, or a node was too busy: try again',
+    'the request was not applied in a partition, because it had no leader, a key was locked for too long, or ' +
+      'a node was too busy: try again',
   ],
   uncertain: [
     'CASKADE_UNCERTAIN',
-    'the leader of a partition did not answer: the write may have been made, or may still be made',
+    'the leader of a partition did not answer: the write may have been applied, or may still be applied',
   ],
   'too long': ['CASKADE_TOO_LARGE', tooLongMessage],
   refused: ['CASKADE_DISK_FULL', "the disk of the partition's leader is full: nothing was written there"],
@@ -41,7 +42,7 @@ export function partitionError(outcome: Exclude<CommandOutcome, 'ok'>): RequestE
 }
 
 export const becomingMemberError = (): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', 'this node is becoming a member of a cluster: try again')
+  new RequestError('CASKADE_UNAVAILABLE', 'this node is joining a cluster: try again')
 
 /**
  * Rethrows the error of a bulk deletion that has already begun. Unavailability becomes `CASKADE_UNCERTAIN`, because

@@ -6,4 +6,4 @@ export const responseBytesMax = 64 * 1024 * 1024
 export const pageBytesMax = 1024 * 1024
 
 export const responseTooLarge = (): RequestError =>
-  new RequestError('CASKADE_TOO_LARGE', `the answer has more than ${responseBytesMax} bytes: ask for fewer keys`)
+  new RequestError('CASKADE_TOO_LARGE', `the response would exceed ${responseBytesMax} bytes: ask for fewer keys`)

@@ -41,6 +41,6 @@ test('a token goes back to no lower version', () => {
 test.each(['?', '0,', '0,1', '0,1-', '1-1', 'zzzzzzzzzzz', '0,1-2-', 'A', '0,1,2-3', ',1-1', '0,-1'])(
   'refuses %s',
   (text) => {
-    expect(() => new SessionToken(text)).toThrow('no token of this API')
+    expect(() => new SessionToken(text)).toThrow('not a valid session token')
   },
 )

@@ -85,5 +85,8 @@ function numberIn(text: string, start: number, end: number): number {
 }
 
 function refuse(): never {
-  throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-session is no token of this API: pass it as an answer had it')
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    'caskade-session is not a valid session token: pass the header of an earlier response, unchanged',
+  )
 }

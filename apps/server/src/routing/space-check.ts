@@ -102,6 +102,6 @@ export const shortageText = (
 export const spaceRefusal = (shortages: readonly string[]): RequestError =>
   new RequestError(
     'CASKADE_BAD_REQUEST',
-    `the copies do not fit, so nothing was changed: ${shortages.join('; ')}. ` +
-      'Enlarge the disk, add nodes, or delete data and run "caskade compact"',
+    'the new replicas do not fit on disk, so nothing was changed: ' +
+      `${shortages.join('; ')}. Enlarge the disk, add nodes, or delete data and run "caskade compact"`,
   )

@@ -10,7 +10,7 @@ import { caskade } from '../testing/caskade-process.js'
 import { fixedNodes, pollOptions, untilHealthy } from '../testing/fixed-nodes.js'
 
 const password = 'secret'
-const untilStopped = (node: Node) => vi.waitFor(() => expect(node.refusal).toContain('serves no client'), pollOptions)
+const untilStopped = (node: Node) => vi.waitFor(() => expect(node.refusal).toContain('serves no clients'), pollOptions)
 
 /** Sets up a cluster whose first node, which has no `--join`, has stopped and lost its data directory. */
 async function withoutFirst() {
@@ -69,7 +69,7 @@ test('a stranger that is a cluster of its own stops too, and nobody joins it', a
   await untilStopped(stranger)
   expect(await run(stranger, 'SET lock B NX')).toMatch(/^-MISCONF /)
   void start(3, { join: [peer(0)] })
-  await untilProbe(3, 'is not the member that was there')
+  await untilProbe(3, 'is not the member that had this address')
 })
 
 test('a stranger whose peer port was taken at its start stops when the port is free', async () => {

@@ -39,16 +39,18 @@ export class StrangerFile implements StrangerMark {
     } catch (error) {
       this.#log.error(
         { event: 'stranger-not-noted', err: error },
-        'after a restart this node serves until it is called again',
+        'cannot save the marker that stops this node from serving clients: ' +
+          'after a restart it serves them until the other cluster contacts it again',
       )
     }
   }
 
   #stop(caller?: string): void {
     this.reason =
-      'this node is not the member that a cluster has at its address: it serves no client. To make it a member, start it ' +
-      'with an empty data directory and --join. To let it serve alone, give it another peer address or stop that cluster, ' +
-      `delete the file ${fileName} in its data directory, and restart it`
+      "another cluster expects one of its members at this node's address, so this node serves no clients. To " +
+      'make it a member, start it with an empty data directory and --join. To run it standalone, give it ' +
+      `another peer address or stop that cluster, delete the file ${fileName} in its data directory, and ` +
+      'restart it'
     this.#log.error({ event: 'stranger', caller, file: this.#path }, this.reason)
     this.onChange()
   }

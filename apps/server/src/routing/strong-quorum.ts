@@ -19,8 +19,8 @@ export function checkStrongQuorum(
   const remedy = count > replicas ? 'add replicas' : 'use a multi-master bucket'
   throw new RequestError(
     'CASKADE_WRONG_BUCKET_KIND',
-    `a strong key with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'} meets at most ${name}=${largest}, ` +
-      `not ${name}=${count}: lower or omit ${name}, or ${remedy}`,
+    `a strong key with ${replicas} ${replicas === 1 ? 'replica' : 'replicas'} supports at most ` +
+      `${name}=${largest}, got ${name}=${count}: lower or omit ${name}, or ${remedy}`,
   )
 }
 

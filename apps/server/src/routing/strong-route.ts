@@ -268,8 +268,8 @@ export class StrongRoute implements Route {
     if (destination === severalPartitions && operations.length > transactionKeysMax)
       throw new RequestError(
         'CASKADE_TOO_LARGE',
-        `a batch whose keys are in several partitions of the cluster has at most ${transactionKeysMax} operations: split it, ` +
-          'or give the keys a common {tag}',
+        `a batch whose keys span several partitions must have at most ${transactionKeysMax} operations: ` +
+          'split it, or give the keys a common {tag}',
       )
     const command = encodeOperations(operations, token !== undefined)
     const { reply, version } = await responseTo((asker) => this.submit(request, destination, command, asker, 0))

@@ -103,9 +103,9 @@ export class UserCatalog {
     const refusal = (message: string) => new RequestError('CASKADE_BAD_REQUEST', message)
     if (users.length > before.length && this.#admitsClientsAsNodes) throw refusal(sharedSecretProblem)
     if (users.filter(({ name }) => name !== 'default').length > usersMax)
-      throw refusal(`there are at most ${usersMax} users besides default: delete one first`)
+      throw refusal(`there can be at most ${usersMax} users besides default: delete one first`)
     if (Buffer.byteLength(JSON.stringify(users)) > usersBytesMax)
-      throw refusal(`the rules of all users take at most ${usersBytesMax} bytes: use fewer or shorter patterns`)
+      throw refusal(`the rules of all users must fit in ${usersBytesMax} bytes: use fewer or shorter patterns`)
     return users
   }
 }

@@ -1,5 +1,6 @@
 import { replicationFactorRefusal } from '@caskade/cluster/internal'
 import { slotCount } from '@caskade/engine'
+import { checkInteger, describeValue, typeError, unknownOption } from '@caskade/engine/internal'
 import type { NodeConfig } from '../config/node-config.js'
 
 /** The node options that the test cluster sets itself, and that users therefore cannot override. */
@@ -62,25 +63,22 @@ const nodesMax = 32
 /** Validates the options and fills in the defaults. Throws a `TypeError` or `RangeError` for invalid options. */
 export function resolveOptions(options: TestClusterOptions) {
   if (typeof options !== 'object' || options === null)
-    throw new TypeError(`the options of createTestCluster are an object such as { nodes: 3 }, not ${options}`)
+    throw typeError('the options of createTestCluster', 'an object such as { nodes: 3 }', options)
   const { nodes = 1, partitions = 16, replicas, defaultBucket, config = {}, ...others } = options
   const [other] = Object.keys(others)
   if (other !== undefined)
-    throw new TypeError(
-      `createTestCluster has no option "${other}"; it has nodes, partitions, replicas, defaultBucket and config`,
-    )
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > nodesMax)
-    throw new RangeError(`nodes is a whole number from 1 to ${nodesMax}, not ${nodes}`)
+    throw unknownOption('createTestCluster', other, ['nodes', 'partitions', 'replicas', 'defaultBucket', 'config'])
+  checkInteger('nodes', nodes, 1, nodesMax)
   if (!Number.isInteger(partitions) || partitions < 1 || slotCount % partitions !== 0)
-    throw new RangeError(`partitions is a power of two from 1 to ${slotCount}, not ${partitions}`)
+    throw new RangeError(`partitions must be a power of two from 1 to ${slotCount}, got ${describeValue(partitions)}`)
   const refusal = replicas === undefined ? undefined : replicationFactorRefusal(replicas)
   if (refusal !== undefined) throw new RangeError(refusal)
   if (![undefined, 'strong', 'multi-master'].includes(defaultBucket))
-    throw new RangeError(`defaultBucket is "strong" or "multi-master", not ${JSON.stringify(defaultBucket)}`)
+    throw new RangeError(`defaultBucket must be "strong" or "multi-master", got ${describeValue(defaultBucket)}`)
   const configOf = (node: number): TestNodeConfig => {
     const nodeConfig = typeof config === 'function' ? config(node) : config
     const reserved = reservedSettings.find((name) => name in nodeConfig)
-    if (reserved !== undefined) throw new TypeError(`config cannot have ${reserved}: a test cluster sets that itself`)
+    if (reserved !== undefined) throw new TypeError(`config must not have ${reserved}: a test cluster sets that itself`)
     if (nodeConfig.store === 'bitcask' && nodes > 1)
       throw new RangeError('several nodes need the store lsm, not bitcask')
     return nodeConfig

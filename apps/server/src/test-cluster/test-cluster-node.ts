@@ -75,7 +75,7 @@ export class NodeRunner implements TestClusterNode {
   }
 
   get server(): Node {
-    if (this.#server === undefined) throw new Error(`node ${this.number} does not run: restart it first`)
+    if (this.#server === undefined) throw new Error(`node ${this.number} is not running: restart it first`)
     return this.#server
   }
 

@@ -23,7 +23,7 @@ test.each([1, 2, 3, 5])('%i nodes are ready at once, and all have the same recor
   const cluster = await clusterOf({ nodes })
   // The event loop delay depends on the machine. No other reason may remain.
   expect(await (await fetch(`${cluster.url}/readyz`)).text()).toMatch(
-    /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop is [^"]+"\])\}$/,
+    /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop delay is [^"]+"\])\}$/,
   )
   await expect.poll(async () => (await fetch(`${cluster.url}/readyz`)).status).toBe(200)
   await run(cluster.node(nodes), ...keys.map((key) => `SET ${key} 1`))

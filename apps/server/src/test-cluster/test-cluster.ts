@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { foundTogether } from '@caskade/cluster'
 import { versionMax, wallMsOf } from '@caskade/engine'
-import { leakCheck } from '@caskade/engine/internal'
+import { checkInteger, leakCheck } from '@caskade/engine/internal'
 import { notReadyReason } from '../admin/cluster-readiness.js'
 import type { NodeConfig } from '../config/node-config.js'
 import { heldByNode } from '../held-counts.js'
@@ -130,7 +130,7 @@ export class TestCluster implements AsyncDisposable {
   leaderOf(key: string | Uint8Array): TestClusterNode {
     const all = this.#nodes.flatMap((node) => (node.isRunning ? (node.server.partitions ?? []) : []))
     const [newest] = all.sort((a, b) => (b.node.topology?.epoch ?? 0) - (a.node.topology?.epoch ?? 0))
-    if (newest === undefined && this.#nodes.length > 1) throw new Error('there is no leader: no node runs')
+    if (newest === undefined && this.#nodes.length > 1) throw new Error('there is no leader: no node is running')
     const bytes = Buffer.from(key)
     return this.node(newest?.node.topology?.rows[newest.of(bytes, 0, bytes.length)]?.at(-1)?.leader ?? 1)
   }
@@ -222,7 +222,7 @@ export class TestCluster implements AsyncDisposable {
    * @throws `RangeError` if `ms` is not a non-negative integer, or the clocks would pass the year 2088.
    */
   advance(ms: number): void {
-    if (!Number.isInteger(ms) || ms < 0) throw new RangeError(`advance takes whole milliseconds from 0, not ${ms}`)
+    checkInteger('the argument of advance', ms, 0, undefined, 'milliseconds')
     if (this.now() + ms >= Date.UTC(lastYear + 1))
       throw new RangeError(`the clock cannot go beyond the year ${lastYear}`)
     this.#aheadMs += ms
@@ -245,7 +245,7 @@ export class TestCluster implements AsyncDisposable {
       const group = this.#largestGroup()
       const reason =
         group.length === 0
-          ? 'no node runs'
+          ? 'no node is running'
           : notReadyReason(group.flatMap(({ server }) => server.partitions?.node ?? []))
       if (reason === undefined) return
       const waitedMs = performance.now() - startMs

@@ -80,9 +80,9 @@ test('a command keeps its certificate while the new files are of no use', async 
 })
 
 test.each<[unknown, string]>([
-  ['secret', 'credentials is a function'],
+  ['secret', 'credentials must be a function'],
   [() => readFileSync('no such file'), 'ENOENT'],
-  [async () => ({}), 'not a promise'],
+  [async () => ({}), 'but it returned a promise'],
   [() => ({ tls: {} }), 'caskades://'],
 ])('wrong credentials of a client are an error of the call: %#', async (credentials, message) => {
   const { node } = await testNode()

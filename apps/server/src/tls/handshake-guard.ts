@@ -5,22 +5,19 @@ import type { Server, TLSSocket } from 'node:tls'
 const reasons: readonly (readonly [RegExp, string])[] = [
   [/ALERT_CERTIFICATE_EXPIRED/, 'the client says that the certificate of this node has expired'],
   [/ALERT_.*(UNKNOWN_CA|CERTIFICATE)/, 'the client does not trust the certificate of this node'],
-  [/DID_NOT_RETURN_A_CERTIFICATE/, 'the client has shown no certificate, and --tls-clients is required'],
+  [/DID_NOT_RETURN_A_CERTIFICATE/, 'the client presented no certificate, but --tls-clients is required'],
   [/^CERT_HAS_EXPIRED/, 'the certificate of the client has expired'],
   [/^CERT_NOT_YET_VALID/, 'the certificate of the client is not valid yet'],
-  [/^INVALID_PURPOSE/, 'the certificate of the client is not one for clients'],
+  [/^INVALID_PURPOSE/, 'the certificate of the client is not valid for client authentication'],
   // A Node.js server cannot trust an intermediate CA without its root.
   [/^UNABLE_TO_GET_ISSUER_CERT$/, 'the authority of the client is an intermediate one: add its root to --tls-ca-file'],
   [/^(?!ERR_).*(CERT|SIGNATURE|_CA)/, 'the certificate of the client is not from an authority of --tls-ca-file'],
-  [
-    /WRONG_VERSION_NUMBER|HTTPS?_(PROXY_)?REQUEST|PACKET_LENGTH_TOO_LONG/,
-    'the client has sent plain text to a TLS port',
-  ],
+  [/WRONG_VERSION_NUMBER|HTTPS?_(PROXY_)?REQUEST|PACKET_LENGTH_TOO_LONG/, 'the client sent plain text to a TLS port'],
   [/UNSUPPORTED_PROTOCOL/, 'the client does not speak TLS 1.2 or 1.3'],
-  [/HANDSHAKE_TIMEOUT/, 'the client has not finished its TLS handshake in time'],
+  [/HANDSHAKE_TIMEOUT/, 'the client did not finish its TLS handshake in time'],
 ]
 
-const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code))?.[1] ?? 'a TLS handshake has failed'
+const reasonOf = (code: string) => reasons.find(([pattern]) => pattern.test(code))?.[1] ?? 'a TLS handshake failed'
 
 /** Returns the underlying TCP socket, which the server's 'connection' event delivered. */
 export const tcpOf = (socket: Socket): Socket => (socket as { _parent?: Socket })._parent ?? socket

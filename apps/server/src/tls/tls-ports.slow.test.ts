@@ -69,7 +69,7 @@ describe.each(['resp', 'clusterClient', 'http'] as const)('the TLS port %s', (na
         [foreign, 'the certificate of the client is not from an authority of --tls-ca-file'],
       ]
       if (clients === 'required')
-        refusals.push([{}, 'the client has shown no certificate, and --tls-clients is required'])
+        refusals.push([{}, 'the client presented no certificate, but --tls-clients is required'])
       else expect(await ask({})).toContain('OK')
       for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
         expect(await ask({ ...(await issue()), maxVersion })).toContain('OK')
@@ -91,7 +91,7 @@ describe.each(['resp', 'clusterClient', 'http'] as const)('the TLS port %s', (na
     for (let i = 0; i < 15; i++) expect(await rawExchange(ports[name], request)).not.toMatch(/PONG|HTTP/)
     await expect
       .poll(() => logged('tls-refused').map(({ msg }) => msg), pollOptions)
-      .toEqual(Array(10).fill('the client has sent plain text to a TLS port'))
+      .toEqual(Array(10).fill('the client sent plain text to a TLS port'))
   })
 })
 
@@ -140,13 +140,13 @@ test('new files count for new connections, and wrong ones change nothing', async
     [async () => install({ ...renewed, key: own.key }), 'is not the key of the certificate'],
     [async () => install(await issue(['127.0.0.1'], -10, -1)), 'has expired'],
     [async () => install(await issue(['127.0.0.1'], 1, 10)), 'is not valid yet'],
-    [async () => install({ ...renewed, cert: renewed.cert + (await issue([], 1, 10)).cert }), 'an authority in'],
+    [async () => install({ ...renewed, cert: renewed.cert + (await issue([], 1, 10)).cert }), 'a CA certificate in'],
     [
       async () => {
         install(renewed)
         writeFileSync(files.caFile, (await issue([], 1, 10)).cert)
       },
-      'the authority in',
+      'the CA certificate in',
     ],
     [async () => install({ ...renewed, cert: '' }), 'has no certificate'],
     [async () => rmSync(files.certFile), 'cannot read --tls-cert-file'],
@@ -256,10 +256,10 @@ test('a client that is set up wrongly is told so', async () => {
   const errorOf = async (url: string, ...flags: string[]) => (await caskade(['status', '--url', url, ...flags])).err
   const trust = ['--tls-ca-file', files.caFile]
   expect(await errorOf(`https://127.0.0.1:${ports.http}`, ...trust)).toMatch(
-    /wants a certificate|refuse the certificate/,
+    /requires a client certificate|refuse the certificate/,
   )
   expect(await errorOf(`https://127.0.0.1:${node.http.port}`, ...trust)).toContain('this port does not speak TLS')
-  expect(await errorOf(`http://127.0.0.1:${ports.http}`)).toContain('want TLS at this port')
+  expect(await errorOf(`http://127.0.0.1:${ports.http}`)).toContain('require TLS on this port')
   expect(await errorOf(`http://127.0.0.1:${node.http.port}`, ...trust)).toContain('would not use --tls-ca-file')
   await expect(connectClient('caskade://127.0.0.1:1', { tls: { ca } })).rejects.toThrow('needs a URL that begins with')
   for (const wrong of ['', files.caFile, []])
@@ -326,7 +326,7 @@ test.each<[Partial<NodeConfig>, string[]]>([
   [{ respHost: '0.0.0.0', tls: { ...someFiles, closesPlainPorts: true } }, []],
   [{ peerHost: '0.0.0.0' }, ['any client can connect as a node']],
   [{ peerHost: '0.0.0.0', clusterSecret: { secrets: ['a'] } }, []],
-  [{ peerHost: '0.0.0.0', clusterSecret: { secrets: ['a'], tls: 'off' } }, ['Nodes talk without TLS.']],
+  [{ peerHost: '0.0.0.0', clusterSecret: { secrets: ['a'], tls: 'off' } }, ['Nodes communicate without TLS.']],
   [{ clusterSecret: { secrets: ['a'], tls: 'optional' } }, ['--peer-tls optional']],
   [{ clusterSecret: { secrets: ['a', 'b'] } }, ['old cluster secret']],
 ])('%j has the warnings %j', (config, texts) => {
@@ -339,7 +339,7 @@ test('the log and the doctor tell of a certificate that expires, has expired, or
   const { files, directory, issue, install } = await testCertificates()
   for (const [hosts, toDay, level, text] of [
     [['127.0.0.1'], 20, 'warning', 'The certificate expires on'],
-    [['127.0.0.1'], -1, 'problem', 'The certificate has expired on'],
+    [['127.0.0.1'], -1, 'problem', 'The certificate expired on'],
     [['db.example'], 365, 'warning', 'The certificate does not name 127.0.0.1'],
   ] as const) {
     install(await issue([...hosts], -300, toDay))
@@ -357,7 +357,7 @@ test('cert init keeps an authority that is there, and cert issue checks its word
   const directory = await temporaryDirectory()
   const cert = (...args: string[]) => caskade(['cert', ...args, '--cert-dir', directory])
   const read = (name: string) => readFileSync(join(directory, name), 'utf8')
-  expect((await cert('issue', 'node')).err).toContain('has no authority')
+  expect((await cert('issue', 'node')).err).toContain('has no certificate authority')
   expect((await cert('init', '--valid-days', '100')).code).toBe(0)
   const key = read('ca.key')
   expect([(await cert('init')).code, read('ca.key')]).toEqual([1, key])

@@ -25,7 +25,7 @@ const renew = 'Replace its files, and send SIGHUP to the node.'
 export function expiryWarning({ validFrom, validTo }: X509Certificate, nowMs: number): TransitWarning | undefined {
   const [from, to] = [Date.parse(validFrom), Date.parse(validTo)]
   const day = new Date(to).toISOString().slice(0, 10)
-  if (nowMs > to) return { level: 'problem', text: `The certificate has expired on ${day}.`, advice: renew }
+  if (nowMs > to) return { level: 'problem', text: `The certificate expired on ${day}.`, advice: renew }
   if (nowMs < from)
     return { level: 'problem', text: 'The certificate is not valid yet.', advice: 'Check the clocks of the machines.' }
   if (to - nowMs > Math.min(soonMsMax, (to - from) / 4)) return undefined
@@ -73,11 +73,11 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   if (isLoopback(peerHost)) return undefined
   if (clusterSecret === undefined)
     return warning(
-      'Nodes talk without TLS, and any client can connect as a node.',
+      'Nodes communicate without TLS, and any client can connect as a node.',
       'Set --cluster-secret-file: docs/operations/tls.md has the steps for a running cluster.',
     )
   if (clusterSecret.tls !== 'off') return undefined
-  return warning('Nodes talk without TLS.', 'Keep their ports in a private network, or do without --peer-tls off.')
+  return warning('Nodes communicate without TLS.', 'Keep their ports in a private network, or remove --peer-tls off.')
 }
 
 /**

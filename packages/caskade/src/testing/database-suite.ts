@@ -209,7 +209,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       })
 
       test.each([0, -1, Number.NaN, Number.POSITIVE_INFINITY, '60'])('a `ttl` of %s is refused', async (ttl) => {
-        await expect(db.put('key', 1, { ttl: ttl as number })).rejects.toThrow('ttl is a number of milliseconds')
+        await expect(db.put('key', 1, { ttl: ttl as number })).rejects.toThrow('ttl must be a number of milliseconds')
         expect(await db.has('key')).toBe(false)
       })
     })
@@ -394,8 +394,8 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
 
       test('cannot be used after their end', async () => {
         const tx = await db.transaction((tx) => tx)
-        expect(() => tx.put('key', 1)).toThrow('the transaction has ended')
-        await expect(tx.get('key')).rejects.toThrow('the transaction has ended')
+        expect(() => tx.put('key', 1)).toThrow('the transaction has already ended')
+        await expect(tx.get('key')).rejects.toThrow('the transaction has already ended')
       })
     })
 
@@ -518,7 +518,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       await expect(db.batch([{ ...put('a', 1), ...wrong }])).rejects.toThrow('no option expires')
       expect(() => db.keys(wrong)).toThrow('no option expires')
       await expect(db.clear(wrong)).rejects.toThrow('no option expires')
-      await expect(db.get('a', { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding is 'bytes'")
+      await expect(db.get('a', { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding must be 'bytes'")
     })
 
     describe('an argument of a wrong type is a TypeError, and changes nothing', () => {

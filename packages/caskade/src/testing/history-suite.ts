@@ -195,7 +195,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
       for (const cursor of ['', 'yesterday', '12-34-56', '-1'])
         await expect(first(cursor)).rejects.toMatchObject({
           code: 'CASKADE_BAD_CURSOR',
-          message: expect.stringMatching(/is no cursor: pass/),
+          message: expect.stringMatching(/is not a cursor: pass/),
         })
       const foreign = since.slice(0, -3) + (since.endsWith('500') ? '501' : '500')
       for (const cursor of [foreign, since.replace(/^\d+/, String(Date.now() + 1e9))])

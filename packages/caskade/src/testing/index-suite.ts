@@ -141,12 +141,12 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
     })
 
     test.each([
-      [{ items: [{ sku: 'tea' }] }, 'items.sku leads through an array'],
+      [{ items: [{ sku: 'tea' }] }, 'items.sku passes through an array'],
       [{ items: { SKU: 'tea' } }, 'items.sku is missing'],
       [{ items: { sku: {} } }, 'items.sku is an object'],
       [{ items: { sku: [{}] } }, 'items.sku is an array without'],
       ['{"items":{"sku":"tea"}}', 'stored as a string'],
-      [[1], 'no JSON object'],
+      [[1], 'not a JSON object'],
     ])('says why it has no entry for %j, until it has one', async (value, reason) => {
       await db.put('a', value)
       await db.createIndex('i', { paths: ['items.sku'] })
@@ -205,18 +205,18 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
 
     test('says what is wrong with a definition or a query', async () => {
       const refused: [options: unknown, message: RegExp][] = [
-        [{ paths: ['tags[0]'] }, /is no path/],
-        [{ paths: ['$.a'] }, /is no path/],
-        [{ paths: ['a..b'] }, /is no path/],
-        [{ paths: ['a', 'a.b'] }, /different values/],
+        [{ paths: ['tags[0]'] }, /is not a valid path/],
+        [{ paths: ['$.a'] }, /is not a valid path/],
+        [{ paths: ['a..b'] }, /is not a valid path/],
+        [{ paths: ['a', 'a.b'] }, /must not overlap/],
         [{ paths: [] }, /1 to 4 paths/],
-        [{ paths: 'a' }, /are an array/],
+        [{ paths: 'a' }, /must be an array/],
         [{ paths: ['a'], unique: true }, /no option unique/],
-        [undefined, /are an object/],
+        [undefined, /must be an object/],
       ]
       for (const [options, message] of refused)
         await expect(db.createIndex('i', options as never)).rejects.toThrow(message)
-      await expect(db.createIndex('a b', { paths: ['a'] })).rejects.toThrow(/name of an index/)
+      await expect(db.createIndex('a b', { paths: ['a'] })).rejects.toThrow(/index name/)
       expect(await db.indexes()).toEqual([])
       await db.createIndex('i', { paths: ['a'] })
       await expect(keys({ eq: [1], gt: 1 })).rejects.toThrow(/conditions for 2 paths/)

@@ -26,7 +26,7 @@ function parse(history: string): ConditionalOperation[] {
 }
 
 const problemOf = ([message]: string[]): string => message?.split('\n')[0]?.slice('k: '.length) ?? ''
-const fork = 'two acknowledged writes follow from a'
+const fork = 'two acknowledged conditional writes both replaced a'
 const missing = 'an acknowledged write is missing'
 const shared = 'more acknowledged writes found the key absent than removals allow'
 const stale = (value: string): string => `${value} was seen after a later write was acknowledged`
@@ -84,7 +84,7 @@ test('a counterexample has only the operations of its key that matter', () => {
 test.each([
   ['1-4 ok >2, 2-3 ok >1, 5-6 no >2', ''],
   ['1-2 ? , 3-4 no >1, 5-6 ok >1, 7-8 ? , 9-10 ok >3', ''],
-  ['1-4 ok >1, 2-3 ok >1', 'two acknowledged increments have one result'],
+  ['1-4 ok >1, 2-3 ok >1', 'two acknowledged increments returned the same result'],
   ['1-2 ? , 3-4 ok >2, 5-6 ok >1', 'an acknowledged increment is missing'],
   ['1-2 ok >1, 3-4 ok >2, 5-6 no >1', 'an acknowledged increment is missing'],
   ['1-2 refused , 3-4 ok >2, 5-6 ? ', 'only 1 increments can have taken effect'],

@@ -104,7 +104,7 @@ class KeyHistory {
       for (const earlier of path) {
         const rival = this.#replacers.get(earlier)
         if (rival !== undefined)
-          return report(`two acknowledged writes follow from ${earlier.writes}`, [...path, rival, write])
+          return report(`two acknowledged conditional writes both replaced ${earlier.writes}`, [...path, rival, write])
         this.#replacers.set(earlier, write)
         if (!this.#hasSiblings && !isAcknowledged(earlier))
           for (const each of this.#writesSeenBy(earlier)) path.add(each)
@@ -219,7 +219,8 @@ function findWrongCount(operations: readonly CounterOperation[]): string | undef
     const count = each.count!
     const step = Number(isAcknowledged(each))
     const twin = acknowledged.find((other) => other !== each && other.count === count)
-    if (step === 1 && twin !== undefined) return report('two acknowledged increments have one result', [twin, each])
+    if (step === 1 && twin !== undefined)
+      return report('two acknowledged increments returned the same result', [twin, each])
     const missed = acknowledged.find((other) => other.answeredAt < each.invokedAt && other.count! + step > count)
     if (missed !== undefined) return report('an acknowledged increment is missing', [missed, each])
     const possible = increments.filter(({ invokedAt }) => invokedAt <= each.answeredAt).length

@@ -43,7 +43,7 @@ export function findAnomaly(
     for (const { key, value } of transaction.appends) writers.set(`${key} ${value}`, node)
 
   for (const [key, list] of lists) {
-    if (new Set(list).size < list.length) return `a value is twice in ${key}: ${list}`
+    if (new Set(list).size < list.length) return `a value appears twice in ${key}: ${list}`
     let before: GraphNode | undefined
     for (const value of list) {
       const writer = writers.get(`${key} ${value}`)
@@ -61,7 +61,7 @@ export function findAnomaly(
     for (const { key, values } of reads) {
       const list = lists.get(key) ?? []
       if (values.some((value, i) => list[i] !== value))
-        return `${describe(transaction)} has read what is not the beginning of ${list}`
+        return `${describe(transaction)} read a list that is not a prefix of ${list}`
       const last = writers.get(`${key} ${values.at(-1)}`)
       const next = writers.get(`${key} ${list[values.length]}`)
       last?.next.add(node)

@@ -16,14 +16,14 @@ export interface BucketOptions {
 export function createBucket(topology: Topology, name: string, options: BucketOptions): Topology {
   const { buckets } = topology
   if (buckets.some((each) => each.name === name))
-    throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `bucket ${JSON.stringify(name)} exists already: alter it instead`)
+    throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `bucket ${JSON.stringify(name)} already exists: alter it instead`)
   if (buckets.length >= topologyLimits.buckets)
-    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster has at most ${topologyLimits.buckets} buckets`)
+    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster can have at most ${topologyLimits.buckets} buckets`)
   const bytes = new TextEncoder().encode(name).length
   if (bytes < 1 || bytes > topologyLimits.name)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `a bucket's name must have 1 to ${topologyLimits.name} bytes, not ${bytes}`,
+      `a bucket's name must have 1 to ${topologyLimits.name} bytes, got ${bytes}`,
     )
   checkOptions(topology, options)
   const number = buckets.reduce((highest, each) => Math.max(highest, each.number), 0) + 1
@@ -173,7 +173,7 @@ export function checkOptions(topology: Topology, { n, r, w, resolution }: Bucket
     )
   if (resolution.rule === 'lww') return
   if (!(Number.isInteger(resolution.siblingsMax) && resolution.siblingsMax >= 1 && resolution.siblingsMax <= 255))
-    throw new ChangeRefusal('CASKADE_BAD_REQUEST', `siblingsMax must be from 1 to 255, not ${resolution.siblingsMax}`)
+    throw new ChangeRefusal('CASKADE_BAD_REQUEST', `siblingsMax must be from 1 to 255, got ${resolution.siblingsMax}`)
   if (resolution.rule === 'merge' && !/^[\x21-\x7e]{1,255}$/.test(resolution.name))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',

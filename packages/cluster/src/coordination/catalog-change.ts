@@ -22,12 +22,16 @@ export function setCatalog(topology: Topology, { revision, value }: SetCatalog):
         '"caskade upgrade status" names the nodes that are not ready',
     )
   if (revision !== (topology.catalog?.revision ?? 0))
-    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', 'another change of the catalog came first')
+    throw new ChangeRefusal(
+      'CASKADE_MOVE_CONFLICT',
+      'a concurrent change of the database settings came first: try again',
+    )
   const bytes = Buffer.byteLength(JSON.stringify(value))
   if (bytes > topologyLimits.catalogBytes)
     throw new ChangeRefusal(
       'CASKADE_TOO_MANY',
-      `the catalog has at most ${topologyLimits.catalogBytes} bytes, not ${bytes}`,
+      `the database settings (indexes, history and users) must fit in ${topologyLimits.catalogBytes} bytes, ` +
+        `got ${bytes}`,
     )
   return { ...topology, catalog: { revision: revision + 1, value } }
 }

@@ -69,7 +69,7 @@ export class ChangeRun implements RegisterReply {
         ? {
             status: 'error',
             code: 'CASKADE_UNCERTAIN',
-            message: `${reason}, and the change may be made nevertheless: retry with the same change id`,
+            message: `${reason}, and the change may still be applied: retry with the same change id`,
           }
         : { status: 'error', code: 'CASKADE_UNAVAILABLE', message: `${reason}: nothing was changed` },
       now,

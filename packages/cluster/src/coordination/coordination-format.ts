@@ -242,11 +242,14 @@ const readBallot = (reader: ByteReader): Ballot => ({
 function readText(reader: ByteReader, bytesMax: number): string {
   const bytes = reader.shortBytes()
   if (bytes.length > bytesMax)
-    throw new MalformedFrameError(reader.position, `a text of ${bytes.length} bytes, at most ${bytesMax}`)
+    throw new MalformedFrameError(
+      reader.position,
+      `a text has ${bytes.length} bytes, but at most ${bytesMax} are allowed`,
+    )
   return Buffer.from(bytes).toString('utf8')
 }
 
 function afterMagic(magic: number, reader: ByteReader): ByteReader {
-  if (reader.u32() !== magic) throw new MalformedFrameError(0, 'not the state of a voter in this format version')
+  if (reader.u32() !== magic) throw new MalformedFrameError(0, 'the voter state has an unknown format version')
   return reader
 }

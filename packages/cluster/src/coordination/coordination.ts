@@ -184,7 +184,11 @@ export class Coordination implements ColdReceiver {
   ): void {
     if (this.#pendingChanges >= changesMax) {
       done(
-        { status: 'error', code: 'CASKADE_OVERLOADED', message: `${changesMax} changes are waiting: retry later` },
+        {
+          status: 'error',
+          code: 'CASKADE_OVERLOADED',
+          message: `${changesMax} topology changes are already waiting: retry later`,
+        },
         now,
       )
       return

@@ -36,7 +36,7 @@ export interface EtcdKey {
  */
 export function registerMismatchMessage(cluster: string | undefined, own: string | undefined): string {
   if (cluster === undefined)
-    return 'the nodes of this cluster keep its topology themselves: start this one without --etcd'
+    return 'the nodes of this cluster store its topology themselves: start this one without --etcd'
   const but = own === undefined ? '' : `, not in etcd ${own}`
   return `this cluster keeps its topology in etcd ${cluster}${but}: start this node with the --etcd and --etcd-prefix of the others`
 }

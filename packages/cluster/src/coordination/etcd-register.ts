@@ -65,7 +65,7 @@ export class EtcdRegister implements Register {
   }
 
   get failureReason(): string {
-    return this.#problem ?? 'etcd has not answered in time'
+    return this.#problem ?? 'etcd did not answer in time'
   }
 
   get wakeAtMs(): number {
@@ -176,7 +176,7 @@ export class EtcdRegister implements Register {
     if (stored === undefined) this.#onKeyLost(content.name)
     else if (stored.epoch > known.epoch || sameTopology(stored, known)) this.#onTopologyFound(stored, requested, now)
     else {
-      this.#report(`etcd has gone back to an older topology (epoch ${stored.epoch}, after ${known.epoch})`)
+      this.#report(`etcd was rolled back to an older topology (epoch ${stored.epoch}, after ${known.epoch})`)
       // Delete the stale topology from etcd, so that a node that is equally outdated cannot base a change on it.
       this.#write(undefined)
     }
@@ -203,7 +203,7 @@ export class EtcdRegister implements Register {
     if (name !== etcd) this.#report(`this node uses etcd ${name}, but the topology is in etcd ${etcd}`)
     else if (unconfirmed.length > 0)
       this.#report(
-        `etcd has lost the topology, and gets it back when all nodes answer (missing: ${unconfirmed.join(', ')})`,
+        `etcd has lost the topology, which is restored when all nodes answer (missing: ${unconfirmed.join(', ')})`,
       )
     this.#lossPoll = new KeyLossPoll(this.#known, name, Math.floor(random() * 2 ** 32), self, send)
   }

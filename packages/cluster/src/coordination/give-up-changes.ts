@@ -77,7 +77,7 @@ const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
 
 export function giveUpRefusal({ members }: Topology, lost: readonly MemberNumber[]): string | undefined {
   const hasEligibleMember = members.some((each) => !lost.includes(each.number) && !isDeparting(each))
-  return hasEligibleMember ? undefined : 'no node would be left that may own partitions'
+  return hasEligibleMember ? undefined : 'no node would be left to store the partitions'
 }
 
 /**

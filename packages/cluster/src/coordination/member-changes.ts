@@ -47,7 +47,7 @@ export function join(
     )
   const present = topology.members.filter(({ state }) => state !== 'removed')
   if (present.length >= topologyLimits.members)
-    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster has at most ${topologyLimits.members} members`)
+    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster can have at most ${topologyLimits.members} members`)
   const member: Member = {
     ...node,
     number: topology.nextMember,

@@ -51,7 +51,7 @@ export function applyMoveStep(
   if (step === 'start' && moves.size > topology.settings.movesMax)
     throw new ChangeRefusal(
       'CASKADE_TOO_MANY',
-      `${moves.size} moves at the same time, at most ${topology.settings.movesMax} are allowed`,
+      `at most ${topology.settings.movesMax} moves may run at the same time, got ${moves.size}`,
     )
   const ascending = [...moves.values()].sort((a, b) => a.partition - b.partition)
   return endAlterations({ ...topology, claim, changedAt, moves: ascending })
@@ -73,9 +73,9 @@ function startMove({ claim, target, moves }: Topology, partition: number): Move 
   const to = target[partition]
   if (to === undefined) throw new ChangeRefusal('CASKADE_BAD_REQUEST', `there is no partition ${partition}`)
   if (moves.some((each) => each.partition === partition))
-    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} is moving already`)
+    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} is already moving`)
   if (sameMembers(to, claim[partition]!))
-    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} already has the owners it should have`)
+    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} already has the replicas it should have`)
   return { partition, to, phase: 'readOld' }
 }
 

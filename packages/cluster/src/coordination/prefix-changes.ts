@@ -73,12 +73,12 @@ export const wouldNest = (prefixes: readonly BucketPrefix[], prefix: string): bo
 function create(topology: Topology, prefix: string, ttlMs: number, options: BucketOptions | undefined): Topology {
   const { prefixes = [] } = topology
   if (prefixes.some((each) => each.prefix === prefix))
-    throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `there is a bucket ${JSON.stringify(prefix)} already`)
+    throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `the bucket ${JSON.stringify(prefix)} already exists`)
   if (wouldNest(prefixes, prefix) && protocolOf(topology) < gates.nestedBuckets.protocol)
     throw new ChangeRefusal('CASKADE_UPGRADE_NEEDED', 'nested buckets need all nodes to be upgraded')
   refuseBesideChange(prefixes, prefix)
   if (prefixes.length >= topologyLimits.prefixes)
-    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster has at most ${topologyLimits.prefixes} buckets`)
+    throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster can have at most ${topologyLimits.prefixes} buckets`)
   const [next, multiMaster] = options === undefined ? [topology, ''] : emptyBucket(topology, options)
   const state = changesStore(prefixes, { prefix, multiMaster }) ? 'creating' : 'active'
   return { ...next, prefixes: [...prefixes, { prefix, multiMaster, ttlMs, state, since: topology.epoch + 1 }] }

@@ -35,7 +35,7 @@ test('a node that has joined since the members were asked makes the change fail,
     expect(attempt(joined, raise([1, 2, 3]))).toEqual({
       status: 'refused',
       code: 'CASKADE_UPGRADE_NEEDED',
-      message: 'node 4 has not said that it speaks protocol 6',
+      message: 'node 4 has not confirmed that it supports protocol 6',
     })
   }
 })

@@ -21,14 +21,14 @@ export function raiseProtocol(topology: Topology, { protocol, ready }: RaiseProt
   if (!Number.isInteger(protocol) || protocol > highestProtocol)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `this program speaks up to protocol ${highestProtocol}, not ${protocol}`,
+      `this release supports protocols up to ${highestProtocol}, so it cannot switch to ${protocol}`,
     )
   if (protocol <= protocolOf(topology)) return topology
   for (const { number } of presentMembers(topology).values())
     if (!ready.includes(number))
       throw new ChangeRefusal(
         'CASKADE_UPGRADE_NEEDED',
-        `node ${number} has not said that it speaks protocol ${protocol}`,
+        `node ${number} has not confirmed that it supports protocol ${protocol}`,
       )
   return { ...topology, protocol }
 }

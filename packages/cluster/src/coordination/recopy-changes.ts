@@ -94,7 +94,7 @@ export function setMaintenance(topology: Topology, { members, untilMs }: Mainten
   return members.reduce((next, number) => {
     const member = memberOf(next, number)
     if (untilMs > 0 && !isPlaced(member))
-      throw new ChangeRefusal('CASKADE_BAD_REQUEST', `the partitions of member ${number} were given to others already`)
+      throw new ChangeRefusal('CASKADE_BAD_REQUEST', `the partitions of member ${number} were already re-replicated`)
     return withMember(next, { ...member, outages: { ...(member.outages ?? noOutages), maintenanceUntilMs: untilMs } })
   }, topology)
 }
@@ -103,7 +103,7 @@ function requireProtocol(topology: Topology): void {
   if (protocolOf(topology) < gates.recopy.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
-      'until "caskade upgrade finish" this cluster makes no new copies by itself',
+      'this cluster does not re-replicate automatically until "caskade upgrade finish" has run',
     )
 }
 

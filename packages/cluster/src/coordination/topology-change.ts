@@ -152,7 +152,7 @@ function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topolog
   if (voters.length < 1 || voters.length > topologyLimits.voters || voters.length !== wanted.length)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `there must be 1 to ${topologyLimits.voters} different voters, not [${wanted}]`,
+      `there must be 1 to ${topologyLimits.voters} different voters, got [${wanted}]`,
     )
   for (const voter of voters)
     if (!voterCandidates(topology).includes(memberOf(topology, voter)))
@@ -166,14 +166,14 @@ function setSettings(topology: Topology, change: Partial<Settings>, raisesBucket
   if (!(Number.isInteger(replicas) && replicas >= 1 && replicas <= topologyLimits.replicas))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `replicas must be from 1 to ${topologyLimits.replicas}, not ${replicas}`,
+      `replicas must be from 1 to ${topologyLimits.replicas}, got ${replicas}`,
     )
   const fitted = takeBackRaises(topology, replicas)
   checkBucketsFit(fitted, replicas)
   if (!(Number.isInteger(movesMax) && movesMax >= 1 && movesMax <= topologyLimits.moves))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `movesMax must be from 1 to ${topologyLimits.moves}, not ${movesMax}`,
+      `movesMax must be from 1 to ${topologyLimits.moves}, got ${movesMax}`,
     )
   const changed = { ...fitted, settings }
   const placed = replicas === topology.settings.replicas ? changed : retargetForFactor(changed)
@@ -201,7 +201,7 @@ function checkNode({ id, host, zone, address }: NewNode, life: string): void {
     if (!/^[0-9a-f]{16}$/.test(hex))
       throw new ChangeRefusal(
         'CASKADE_BAD_REQUEST',
-        `a node id and a life must have 16 hex digits, not ${JSON.stringify(hex)}`,
+        `a node id or process id must have 16 hex digits, got ${JSON.stringify(hex)}`,
       )
   checkLabel('host', host)
   checkLabel('zone', zone)
@@ -213,6 +213,6 @@ function checkLabel(what: string, text: string): void {
   if (bytes > topologyLimits.name)
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `${what} must have at most ${topologyLimits.name} bytes, not ${bytes}`,
+      `${what} must have at most ${topologyLimits.name} bytes, got ${bytes}`,
     )
 }

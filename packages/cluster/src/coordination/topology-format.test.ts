@@ -170,7 +170,7 @@ test('golden: from protocol 8 on, the circle may follow the members', () => {
   expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${expected}0000000008`)
   expect(decodeTopology(bytes)).toEqual(topology)
   for (const circle of [[1, 1], [9]])
-    expect(() => decodeTopology(encodeTopology({ ...topology, circle }))).toThrow('the circle')
+    expect(() => decodeTopology(encodeTopology({ ...topology, circle }))).toThrow('the hash ring')
 })
 
 test('golden: the first topology of ten nodes is the same on every node and in every release', () => {

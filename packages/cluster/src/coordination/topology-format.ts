@@ -173,7 +173,10 @@ function writeAllConfigs(
  */
 export function decodeTopology(bytes: Uint8Array): Topology {
   if (bytes.length > topologyBytesMax)
-    throw new MalformedFrameError(0, `a topology of ${bytes.length} bytes, at most ${topologyBytesMax} allowed`)
+    throw new MalformedFrameError(
+      0,
+      `the topology has ${bytes.length} bytes, but at most ${topologyBytesMax} are allowed`,
+    )
   if (decoded === undefined || Buffer.compare(decoded.bytes, bytes) !== 0)
     decoded = read(new Uint8Array(bytes), decoded)
   return decoded.topology
@@ -184,7 +187,8 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   reader.reset(bytes)
   const magic = reader.u32()
   const isVersion1 = magic === topologyMagic
-  if (!isVersion1 && magic !== topologyMagic2) throw new MalformedFrameError(0, 'no topology of this version')
+  if (!isVersion1 && magic !== topologyMagic2)
+    throw new MalformedFrameError(0, 'the topology has an unknown format version')
   if (reader.u32() !== crc32(bytes.subarray(8))) throw new MalformedFrameError(4, 'checksum does not match')
   const epoch = atLeast(reader, reader.u53(), 1, 'epoch')
   const nextMember = atMost(reader, reader.u32(), memberNumberMax + 1, 'next member')
@@ -261,7 +265,10 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
 function readHasConfigs(reader: ByteReader, partitions: number): boolean {
   const count = reader.u16()
   if (count !== 0 && count !== partitions)
-    throw new MalformedFrameError(reader.position, `rows of ${count} partitions, not of 0 or ${partitions}`)
+    throw new MalformedFrameError(
+      reader.position,
+      `the topology must have rows for 0 or ${partitions} partitions, got ${count}`,
+    )
   return count > 0
 }
 
@@ -272,7 +279,7 @@ function readCatalog(reader: ByteReader): TopologyCatalog {
     const value = JSON.parse(text)
     if (typeof value.id === 'string') return { revision, value }
   } catch {}
-  throw new MalformedFrameError(reader.position, 'a catalog that is no JSON object with an id')
+  throw new MalformedFrameError(reader.position, 'the catalog must be a JSON object with an id')
 }
 
 const readProtocol = (reader: ByteReader): number =>
@@ -288,7 +295,10 @@ function readPlacement(
 ): Placement {
   const partitions = reader.u16()
   if (partitions === 0 || slotCount % partitions !== 0)
-    throw new MalformedFrameError(reader.position, `${partitions} partitions, not a power of two up to ${slotCount}`)
+    throw new MalformedFrameError(
+      reader.position,
+      `the number of partitions must be a power of two up to ${slotCount}, got ${partitions}`,
+    )
   const readReplicas = (old?: readonly MemberNumber[]) => {
     const numbers = readNumbers(reader, topologyLimits.replicas, knownMembers)
     return old !== undefined && sameMembers(old, numbers) ? old : numbers
@@ -316,7 +326,7 @@ function readPlacement(
 function readCopysetRing(reader: ByteReader, knownMembers: Members): MemberNumber[] {
   const copysetRing = list(reader, reader.u16(), topologyLimits.members, () => reader.u32())
   if (new Set(copysetRing).size < copysetRing.length || !copysetRing.every((number) => knownMembers.has(number)))
-    throw new MalformedFrameError(reader.position, 'the circle has an unknown member, or one twice')
+    throw new MalformedFrameError(reader.position, 'the hash ring has an unknown or duplicate member')
   return copysetRing
 }
 
@@ -502,7 +512,7 @@ function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): voi
 function readNumbers(reader: ByteReader, max: number, knownMembers: Members | undefined): MemberNumber[] {
   const numbers = list(reader, reader.u8(), max, () => reader.u32())
   if (numbers.some((each, i) => numbers.indexOf(each) < i || knownMembers?.has(each) === false))
-    throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown member, or one twice`)
+    throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown or duplicate member`)
   return numbers
 }
 
@@ -515,16 +525,17 @@ function list<T>(reader: ByteReader, count: number, max: number, read: (reader: 
 
 function expectAscending(reader: ByteReader, numbers: readonly number[]): void {
   for (let i = 1; i < numbers.length; i++)
-    if (numbers[i]! <= numbers[i - 1]!) throw new MalformedFrameError(reader.position, `[${numbers}] does not ascend`)
+    if (numbers[i]! <= numbers[i - 1]!)
+      throw new MalformedFrameError(reader.position, `[${numbers}] must be in ascending order`)
 }
 
 function atMost(reader: ByteReader, value: number, max: number, what: string): number {
-  if (value > max) throw new MalformedFrameError(reader.position, `${what} ${value}, at most ${max}`)
+  if (value > max) throw new MalformedFrameError(reader.position, `${what} must be at most ${max}, got ${value}`)
   return value
 }
 
 function atLeast(reader: ByteReader, value: number, min: number, what: string): number {
-  if (value < min) throw new MalformedFrameError(reader.position, `${what} ${value}, at least ${min}`)
+  if (value < min) throw new MalformedFrameError(reader.position, `${what} must be at least ${min}, got ${value}`)
   return value
 }
 

@@ -46,7 +46,7 @@ export function encodeHealth(message: HealthMessage): Uint8Array {
 export function decodeHealth(body: Uint8Array): HealthMessage {
   const reader = new ByteReader()
   reader.reset(body)
-  if (reader.u8() !== version) throw new MalformedFrameError(0, 'a health message of an unknown version')
+  if (reader.u8() !== version) throw new MalformedFrameError(0, 'the health message has an unknown version')
   const bits = reader.u8()
   const message = {
     reasons: unfitReasons.filter((_, bit) => (bits >> bit) & 1),

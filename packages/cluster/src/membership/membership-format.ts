@@ -65,7 +65,11 @@ export function decodeMembership(body: Uint8Array): MembershipMessage {
   const sequence = reader.u32()
   const target = readId(reader)
   const count = reader.u16()
-  if (count > nodesMax) throw new MalformedFrameError(reader.position, `${count} rumours, at most ${nodesMax}`)
+  if (count > nodesMax)
+    throw new MalformedFrameError(
+      reader.position,
+      `a gossip message must have at most ${nodesMax} rumours, got ${count}`,
+    )
   const updates: GossipUpdate[] = []
   for (let i = 0; i < count; i++) updates.push(readUpdate(reader))
   reader.expectEnd()
@@ -75,12 +79,13 @@ export function decodeMembership(body: Uint8Array): MembershipMessage {
 function readUpdate(reader: ByteReader): GossipUpdate {
   const id = readId(reader)
   const verdict = verdicts[reader.u8()]
-  if (verdict === undefined) throw new MalformedFrameError(reader.position, 'no such verdict')
+  if (verdict === undefined)
+    throw new MalformedFrameError(reader.position, 'a gossip message has an unknown node state')
   const [incarnation, boot, run, refutation] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()]
   const accuser = readId(reader)
   const address = reader.shortBytes()
   if (address.length > addressBytesMax)
-    throw new MalformedFrameError(reader.position, `an address of ${address.length} bytes`)
+    throw new MalformedFrameError(reader.position, `an address has the invalid length of ${address.length} bytes`)
   return { id, verdict, incarnation, boot, run, refutation, accuser, address: Buffer.from(address).toString('utf8') }
 }
 

@@ -28,7 +28,8 @@ export function attachGenerations(node: MultiMasterNode, { boot, ...options }: O
   const onFoldedEpoch = (): void =>
     repair.reportLoss(
       node.topology.claim.flatMap((replicas, partition) => (replicas.includes(self) ? partition : [])),
-      'an old copy has taken multi-master writes while it was cut off and its clock was behind',
+      'a node that runs on an old copy of its data accepted multi-master writes while it was cut off and its ' +
+        'clock was behind',
     )
   const generations = new GenerationExchange({
     ...options,

@@ -184,7 +184,8 @@ export class CoordinatedNode {
     const { clusterId, id, member } = this.#identity
     if (clusterId !== options.clusterId || id !== options.id)
       throw new RangeError(
-        `this disk is of node ${id} in cluster ${clusterId}, not of ${options.id} in ${options.clusterId}`,
+        `this disk belongs to node ${id} in cluster ${clusterId}, but it was opened as ${options.id} in ` +
+          `${options.clusterId}`,
       )
     this.#boot = new BootNumber(store, options.sink.event)
     const reservedTime = options.strong?.storage.reservedTime ?? 0

@@ -129,7 +129,7 @@ export class FrameReceiver {
     const header = this.#header
     readFrameHeader(frame, reader, header)
     if (header.clusterLow !== this.#ownHeader.clusterLow || header.clusterHigh !== this.#ownHeader.clusterHigh)
-      throw new MalformedFrameError(8, 'a frame of another cluster')
+      throw new MalformedFrameError(8, 'the frame comes from another cluster')
     if (header.epoch > this.#ownHeader.epoch) this.newerEpoch?.(from, header.epoch, now)
     const member = this.#memberOf(from, header)
     const end = frame.length
@@ -141,7 +141,7 @@ export class FrameReceiver {
       const length = reader.u32()
       const start = reader.position
       if (length > end - start)
-        throw new MalformedFrameError(start, `a message of ${length} bytes, ${end - start} left`)
+        throw new MalformedFrameError(start, `a message claims ${length} bytes, but only ${end - start} are left`)
       reader.end = start + length
       const isHeld = this.#isHeld(type, now)
       if (isHeld || this.#isEarly(member, header, type))

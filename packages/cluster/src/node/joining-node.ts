@@ -118,7 +118,7 @@ export class JoiningNode {
     const header = { ...this.#header }
     readFrameHeader(frame, reader, header)
     if (header.clusterLow !== this.#header.clusterLow || header.clusterHigh !== this.#header.clusterHigh)
-      throw new MalformedFrameError(8, 'a frame of another cluster')
+      throw new MalformedFrameError(8, 'the frame comes from another cluster')
     while (reader.remaining > 0) {
       const type = reader.u8()
       const body = reader.longBytes()

@@ -94,7 +94,7 @@ export class OldCopyRecovery {
       return false
     }
     if (storeErrorOf(() => store.putMeta(metaName, new Uint8Array(0))) !== undefined) return false
-    if (!this.isOldCopy) event('old-copy-detected', { message: `${reason}: it fetches what it has missed` })
+    if (!this.isOldCopy) event('old-copy-detected', { message: `${reason}: it fetches the writes that it has missed` })
     this.#deps.boot.skipPast(boot, now)
     this.isOldCopy = this.#isRecovering = true
     this.adopt()

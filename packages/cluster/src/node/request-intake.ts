@@ -101,10 +101,10 @@ export class RequestIntake {
     const { sink, config } = this.#deps
     const { id, keys, sessionContexts: contexts } = request
     if (keys.length > config.batchKeysMax)
-      throw new BadRequest(`a request has at most ${config.batchKeysMax} keys, not ${keys.length}`)
+      throw new BadRequest(`a request must have at most ${config.batchKeysMax} keys, got ${keys.length}`)
     if (contexts !== undefined && contexts.length !== keys.length)
       throw new BadRequest(
-        `sessionContexts must have one entry for each of ${keys.length} keys, not ${contexts.length}`,
+        `sessionContexts must have one entry for each of ${keys.length} keys, got ${contexts.length}`,
       )
     const results = new Array<KeyResult>(keys.length)
     let remaining = keys.length
@@ -124,7 +124,7 @@ export class RequestIntake {
    */
   #admitsReads(id: number, count: number): boolean {
     if (this.#gets.table.pending.size + this.#reads.size + count <= this.#deps.config.requestsInFlightMax) return true
-    this.#deps.sink.reply(id, errorResult('CASKADE_OVERLOADED', 'too many reads are open: retry later'))
+    this.#deps.sink.reply(id, errorResult('CASKADE_OVERLOADED', 'too many reads are in progress: retry later'))
     return false
   }
 }
@@ -155,7 +155,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
   const put = request.type === 'put' ? request : undefined
   const value = put?.value ?? noValue
   if (value.length > recordBytesMax)
-    throw new BadRequest(`a value has at most ${recordBytesMax} bytes, not ${value.length}`)
+    throw new BadRequest(`a value must have at most ${recordBytesMax} bytes, got ${value.length}`)
   const addsValues = !mayReplaceAllWith(put?.restoredRecord)
   if (request.replacesAll && (context || condition || conditional || addsValues || level === 'eventual'))
     throw new BadRequest(
@@ -183,17 +183,17 @@ const expiryOf = (expiresAt: number): number =>
   checkedInteger('expiresAt', Math.min(Math.ceil(expiresAt), expiresAtMax), 0, expiresAtMax)
 
 function checkedRestoredRecord({ values, replaces }: RestoredRecord, { resolution }: Bucket): RestoredRecord {
-  if (resolution.rule === 'lww') throw new BadRequest('a bucket with the rule lww has no siblings')
+  if (resolution.rule === 'lww') throw new BadRequest('a bucket with the rule lww cannot store siblings')
   checkedInteger('the number of siblings', values.length, 1, restoredSiblingsMax)
   return { values: values.map(({ value, expiresAt }) => ({ value, expiresAt: expiryOf(expiresAt) })), replaces }
 }
 
 function keyOf(bucket: Bucket, key: Uint8Array): Uint8Array {
   if (key.length >= 1 && key.length <= keyBytesMax) return storedKey(bucket.number, key)
-  throw new BadRequest(`a key has 1 to ${keyBytesMax} bytes, not ${key.length}`)
+  throw new BadRequest(`a key must have 1 to ${keyBytesMax} bytes, got ${key.length}`)
 }
 
 function checkedInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value
-  throw new BadRequest(`${name} must be from ${min} to ${max}, not ${value}`)
+  throw new BadRequest(`${name} must be from ${min} to ${max}, got ${value}`)
 }

@@ -71,10 +71,10 @@ const stepOf = (results: DiscoveryResult[], callers: DiscoveryResult[] = [], joi
   nextStartStep({ nodeInfo: fresh('a', join).nodeInfo, clusterId: undefined, hasListened: true }, results, callers)
 
 test.each([
-  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to found a cluster: c (refused)'],
+  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to bootstrap a cluster: c (refused)'],
   ['it is not named', stepOf([fresh('b', ['b', 'c']), fresh('c', ['b', 'c'])], [], ['b', 'c']), 'b (is new)'],
-  ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'name each of its first nodes'],
-  ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'a node of its own'],
+  ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list each of its first nodes'],
+  ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'a different node'],
   ['the lists differ', stepOf([fresh('a'), fresh('b'), fresh('c', ['a', 'c'])]), 'the same --join'],
   ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), 'd has called'],
   ['its former self is not missed', stepOf([member('b', { members: membersAt('abc') })]), 'misses node 1'],

@@ -61,7 +61,7 @@ export type StartStep =
 
 type ReachedNodeWith<Info> = ReachedNode & { readonly nodeInfo: Info }
 
-export const awaitingFoundersReason = 'it waits for the other new nodes to found the cluster'
+export const awaitingFoundersReason = 'it is waiting for the other new nodes to bootstrap the cluster'
 
 const wait = (reason: string): StartStep => ({ do: 'wait', reason })
 const same = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
@@ -106,17 +106,22 @@ export function nextStartStep(
   const newNodes = results.filter(isNew)
   if (clusterId !== undefined)
     return wait(
-      `it waits for the cluster that it has begun to join: ${missing.join(', ')}. For another one, empty its data directory`,
+      'it is waiting for the cluster that it has begun to join: ' +
+        `${missing.join(', ')}. To join another one, empty its data directory`,
     )
   if (!newNodes.some(({ id }) => id === nodeInfo.self.id))
     return wait(
-      `it waits for a member of its cluster: ${results.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
+      'it is waiting for a member of its cluster: ' +
+        `${results.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
     )
   if (missing.length > 0)
-    return wait(`it waits for a member, or for all nodes of --join to found a cluster: ${missing.join(', ')}`)
+    return wait(`it is waiting for a member, or for all nodes of --join to bootstrap a cluster: ${missing.join(', ')}`)
   if (callers.some(isMember)) return stepForExistingCluster(startingNode, callers.filter(isMember))
   if (callers.length > 0)
-    return wait(`it waits for a cluster that has a member at its address: ${callers[0]!.entry} has called`)
+    return wait(
+      'it is waiting to join the cluster that expects a member at its address: ' +
+        `${callers[0]!.entry} has contacted it`,
+    )
   return stepForFounding(startingNode, newNodes)
 }
 
@@ -125,8 +130,8 @@ function problemOf(result: DiscoveryResult): string {
   return {
     new: 'is new',
     joining: 'is joining a cluster',
-    stranger: 'is not the member that was there',
-    member: 'is of another cluster',
+    stranger: 'is not the member that had this address',
+    member: 'belongs to another cluster',
   }[result.nodeInfo.state]
 }
 
@@ -157,16 +162,16 @@ function stepForExistingCluster(
   )
   if (founding !== undefined && clusterId === undefined) return { do: 'found', founding }
   if (nodeInfo.refusal !== undefined)
-    return { do: 'refuse', reason: `the node at ${nodeInfo.address} lets no node join: ${nodeInfo.refusal}` }
+    return { do: 'refuse', reason: `the node at ${nodeInfo.address} refuses new members: ${nodeInfo.refusal}` }
   if (nodeInfo.isChecking)
-    return wait(`it waits while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
+    return wait(`it is waiting while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
   const former = formerMember(own.self, nodeInfo)
   // Replace the member that used to have this node's address (`former`) only once a majority considers it dead. Until
   // then it may just be slow, or may have moved to an address that the cluster does not know yet.
   if (former !== undefined && !nodeInfo.hasMajority)
-    return wait(`it waits for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
+    return wait(`it is waiting for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
   if (former?.isDead === false)
-    return wait(`it waits until the cluster misses node ${former.number}, which had its address`)
+    return wait(`it is waiting until the cluster notices that node ${former.number}, which had its address, is down`)
   return { do: 'join', clusterId: nodeInfo.clusterId, seeds, replaces: former?.number }
 }
 
@@ -192,17 +197,21 @@ function stepForFounding(
   // Do not bootstrap from a single `--join` address. A node that lists only itself would create a second cluster each
   // time its disk is wiped.
   if (terms.join.length === 1)
-    return wait('it waits for a member, and --join has one address: to found a cluster, name each of its first nodes')
+    return wait(
+      'it is waiting for a member, and --join has only one address: ' +
+        'to bootstrap a cluster, list each of its first nodes',
+    )
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
-      `it waits for the same --join, --etcd, --partitions, --default-bucket, --replicas and release on all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
+      'it is waiting for the same --join, --etcd, --partitions, --default-bucket, --replicas and release on ' +
+        `all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
     )
   const infos = [...new Map(newNodes.map(({ id, nodeInfo }) => [id, nodeInfo])).values()]
   const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))
   if (infos.length !== terms.join.length || endpoints.size !== infos.length)
-    return wait(`it waits until each address of --join leads to a node of its own: ${[...endpoints].join(', ')}`)
-  if (!hasListened) return wait('it waits a moment for calls of an earlier cluster')
+    return wait(`it is waiting until each address of --join reaches a different node: ${[...endpoints].join(', ')}`)
+  if (!hasListened) return wait('it is waiting briefly, in case an existing cluster expects a member at its address')
   const founders = infos.map(({ self }) => self).sort((a, b) => (a.id < b.id ? -1 : 1))
   const promises = [own.promise, ...infos.map(({ promise }) => promise)]
   const highest = Math.max(1, ...promises.map((each) => each?.ballot ?? 0))

@@ -36,7 +36,8 @@ export function claimPartitions(
   checkReplicas(n)
   if (previous.length !== 0 && previous.length !== partitions)
     throw new RangeError(
-      `the previous claim has ${previous.length} partitions, not ${partitions}: the number of a cluster never changes`,
+      `the previous assignment has ${previous.length} partitions, but ${partitions} were requested: ` +
+        'the partition count of a cluster cannot change',
     )
   const builder = new ClaimBuilder(members, partitions, n, previous)
   for (const candidate of builder.candidates) candidate.isNew ||= joining.includes(candidate.member.number)

@@ -1,4 +1,5 @@
 import { slotCount } from '@caskade/engine'
+import { checkInteger } from '@caskade/engine/internal'
 
 /**
  * Returns the partition of a hash slot. Partitions are equal ranges of slots, so `partitions` must be a power of two up
@@ -9,10 +10,10 @@ export const partitionOfSlot = (slot: number, partitions: number): number => Mat
 /** @throws RangeError unless a cluster can have that many partitions */
 export function checkPartitions(partitions: number): void {
   if (!(Number.isInteger(partitions) && partitions >= 1 && partitions <= slotCount && slotCount % partitions === 0))
-    throw new RangeError(`partitions must be a power of two from 1 to ${slotCount}, not ${partitions}`)
+    throw new RangeError(`partitions must be a power of two from 1 to ${slotCount}, got ${partitions}`)
 }
 
 /** @throws RangeError unless `n` is a valid number of replicas */
 export function checkReplicas(n: number): void {
-  if (!(Number.isInteger(n) && n >= 1)) throw new RangeError(`n must be an integer of at least 1, not ${n}`)
+  checkInteger('n', n, 1)
 }

@@ -35,9 +35,11 @@ export const gates = {
    */
   damagedVotes: {
     protocol: 6,
-    text: 'A node with damaged records helps to choose the next leader, so its partitions go on while another node is away.',
+    text:
+      'A node with damaged records takes part in choosing the next leader, so its partitions stay available ' +
+      'while another node is down.',
   },
-  blocks: { protocol: 6, text: 'Writes are replicated in blocks, which takes much less processor time.' },
+  blocks: { protocol: 6, text: 'Writes are replicated in blocks, which takes much less CPU time.' },
   collections: { protocol: 6, text: 'Hashes, lists, sets, sorted sets and streams can be created.' },
   /**
    * The topology stores the catalog (index and change history settings), and the number of partitions is configurable.
@@ -72,7 +74,7 @@ export const gates = {
    */
   handBack: {
     protocol: 7,
-    text: 'In a pipeline, commands do not wait for the reply to a script of their partition that makes its own keys.',
+    text: 'In a pipeline, commands no longer wait for a script in their partition that uses undeclared keys.',
   },
   /**
    * Change stream cursors identify their timeline: the stretch of history between two restarts. Older nodes would
@@ -80,13 +82,13 @@ export const gates = {
    */
   timelines: {
     protocol: 7,
-    text: 'Change streams and backups notice it if the cluster is put back from copies of its directories.',
+    text: 'Change streams and backups detect a cluster that was restored from copies of its directories.',
   },
   /**
    * The change history records the periods in which a node's clock ran ahead of the other members' clocks. Enabled
    * together with the `timelines` feature.
    */
-  clocksAhead: { protocol: 7, text: 'Backups learn of clocks that were ahead while their runner was away.' },
+  clocksAhead: { protocol: 7, text: 'Backups detect clocks that were ahead while their runner was stopped.' },
   redisCommands: { protocol: 7, text: 'HyperLogLogs work inside MULTI, and Redis clients may read the empty key.' },
   largeCommands: {
     protocol: 7,
@@ -99,17 +101,20 @@ export const gates = {
    */
   recopy: {
     protocol: 7,
-    text: 'If a node is dead for --recopy-after-seconds, its partitions get new copies on the others.',
+    text: 'If a node is dead for --recopy-after-seconds, its partitions are re-replicated on the others.',
   },
   /** Nodes ask each other whether their disks are full. */
-  fullDisks: { protocol: 8, text: 'The full disk of one node does not cut the history of the cluster.' },
+  fullDisks: { protocol: 8, text: 'A full disk on one node no longer truncates the history of the cluster.' },
   /** Member stores use manifest version 4, which releases without this protocol refuse to open. */
   manifestV4: { protocol: 8 },
   /**
    * Members send each other their health status and the time on their clocks. Each member also stores on disk how often
    * it has crashed.
    */
-  health: { protocol: 8, text: 'An unfit node gives up leadership, and a wrong clock is outvoted.' },
+  health: {
+    protocol: 8,
+    text: 'An unhealthy node transfers its leadership, and the majority overrules a wrong clock.',
+  },
   /** Enables journal version 3 and the messages that repair key ranges. */
   rangeRepair: { protocol: 8, text: 'Damaged blocks are repaired in place, even if every replica has some.' },
   backlog: { protocol: 8, text: 'A node that returns fetches only the writes that it has missed.' },
@@ -130,7 +135,7 @@ export const gates = {
   /** The topology stores the cyclic order of members from which replica sets are formed (`Topology.circle`). */
   copysets: {
     protocol: 8,
-    text: 'Changes of members move partitions towards copysets, so that a node replicates to few peers.',
+    text: 'Membership changes move partitions towards copysets, so that a node replicates to few peers.',
   },
   /** Leaders serve the forwarded command that reads a page of a collection's members. */
   memberPages: { protocol: 8, text: 'The admin page shows the members of collections.' },
@@ -145,7 +150,7 @@ export const gates = {
    * Allows a cluster, including a new one, to have three consensus voters instead of five. Spreading the voters across
    * zones when they change works under every protocol version.
    */
-  fewerVoters: { protocol: 9, text: 'There are three voters where five would have their majority in one zone.' },
+  fewerVoters: { protocol: 9, text: 'The cluster uses three voters if a majority of five would be in one zone.' },
   relay: { protocol: 9, text: 'If the link between two nodes is broken, a third node relays their messages.' },
   /** A forwarded write can carry all siblings of a key. */
   recordCopies: { protocol: 9, text: 'Restores and imports can write keys with more siblings than siblingsMax.' },
@@ -173,7 +178,7 @@ export const gates = {
   /** The topology stores a changing bucket's earlier settings (`BucketChange.from`). */
   bucketTakeBack: {
     protocol: 10,
-    text: "An unfinished change of a bucket's N can be taken back while nodes are dead.",
+    text: "An unfinished change of a bucket's N can be reverted while nodes are dead.",
   },
   /**
    * Every member replies to the `generation` message, so a starting node waits for those replies. Older releases skip

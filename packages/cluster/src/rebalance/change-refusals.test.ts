@@ -79,7 +79,7 @@ describe('a plan', () => {
     ['does not raise the factor without a new replica', three, factor(5), '5', 'the replication factor cannot finish'],
     ['raises it without an old one', { ...three, buckets: majorities }, factor(5), '3', undefined],
     ['but not the buckets', { ...three, buckets: majorities }, factor(5, true), '3', 'cannot finish while node 3'],
-    ['does not lower it to a dead replica', { ...five, buckets: majorities }, factor(3), '1', 'would keep some'],
+    ['does not lower it to a dead replica', { ...five, buckets: majorities }, factor(3), '1', 'would hold some'],
     ['takes back a raise', { ...five, rows: ['1:1234'], claim: ['12345'] }, factor(3), '1', undefined],
     ['takes back a raise of the buckets too', whileRaising, factor(3), '1', undefined],
     ['takes back a lowering', { ...three, rows: ['1:1234'], claim: ['123'] }, factor(5), '5', undefined],

@@ -41,7 +41,7 @@ export function factorRefusal(before: Topology, next: Topology, dead: readonly M
   if (step === 0 || dead.length === 0 || takesBackFactor(before, step)) return undefined
   const keeper = step < 0 ? dead.find((member) => next.target.some((replicas) => replicas.includes(member))) : undefined
   if (keeper !== undefined)
-    return `node ${keeper} is dead, and would keep some of the remaining copies: start or remove it first`
+    return `node ${keeper} is dead, and would hold some of the remaining replicas: start or remove it first`
   return waitRefusal('the replication factor', next, dead)
 }
 

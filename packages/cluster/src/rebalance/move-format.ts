@@ -46,7 +46,10 @@ export function decodeReady(body: Uint8Array): ReadyMessage {
   reader.reset(body)
   const [from, to, count] = [reader.u32(), reader.u32(), reader.u16()]
   if (count * moveBytes !== reader.remaining)
-    throw new MalformedFrameError(reader.position, `${count} moves in ${reader.remaining} bytes`)
+    throw new MalformedFrameError(
+      reader.position,
+      `${count} moves do not fit in the remaining ${reader.remaining} bytes`,
+    )
   return {
     from,
     to,

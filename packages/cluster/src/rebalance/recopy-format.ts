@@ -60,7 +60,8 @@ export function decodeRecopyReport(body: Uint8Array): RecopyReport {
   const disk = { device: reader.u53(), totalBytes: reader.u53(), usedBytes: reader.u53(), dataBytes: reader.u53() }
   const findings = Array.from({ length: reader.u16() }, (): MemberFinding => {
     const [member, kind] = [reader.u32(), kinds[reader.u8()]]
-    if (kind === undefined) throw new MalformedFrameError(reader.position, 'a finding of an unknown kind')
+    if (kind === undefined)
+      throw new MalformedFrameError(reader.position, 'a re-replication message has an unknown kind')
     return { member, kind, value: reader.u53() }
   })
   reader.expectEnd()

@@ -57,7 +57,7 @@ export function decodeEnvelope(body: Uint8Array): Envelope {
   const reader = new ByteReader()
   reader.reset(body)
   const kind = kinds[reader.u8()]
-  if (kind === undefined) throw new MalformedFrameError(0, 'an envelope of an unknown kind')
+  if (kind === undefined) throw new MalformedFrameError(0, 'a relayed message has an unknown kind')
   return {
     kind,
     member: reader.u32(),

@@ -53,7 +53,7 @@ export class ClusterCatalog {
         throw code === 'CASKADE_TOO_MANY' ? new RangeError(message) : unavailable(message)
       await runtime.sleep(20 * runtime.random())
     }
-    throw unavailable('the catalog was not changed in time: try again')
+    throw unavailable('the change of the database settings timed out: try again')
   }
 
   async spread(): Promise<void> {
@@ -85,7 +85,7 @@ export class ClusterCatalog {
     // metadata). Nodes of earlier versions do not understand the request for their catalog revision.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
-      throw unavailable('this node cannot tell which indexes and history there are now: try again')
+      throw unavailable('this node cannot confirm the current indexes and history settings: try again')
   }
 
   /** Answers a peer's request for the catalog revision. Returns `undefined` for any other request. */
@@ -106,7 +106,7 @@ export class ClusterCatalog {
     if (await this.#until(propagationTimeoutMs, holds)) return
     throw new CaskadeError(
       'CASKADE_UNCERTAIN',
-      'the change is stored, but not all living nodes have confirmed it: repeat it to be sure',
+      'the change is stored, but not all live nodes have confirmed it: repeat it to be sure',
     )
   }
 

@@ -240,7 +240,7 @@ export class ClusterHistory implements StoreHistory {
     const page = this.#node.isClosed
       ? undefined
       : await this.#node.list(historyRange(revision, after, bytesMax), timeoutMs)
-    if (page === undefined) throw unavailable('a partition has no leader, so the history waits: try again')
+    if (page === undefined) throw unavailable('the history cannot advance while a partition has no leader: try again')
     return page
   }
 
@@ -255,7 +255,9 @@ export class ClusterHistory implements StoreHistory {
     if (comparePositions(end, endOfTime(listed.history!.since)) >= 0)
       return { ...page, end, latest: Math.max(page.latest, end.time) }
     const beginning = new Date(wallMsOf(listed.history!.since)).toISOString()
-    throw unavailable(`the history begins at ${beginning}, and the clock of a node has not reached that yet`)
+    throw unavailable(
+      `the history begins at ${beginning}, and the clock of a node has not reached that time yet: try again`,
+    )
   }
 
   // Background tasks that remove old change history

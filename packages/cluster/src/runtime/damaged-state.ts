@@ -62,7 +62,8 @@ export async function checkState(
   marker: MemberMarker | undefined,
   openState: () => Promise<{ engine: Store; state: ReplicaStore } | undefined>,
 ): Promise<void> {
-  if (marker?.step === 'moving') throw new DamagedStateError(directory, 'it was being moved aside')
+  if (marker?.step === 'moving')
+    throw new DamagedStateError(directory, 'an earlier start was interrupted while it moved the state aside')
   let reason: string | undefined
   try {
     const stores = await openState()
@@ -93,7 +94,7 @@ function damageOf(
   if (engine.healing?.wasRepaired === true) return 'a repair has changed it'
   for (const name of essentialMetaNames) state.getMeta(name)
   if (marker === undefined || wasWiped(state)) return undefined
-  if (storedIdentity(state) === undefined) return 'it has no identity any more'
+  if (storedIdentity(state) === undefined) return 'its identity is missing'
   return engine.stats().sequence < marker.sequence ? 'it has lost writes that were synced' : undefined
 }
 
@@ -124,7 +125,7 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
       options,
       marker,
       addresses,
-      `its state is damaged, and it waits for a cluster that works without it: ${damage.message}; ${runbook}`,
+      `its state is damaged, and it is waiting until the cluster works without it: ${damage.message}; ${runbook}`,
     )
     // If `lost/member` exists from an earlier corruption, rename it instead of overwriting it. It may hold the last
     // copy of some records.

@@ -33,12 +33,12 @@ export interface Founder {
 export async function foundTogether(founders: readonly Founder[], partitions: number): Promise<void> {
   const { etcd, defaultBucket = 'strong' } = founders[0]!
   if (founders.some((each) => each.etcd !== etcd))
-    throw new RangeError('all nodes of a cluster use the same etcd, or none')
+    throw new RangeError('all nodes of a cluster must use the same etcd, or none')
   const settings = firstSettings(founders[0]!.replicas)
   if (founders.some((each) => firstSettings(each.replicas).replicas !== settings.replicas))
-    throw new RangeError('all nodes that found a cluster need the same replication factor')
+    throw new RangeError('all nodes that bootstrap a cluster must have the same replication factor')
   if (founders.some((each) => (each.defaultBucket ?? 'strong') !== defaultBucket))
-    throw new RangeError('all nodes that found a cluster need the same default bucket')
+    throw new RangeError('all nodes that bootstrap a cluster must have the same default bucket')
   const first = firstTopology({ nodes: founders.map(({ self }) => self), partitions, etcd, settings, defaultBucket })
   const members = founders.map(({ clientAddresses }, i) => ({
     ...first.members[i]!,

@@ -57,7 +57,7 @@ export class FrameStream {
     this.#lengthFilled = 0
     const frameBytesMax = frameBytesMaxOf(this.#protocol())
     if (length === 0 || length > frameBytesMax)
-      throw new MalformedFrameError(0, `a frame has 1 to ${frameBytesMax} bytes, not ${length}`)
+      throw new MalformedFrameError(0, `a frame must have 1 to ${frameBytesMax} bytes, got ${length}`)
     const end = at + length
     if (end <= chunkEnd) {
       this.#receive(chunk.subarray(at, end))

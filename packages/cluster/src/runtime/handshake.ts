@@ -36,13 +36,13 @@ export interface OwnHello {
 
 const reasons: Record<HandshakeVerdict, string> = {
   welcome: '',
-  connected: 'the nodes are connected already',
+  connected: 'the nodes are already connected',
   'other secret': 'the nodes do not have the same secret',
-  'other cluster': 'the nodes are of different clusters',
-  'no common version': 'the nodes speak different versions of the protocol: update one release after the other',
-  'no member': 'the called node is not in a cluster yet',
+  'other cluster': 'the nodes belong to different clusters',
+  'no common version': 'the nodes have no protocol version in common: upgrade one release at a time',
+  'no member': 'the other node is not in a cluster yet',
   'other process': 'both processes are the same node: one of them runs on a copy of its data directory',
-  'given up': 'the cluster has given up the calling node',
+  'given up': 'the cluster has given up the connecting node',
 }
 
 /** The handshake failed, so there is no connection. */
@@ -86,7 +86,7 @@ export function readBytes(socket: Socket, count: number): Promise<Buffer> {
 async function readHello(socket: Socket): Promise<{ readonly received: Buffer; readonly hello: Hello }> {
   const received = await readBytes(socket, helloBytes)
   const hello = decodeHello(received)
-  if (hello === undefined) throw new HandshakeError('the other side is no node of a cluster')
+  if (hello === undefined) throw new HandshakeError('the other side is not a Caskade node: is this its peer port?')
   return { received, hello }
 }
 
@@ -101,7 +101,7 @@ async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, exp
   // Check the callee's id before sending the proof. Otherwise, whoever listens at the address could relay the proof to
   // another member and impersonate this node.
   if (purpose !== 'question' && purpose !== 'visit' && hello.id !== expectedId)
-    throw new HandshakeError(`node ${hello.id} is at its address`, undefined, hello)
+    throw new HandshakeError(`another node, ${hello.id}, answers at its address`, undefined, hello)
   socket.write(proofOf(own.secret, 'caller', sent, received))
   const end = await readBytes(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
@@ -151,11 +151,14 @@ function sendNodeInfo(socket: Socket, nodeInfo: NodeInfo, prove: (json: Uint8Arr
 
 async function readNodeInfo(socket: Socket, prove: (json: Uint8Array) => Uint8Array): Promise<NodeInfo> {
   const length = (await readBytes(socket, nodeInfoLengthBytes)).readUInt32LE()
-  if (length > nodeInfoBytesMax) throw new HandshakeError(`a card has at most ${nodeInfoBytesMax} bytes, not ${length}`)
+  if (length > nodeInfoBytesMax)
+    throw new HandshakeError(
+      `the node information in a handshake must have at most ${nodeInfoBytesMax} bytes, got ${length}`,
+    )
   const bytes = await readBytes(socket, length + proofBytes)
   const json = bytes.subarray(0, length)
   const nodeInfo = timingSafeEqual(bytes.subarray(length), prove(json)) ? decodeNodeInfo(json) : undefined
-  if (nodeInfo === undefined) throw new HandshakeError('the card of the other node was changed on its way')
+  if (nodeInfo === undefined) throw new HandshakeError('the node information in the handshake was modified in transit')
   return nodeInfo
 }
 

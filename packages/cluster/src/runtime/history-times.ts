@@ -93,7 +93,10 @@ export class HistoryTimes {
           found.timelines?.at(-1)?.id === newest?.id ? withTimeline(found, { id: this.#ownId, ...step }) : found,
         )
     }
-    throw new CaskadeError('CASKADE_UNAVAILABLE', 'too few nodes have answered, so the history waits: try again')
+    throw new CaskadeError(
+      'CASKADE_UNAVAILABLE',
+      'the history cannot advance, because too few nodes answered: try again',
+    )
   }
 
   /**

@@ -90,13 +90,13 @@ export async function findSeed(
     const mismatch = nodeInfo.state === 'member' ? partitionsRefusal(partitions, nodeInfo.partitions) : undefined
     if (mismatch !== undefined) throw new RangeError(mismatch)
     if (id === self) failures.add(`${addressText(address)}: it is the new node itself`)
-    else if (nodeInfo.state !== 'member') failures.add(`${addressText(address)}: it is no member of a cluster`)
+    else if (nodeInfo.state !== 'member') failures.add(`${addressText(address)}: it is not a member of a cluster`)
     else if (nodeInfo.refusal !== undefined) throw new RangeError(nodeInfo.refusal)
     else if (nodeInfo.isChecking)
       throw new RangeError(
-        'the first node still checks that its records fit into a cluster: repeat the command in a minute',
+        'the first node is still checking that its records fit into a cluster: repeat the command in a minute',
       )
     else return { clusterId: nodeInfo.clusterId, seeds: new Map([[id, address]]), nodeInfo }
   }
-  throw new RangeError(`the new node reaches no node of the cluster (${[...failures].join('; ')})`)
+  throw new RangeError(`the new node cannot reach any node of the cluster (${[...failures].join('; ')})`)
 }

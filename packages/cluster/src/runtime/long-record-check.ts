@@ -76,19 +76,22 @@ export class LongRecordCheck {
     }
     if (hiddenSpaceOf(key, 0, key.length) === hiddenSpace.history)
       return (
-        `the history has a change of ${valueBytes} bytes, and in a cluster a key with its value has at most ${clusterRecordBytesMax}: ` +
-        'wait until the history has dropped it, or run "caskade history off" and "caskade history on". Readers and backups then begin again'
+        `the history has a change of ${valueBytes} bytes, but in a cluster a key with its value must have at ` +
+        `most ${clusterRecordBytesMax}: wait until the history has dropped it, or run "caskade history off" ` +
+        'and "caskade history on". Readers and backups then start over'
       )
     const head = isPageKey(key) ? this.#store.getEntry(inSpace(key, hiddenSpace.owner))?.value : undefined
     const shown = JSON.stringify(Buffer.from((head ?? key).subarray(0, shownKeyBytesMax)).toString())
     if (head !== undefined)
       return (
-        `the collection ${shown} has members that take ${valueBytes} bytes in one record, and in a cluster a record has ` +
-        `at most ${clusterRecordBytesMax}: remove its longest members, so that other nodes can get the records`
+        `the collection ${shown} has members that take ${valueBytes} bytes in one record, but in a cluster a ` +
+        `record must have at most ${clusterRecordBytesMax}: ` +
+        'remove its longest members, so that the records can be replicated'
       )
     return (
-      `the key ${shown} has a value of ${valueBytes} bytes, and in a cluster a key with its value has ` +
-      `at most ${clusterRecordBytesMax}, whatever --value-bytes-max says: split or delete it, so that other nodes can get the records`
+      `the key ${shown} has a value of ${valueBytes} bytes, but in a cluster a key with its value must have ` +
+      `at most ${clusterRecordBytesMax}, whatever --value-bytes-max says: ` +
+      'split or delete it, so that the records can be replicated'
     )
   }
 

@@ -109,7 +109,7 @@ export class MemberFiles {
   distrust(partitions: readonly number[]): boolean {
     const { node, event, wake } = this.#deps
     event('store-damaged', {
-      where: `the copies of ${partitions.length} partitions differ from those of the other owners`,
+      where: `the records of ${partitions.length} partitions differ from those of the other replicas`,
     })
     wake()
     return node.strong?.distrust(partitions) ?? false

@@ -93,7 +93,7 @@ export class MemberMarkerWriter {
     if (marker?.id !== undefined || marker?.step !== undefined || this.#isClosed) return undefined
     await this.#write()
     // A missing `MEMBER` file is not reported, because a new member has none yet.
-    return marker && `${markerPath(this.#directory)} was damaged, and is written anew`
+    return marker && `${markerPath(this.#directory)} was damaged, and has been rewritten`
   }
 
   #begin(): void {

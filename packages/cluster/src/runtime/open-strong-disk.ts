@@ -154,7 +154,7 @@ async function openRecords(
   const records = await open(options)
   if (records.healing?.wasRepaired !== true) {
     storage.isDamaged = true
-    onDamage(new Error('the store has records of entries that the journal lacks'))
+    onDamage(new Error('the store contains writes that are missing from the journal'))
   }
   return records
 }

@@ -78,9 +78,14 @@ test.each<[string, PeerSecret, PeerSecret, boolean]>([
 })
 
 test.each<[PeerSecret, PeerSecret, string, string]>([
-  [[tls('a')], [tls('b')], 'no TLS connection', 'the caller uses TLS, but not with the cluster secret of this node'],
-  [[tls('a')], 'a', 'no TLS connection', 'the caller uses TLS, and this node does not'],
-  ['a', [tls('a')], 'do not have the same secret', 'the caller does not use TLS, and this node requires it'],
+  [
+    [tls('a')],
+    [tls('b')],
+    'no TLS connection',
+    'the connecting node uses TLS, but not with the cluster secret of this node',
+  ],
+  [[tls('a')], 'a', 'no TLS connection', 'the connecting node uses TLS, but this node does not'],
+  ['a', [tls('a')], 'do not have the same secret', 'the connecting node does not use TLS, but this node requires it'],
 ])('a caller with %j is refused by a node with %j', async (callerOptions, calleeOptions, rejection, logged) => {
   const [caller, called] = [await start(1, callerOptions), await start(2, calleeOptions)]
   await expect(caller.transport.exchangeNodeInfo(called.address)).rejects.toThrow(rejection)

@@ -76,7 +76,7 @@ export function connectWithTls(socket: Duplex, secret: string): Promise<TLSSocke
     rejectUnauthorized: true,
     pskCallback: () => ({ psk: keyOf(secret), identity: identityOf(secret) }),
     // Reject certificates. This is called only if the peer presents one instead of proving the pre-shared key.
-    checkServerIdentity: () => new Error('it shows a certificate'),
+    checkServerIdentity: () => new Error('it presented a certificate, which Caskade nodes never do'),
   })
   // The cause of a failure is unknown, because a node without TLS just closes the connection.
   return secured(secure, 'secureConnect').catch(() => {
@@ -105,7 +105,7 @@ export async function hasPeerTls(): Promise<boolean> {
 
 /** Runs the callee's side of the TLS handshake. */
 export async function acceptWithTls(socket: Socket, secrets: readonly string[]): Promise<TLSSocket> {
-  if (secrets.length === 0) throw new PeerTlsError('the caller uses TLS, and this node does not')
+  if (secrets.length === 0) throw new PeerTlsError('the connecting node uses TLS, but this node does not')
   const pskCallback = (_: TLSSocket, identity: string) => {
     const secret = secrets.find((each) => identityOf(each) === identity)
     return secret === undefined ? null : keyOf(secret)
@@ -114,7 +114,7 @@ export async function acceptWithTls(socket: Socket, secrets: readonly string[]):
   const secure = new TLSSocket(socket, options as TLSSocketOptions)
   return secured(secure, 'secure').catch(({ code }: NodeJS.ErrnoException) => {
     throw code?.startsWith('ERR_SSL_')
-      ? new PeerTlsError('the caller uses TLS, but not with the cluster secret of this node')
+      ? new PeerTlsError('the connecting node uses TLS, but not with the cluster secret of this node')
       : new HandshakeError('the other side has closed the connection')
   })
 }

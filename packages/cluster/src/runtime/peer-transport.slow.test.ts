@@ -114,7 +114,7 @@ test('a node hears when another one has ended, and reaches it again after its st
 
 test.each([
   ['another secret', { secret: 'other' }, 'the nodes do not have the same secret'],
-  ['another cluster', { clusterId: '00000000000000c2' }, 'the nodes are of different clusters'],
+  ['another cluster', { clusterId: '00000000000000c2' }, 'the nodes belong to different clusters'],
 ])('a node with %s is refused, and both sides say why', async (_, options, reason) => {
   const [a, b] = [await TestNode.start(1), await TestNode.start(2, options)]
   b.say(a, 'let me in')
@@ -224,7 +224,7 @@ test('a frame that is announced too long ends the connection before it takes mem
   const ended = new Promise((resolve) => socket.on('close', resolve).resume())
   socket.write(Buffer.from([1, 0, 0, 2]))
   await ended
-  const reason = expect.stringContaining('a frame has 1 to 33554432 bytes, not 33554433')
+  const reason = expect.stringContaining('a frame must have 1 to 33554432 bytes, got 33554433')
   expect(a.events).toEqual([['peer-refused', { address: '0000000000000009', reason }]])
 })
 
@@ -232,7 +232,7 @@ test('a node that will join asks a member for its cluster', async () => {
   const a = await TestNode.start(1)
   const joining = await TestNode.start(2, { clusterId: undefined })
   expect(await joining.transport.identify(a.address)).toMatchObject({ clusterId, id: a.id })
-  await expect(a.transport.identify(joining.address)).rejects.toThrow('the called node is not in a cluster yet')
+  await expect(a.transport.identify(joining.address)).rejects.toThrow('the other node is not in a cluster yet')
 })
 
 test('whoever sends garbage, or nothing, gets no connection', async () => {
@@ -242,7 +242,7 @@ test('whoever sends garbage, or nothing, gets no connection', async () => {
   garbage.write('GET / HTTP/1.1\r\nHost: localhost\r\nConnection: keep-alive\r\n\r\n')
   await closed(garbage)
   expect(a.events).toEqual([
-    ['peer-refused', { address: '127.0.0.1', reason: 'the other side is no node of a cluster' }],
+    ['peer-refused', { address: '127.0.0.1', reason: 'the other side is not a Caskade node: is this its peer port?' }],
   ])
   connect(a.address).end()
   const closedAtOnce = { address: '127.0.0.1', reason: 'the other side has closed the connection' }

@@ -391,7 +391,7 @@ export class PeerTransport {
     { host, port }: Address,
     handshake: Handshake<T>,
   ): Promise<[Socket, T]> {
-    if (this.#isClosed) throw new Error('this node stops')
+    if (this.#isClosed) throw new Error('this node is shutting down')
     const socket = this.#track(this.#options.connect?.({ host, port }) ?? connect({ host, port, noDelay: true }))
     try {
       return await this.#withTimeout(
@@ -462,7 +462,7 @@ export class PeerTransport {
       )
         this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
       const isTlsMissing = verdict === 'other secret' && secrets().length === 0
-      const reason = isTlsMissing ? 'the caller does not use TLS, and this node requires it' : error.message
+      const reason = isTlsMissing ? 'the connecting node does not use TLS, but this node requires it' : error.message
       const name = isTlsMissing || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
       if (verdict !== 'connected' && !this.#isClosed) this.#options.sink.event(name, { address, reason })
     } finally {
@@ -565,7 +565,7 @@ export class PeerTransport {
     this.#isClosed = true
     for (const peer of [...this.#peers.values(), ...this.#bulkPeers.values()]) this.#dropQueued(peer)
     // Destroy the sockets with an error. Otherwise a pending dial would wait for its timeout.
-    for (const socket of this.#sockets) socket.destroy(new Error('this node stops'))
+    for (const socket of this.#sockets) socket.destroy(new Error('this node is shutting down'))
     await new Promise((resolve) => this.#server.close(resolve))
   }
 }

@@ -13,11 +13,12 @@ const saveAdvice =
 export const haltMessages = {
   supplanted: `another process has taken the place of this node: ${wipeAdvice}. ${saveAdvice}`,
   'old-copy':
-    'the data directory of this node is an old copy, such as a restored snapshot: start the node again, and it fetches what it has missed',
+    'the data directory of this node is an old copy, such as a restored snapshot: ' +
+    'start the node again, and it fetches the writes that it has missed',
   'old-first':
     'the data directory of this node is an old copy, and the second node has newer records: give this node up there with "caskade node give-up"',
   removed: `the cluster has removed this node: ${wipeAdvice}. ${saveAdvice}`,
-  givenUp: `the cluster has given up this node, and has gone on without its data: ${wipeAdvice}. ${saveAdvice}`,
+  givenUp: `the cluster has given up this node, and has continued without its data: ${wipeAdvice}. ${saveAdvice}`,
 } as const
 
 export interface RestartedMember {
@@ -58,7 +59,7 @@ async function refuseOtherProcess(transport: PeerTransport, address: string | un
   } catch (error) {
     if (error instanceof HandshakeError && error.verdict === 'other process')
       throw new RangeError(
-        `another process is this node already, at ${address}. If this is a copy of its data, ${wipeAdvice}`,
+        `another process already runs as this node, at ${address}. If this is a copy of its data, ${wipeAdvice}`,
       )
   }
 }

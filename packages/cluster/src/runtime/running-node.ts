@@ -78,13 +78,14 @@ const earlyFramesMax = 16
 const pollMs = 20
 
 const never = Number.POSITIVE_INFINITY
-const hasRecordsMessage = 'a node that joins a cluster has no records of its own: give it an empty data directory'
+const hasRecordsMessage = 'a node that joins a cluster must have no records of its own: give it an empty data directory'
 const hasUsersMessage =
   'this node has users, which it would lose in a cluster: let empty nodes join it, or give it an empty data directory'
 const noMemberMessage =
-  'this data directory has records but is that of no member, as a restored backup is. To begin a new cluster with these ' +
-  'records, start the node once without --join, where no member of an old cluster runs any more, and let empty nodes ' +
-  `join it. Otherwise it gets its records from the others, because ${hasRecordsMessage}`
+  'this data directory has records, but does not belong to a cluster member; it may be a restored backup. To ' +
+  'begin a new cluster with these records, start the node once without --join, where no member of an old ' +
+  'cluster runs any more, and let empty nodes join it. ' +
+  `Otherwise it gets its records from the others, because ${hasRecordsMessage}`
 
 /**
  * A cluster node in this process. It owns the node's stores, peer connections, clock and timers, and drives the
@@ -420,11 +421,11 @@ export class RunningNode extends NodeRequests {
       isUsed ||= (await inTurns(this.runtime, firstIn(records, range))) !== undefined
     if (isUsed)
       throw refusal(
-        'is for a new cluster, and this data directory has keys or indexes. Start without it, or with an empty data ' +
-          'directory, into which "caskade export" and "caskade import" can move the keys',
+        'applies only to a new cluster, but this data directory has keys or indexes. Start without it, or ' +
+          'with an empty data directory, into which "caskade export" and "caskade import" can move the keys',
       )
     const aloneReason = this.#options.staysAlone?.(catalog)
-    if (aloneReason !== undefined) throw refusal(`makes this node a cluster, and ${aloneReason}`)
+    if (aloneReason !== undefined) throw refusal(`would turn this node into a cluster, but ${aloneReason}`)
     await this.#beginJournals()
     while (this.strong === undefined) {
       this.#options.signal?.throwIfAborted()
@@ -461,7 +462,8 @@ export class RunningNode extends NodeRequests {
       this.#replaces = step.replaces
       if (step.replaces !== undefined) sink.event('replacing', { member: step.replaces })
       sink.waits?.(
-        `it waits for its cluster to let it join: that needs a majority, which reaches it at ${this.address}`,
+        'it is waiting for its cluster to let it join, which needs a majority of nodes that can reach it at ' +
+          `${this.address}`,
       )
     }
     await this.#openDisk()
@@ -791,8 +793,9 @@ export class RunningNode extends NodeRequests {
     if (!this.#isStandalone)
       throw new RangeError(
         this.#options.defaultBucket === 'multi-master' && this.topology?.members.length === 1
-          ? 'this node is in a cluster already, which --default-bucket has founded: start it with an empty data directory and without that flag'
-          : 'this node is in a cluster already',
+          ? 'this node is already in a cluster, which --default-bucket created: ' +
+              'start it with an empty data directory and without that flag'
+          : 'this node is already in a cluster',
       )
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)
     if (this.records.catalog?.value?.users?.length) throw new RangeError(hasUsersMessage)

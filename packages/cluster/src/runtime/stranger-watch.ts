@@ -52,7 +52,7 @@ export class StrangerWatch {
     const own = this.#own()
     if (own === undefined || caller.state !== 'member' || caller.misses === undefined) return
     if (isStranger(own, caller))
-      this.#mark(`the node at ${caller.address} has called for node ${caller.misses} of its cluster`)
+      this.#mark(`the node at ${caller.address} expects node ${caller.misses} of its cluster at this address`)
     else if (own.clusterId !== caller.clusterId)
       this.#options.sink.event('called-by-other-cluster', { caller: caller.address, member: caller.misses })
   }
@@ -73,7 +73,7 @@ export class StrangerWatch {
     this.#calls.add(`${id} ${run} ${isProven}`)
     const needsNoSecret = credentialsOf(this.#options.secret).some(({ secret }) => secret === '')
     if (this.#calls.has(`${id} ${run} ${!isProven}`) || (!isProven && needsNoSecret))
-      this.#mark(`a node on ${host} has called for a node of its cluster`)
+      this.#mark(`a node on ${host} expects a node of its cluster at this address`)
     else if (!isProven && this.#options.stranger?.isSet !== true)
       this.#options.sink.event('called-by-other-cluster', { caller: host })
   }

@@ -350,7 +350,7 @@ export class EngineReplicaStore implements ReplicaStore {
   /** Writes the prefix and the key into the scratch buffer, and returns the end offset. */
   #compose(partition: number, key: Uint8Array): number {
     if (key.length > replicaKeyBytesMax)
-      throw new RangeError(`a key has up to ${replicaKeyBytesMax} bytes, not ${key.length}`)
+      throw new RangeError(`a key must have at most ${replicaKeyBytesMax} bytes, got ${key.length}`)
     this.#key[0] = partition >>> 8
     this.#key[1] = partition
     return copyBytes(key, 0, key.length, this.#key, prefixBytes)

@@ -58,7 +58,7 @@ export function writeEntry(
 
 export function readEntry(reader: ByteReader, requester: number, index: number): BlockEntry {
   if (index >= blockEntriesMax)
-    throw new MalformedFrameError(reader.position, `a block of more than ${blockEntriesMax} entries`)
+    throw new MalformedFrameError(reader.position, `a block has more than ${blockEntriesMax} entries`)
   const replicaEpoch = reader.u32()
   const partition = reader.u16()
   const key = reader.shortBytes()

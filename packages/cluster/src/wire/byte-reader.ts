@@ -67,7 +67,7 @@ export class ByteReader {
   u53(): number {
     const start = this.#take(8)
     const high = this.#u32At(start + 4)
-    if (high >= 0x20_0000) throw new MalformedFrameError(start, 'a number greater than 2^53 - 1')
+    if (high >= 0x20_0000) throw new MalformedFrameError(start, 'a number exceeds 2^53 - 1')
     return high * 0x1_0000_0000 + this.#u32At(start)
   }
 
@@ -91,7 +91,7 @@ export class ByteReader {
       value += (byte & 127) * factor
       if (byte < 128) break
     }
-    if (!Number.isSafeInteger(value)) throw new MalformedFrameError(this.position, 'a number greater than 2^53 - 1')
+    if (!Number.isSafeInteger(value)) throw new MalformedFrameError(this.position, 'a number exceeds 2^53 - 1')
     return value
   }
 

@@ -59,11 +59,11 @@ export function sealFrame(frame: Uint8Array): void {
  */
 export function readFrameHeader(frame: Uint8Array, reader: ByteReader, into: FrameHeader): void {
   if (frame.length > frameBytesMax)
-    throw new MalformedFrameError(0, `a frame has at most ${frameBytesMax} bytes, not ${frame.length}`)
+    throw new MalformedFrameError(0, `a frame must have at most ${frameBytesMax} bytes, got ${frame.length}`)
   reader.reset(frame)
   const magic = reader.u32()
   if (magic !== frameMagic)
-    throw new MalformedFrameError(0, `not a frame of this version (begins with 0x${magic.toString(16)})`)
+    throw new MalformedFrameError(0, `the frame has an unknown version (it begins with 0x${magic.toString(16)})`)
   const crc = reader.u32()
   if (crc32(frame.subarray(8)) !== crc) throw new MalformedFrameError(4, 'the checksum does not match')
   into.clusterLow = reader.u32()

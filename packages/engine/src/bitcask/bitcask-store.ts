@@ -403,7 +403,8 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
 
   snapshot(): Snapshot {
     if (this.isClosed) throw closedError()
-    if (this.log.inAtomic) throw new TypeError('snapshot() cannot be part of an atomic batch: call it before or after')
+    if (this.log.inAtomic)
+      throw new TypeError('snapshot() cannot be called inside an atomic batch: call it before or after')
     return this.#snapshots.open(this.log.sequence, this.#openView())
   }
 

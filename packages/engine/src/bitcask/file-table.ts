@@ -20,7 +20,8 @@ export class FileTable {
     this.#files.pop()
     throw new CaskadeError(
       'CASKADE_DISK_FULL',
-      `a bitcask store has at most ${fileIndexCount} data files: open it with a larger dataFileBytes and compact it`,
+      `a bitcask store can have at most ${fileIndexCount} data files: ` +
+        'open it with a larger dataFileBytes and compact it',
     )
   }
 

@@ -138,7 +138,7 @@ export class HintReader {
    */
   constructor(bytes: Uint8Array, dataFile: DataFileId | undefined, file: string) {
     const view = viewOf(bytes)
-    if (bytes.length < hintHeaderBytes + 4) throw new CorruptionError(file, 0, `only ${bytes.length} bytes long`)
+    if (bytes.length < hintHeaderBytes + 4) throw new CorruptionError(file, 0, `it is only ${bytes.length} bytes long`)
     if (view.getBigUint64(0, true) !== hintMagic) throw new CorruptionError(file, 0, 'not a hint file (bad magic)')
     const end = bytes.length - 4
     if (view.getUint32(end, true) !== nativeCrc32(bytes.subarray(0, end)) >>> 0)
@@ -154,7 +154,7 @@ export class HintReader {
       dataFile !== undefined &&
       (stored.number !== dataFile.number || stored.salt !== dataFile.salt || stored.end !== dataFile.end)
     )
-      throw new CorruptionError(file, 12, `it is of another data file (${stored.number}, end ${stored.end})`)
+      throw new CorruptionError(file, 12, `it belongs to another data file (${stored.number}, end ${stored.end})`)
     this.dataFile = stored
     this.count = view.getUint32(28, true)
     if (hintFileBytes(this.count) !== bytes.length)

@@ -110,13 +110,14 @@ const headBytes = (files: number, pinning: number, slots: number) =>
  */
 export function snapshotHeadBytes(header: Uint8Array, fileLength: number, file: string): number {
   const view = viewOf(header)
-  if (header.length < snapshotHeaderBytes) throw new CorruptionError(file, 0, `only ${header.length} bytes long`)
+  if (header.length < snapshotHeaderBytes) throw new CorruptionError(file, 0, `it is only ${header.length} bytes long`)
   if (view.getBigUint64(0, true) !== magic) throw new CorruptionError(file, 0, 'not a keydir snapshot (bad magic)')
   const fileVersion = view.getUint32(8, true)
   if (fileVersion !== version)
-    throw new CorruptionError(file, 8, `it has format version ${fileVersion}, this is ${version}`)
+    throw new CorruptionError(file, 8, `it has format version ${fileVersion}, expected ${version}`)
   const length = headBytes(view.getUint32(32, true), view.getUint32(36, true), view.getUint32(40, true))
-  if (length > fileLength) throw new CorruptionError(file, 32, `its head has ${length} bytes, the file ${fileLength}`)
+  if (length > fileLength)
+    throw new CorruptionError(file, 32, `its header needs ${length} bytes, but the file has only ${fileLength}`)
   return length
 }
 
@@ -128,7 +129,7 @@ export function decodeSnapshotHead(bytes: Uint8Array, fileLength: number, file: 
   const view = viewOf(bytes)
   const end = bytes.length - checksumBytes
   if (view.getUint32(end, true) !== nativeCrc32(bytes.subarray(0, end)) >>> 0)
-    throw new CorruptionError(file, 0, 'its head does not match its checksum')
+    throw new CorruptionError(file, 0, 'its header does not match its checksum')
   const files: SnapshotFile[] = []
   let at = snapshotHeaderBytes
   let pinning = at + view.getUint32(32, true) * fileBytes
@@ -157,7 +158,7 @@ export function decodeSnapshotHead(bytes: Uint8Array, fileLength: number, file: 
   let length = bytes.length
   for (const { lines } of chunkRuns(sizes.lines)) length += tableBytes(lines) + checksumBytes
   if (length !== fileLength)
-    throw new CorruptionError(file, fileLength, `it has ${fileLength} bytes, its head says ${length}`)
+    throw new CorruptionError(file, fileLength, `it has ${fileLength} bytes, but its header says ${length}`)
   return {
     number: Number(view.getBigUint64(16, true)),
     salt: view.getUint32(12, true),

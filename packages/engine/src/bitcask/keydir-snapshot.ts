@@ -62,7 +62,7 @@ export class KeydirSnapshotReader {
       this.head = decodeSnapshotHead(bytes, file.size, path)
       const { number, salt } = this.head
       if (listed !== undefined && (number !== listed.number || salt !== listed.salt))
-        throw new CorruptionError(path, 12, `it is keydir ${number} of another store, or of another time`)
+        throw new CorruptionError(path, 12, `it is keydir ${number} of another store, or of another copy of this store`)
       this.#file = file
       this.#at = bytes.length
     } catch (error) {

@@ -278,5 +278,5 @@ function requireSameFiles(files: readonly SnapshotFile[], { segments }: Manifest
     return listed?.salt === salt && listed.end === end && (listed.merged ?? false) === merged
   })
   if (!same || files.length !== segments.size)
-    throw new CorruptionError(path, 32, 'it is of other data files than the manifest lists')
+    throw new CorruptionError(path, 32, 'it describes different data files than the manifest lists')
 }

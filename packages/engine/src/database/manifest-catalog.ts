@@ -302,8 +302,9 @@ export class ManifestCatalog implements StoreFeatures {
     for (const { tag } of this.#host.store.borrowRange({ ...derivedKeys, limit: 1, keysOnly: true }))
       if (!tagIs.derived(tag))
         throw new RangeError(
-          'this database has keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from 32 to 47. ' +
-            'History and indexes need those: give the records other keys first',
+          'this database has keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from ' +
+            '32 to 47. They are reserved for history and indexes: ' +
+            'rename those keys first',
         )
   }
 
@@ -311,7 +312,7 @@ export class ManifestCatalog implements StoreFeatures {
     if (this.#isHandedOver)
       throw new CaskadeError(
         'CASKADE_WRONG_STORE',
-        `this directory has a part of the records of a cluster: connect to a node to use its ${feature}`,
+        `this directory holds only one node's share of a cluster: connect to a node to use the ${feature}`,
       )
   }
 
@@ -320,7 +321,8 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   #admitReader(): void {
-    if (this.#isHandedOver) throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node is becoming a cluster: try again')
+    if (this.#isHandedOver)
+      throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node is changing from standalone to cluster mode: try again')
     this.#checkOpen()
   }
 

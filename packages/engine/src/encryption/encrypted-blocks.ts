@@ -58,7 +58,7 @@ export async function* decryptBlocks(
         if (isPlain && keys !== undefined) throw WrongKeyError.plain(path)
         if (!isPlain) checkKeyIsGiven(keys, block, path)
         header = keys && openHeader({ keys, newCipher: newAesGcm }, block, name, path)
-        if (keys !== undefined && header?.isIntact !== true) throw new CorruptionError(path, 0, 'its header is wrong')
+        if (keys !== undefined && header?.isIntact !== true) throw new CorruptionError(path, 0, 'its header is invalid')
         if (keys !== undefined) continue
       }
       if (header === undefined) {
@@ -67,7 +67,7 @@ export async function* decryptBlocks(
       }
       const plain = new Uint8Array(Math.max(block.length - partOverhead, 0))
       if (block.length < partOverhead || !header.cipher.open(number++, plain.length, block, 0, plain, 0))
-        throw new CorruptionError(path, 0, `block ${number} does not match its tag`)
+        throw new CorruptionError(path, 0, `block ${number} does not match its authentication tag`)
       if (plain.length === 0) return
       yield plain
     }

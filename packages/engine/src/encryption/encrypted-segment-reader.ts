@@ -64,7 +64,10 @@ export class EncryptedSegmentReader implements ReadFile {
 
   read(target: Uint8Array, start: number, length: number, offset: number): void {
     if (offset + length > this.size)
-      throw new CaskadeError('CASKADE_IO', `cannot read ${length} bytes at ${offset} of ${this.path}: it is shorter`)
+      throw new CaskadeError(
+        'CASKADE_IO',
+        `cannot read ${length} bytes at ${offset} of ${this.path}: the file is too short`,
+      )
     target.fill(0, start, start + length)
     this.readIntoZeros(target.subarray(start, start + length), offset)
   }

@@ -57,7 +57,7 @@ export class EncryptedSegment implements SegmentFile {
   }
 
   get bytes(): Uint8Array {
-    if (this.#isClosed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
+    if (this.#isClosed) throw new CaskadeError('CASKADE_CLOSED', `cannot access ${this.path}: it is closed`)
     this.#bytes ??= new Uint8Array(this.capacity)
     return this.#bytes
   }
@@ -95,7 +95,10 @@ export class EncryptedSegment implements SegmentFile {
   #moveTo(offset: number): void {
     const position = this.#resumed?.positionOf(offset)
     if (position?.offset !== offset)
-      throw new CaskadeError('CASKADE_IO', `cannot write to ${this.path} at ${offset}: its frames do not end there`)
+      throw new CaskadeError(
+        'CASKADE_IO',
+        `cannot write to ${this.path} at ${offset}: this is not the end of its frames`,
+      )
     this.#position = position
   }
 

@@ -198,4 +198,4 @@ function fileOf(path: string, bytes: Uint8Array): ReadFile {
 }
 
 const unsupported = (operation: string, path: string): CaskadeError =>
-  new CaskadeError('CASKADE_IO', `cannot ${operation} ${path} in this way: it is encrypted`)
+  new CaskadeError('CASKADE_IO', `cannot ${operation} ${path}: encrypted files do not support this operation`)

@@ -67,7 +67,7 @@ export class EncryptedTableWriter implements AppendFile {
   }
 
   append(bytes: Uint8Array): void {
-    if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it has ended`)
+    if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it is already finished`)
     for (let at = 0; at < bytes.length; ) {
       const filled = this.length % partBytes
       const chunkBytes = Math.min(partBytes - filled, bytes.length - at)
@@ -183,7 +183,7 @@ export class EncryptedTable implements ReadFile {
     if (offset + length <= this.size) return offset + length
     throw new CaskadeError(
       'CASKADE_IO',
-      `cannot read ${length} bytes at ${offset} of ${this.path}: it has ${this.size}`,
+      `cannot read ${length} bytes at ${offset} of ${this.path}: it has only ${this.size} bytes`,
     )
   }
 

@@ -141,7 +141,7 @@ test('a keydir snapshot: its data files, and the place of each key', async () =>
   expect(lines[2]).toMatch(/log \d+, salt [0-9a-f]{8}, records up to \d+: \d+ bytes of \d+ live/)
   expect(lines.slice(3)).toHaveLength(10)
   expect(lines[3]).toMatch(/slot \d+ fingerprint [0-9a-f]{6}: file \d+ at \d+/)
-  expect([...inspectKeydir(disk, path, number + 1)].join('\n')).toContain('not the one that its name says')
+  expect([...inspectKeydir(disk, path, number + 1)].join('\n')).toContain('not match its file name')
   // Inspect the same file on the real disk, first intact and then corrupted.
   const copy = join(parent, `${String(number).padStart(6, '0')}.keydir`)
   const content = Buffer.from(disk.contentOf(path))

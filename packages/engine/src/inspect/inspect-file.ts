@@ -40,8 +40,8 @@ export function* inspectFile(
     else if (name === clockName) yield* inspectClock(readWhole(storage, absolutePath))
     else
       throw new TypeError(
-        `${path} does not have the name of a file of a store: NNNNNN.log, .sst, .data, .hint or .keydir, ` +
-          'MANIFEST-NNNNNN or CURRENT, or CLOCK',
+        `${path} is not a store file: its name must be NNNNNN.log, .sst, .data, .hint or .keydir, ` +
+          'MANIFEST-NNNNNN, CURRENT or CLOCK',
       )
   } catch (error) {
     if (!(error instanceof CaskadeError && error.code === 'CASKADE_CORRUPTION')) throw error
@@ -63,7 +63,11 @@ function* inspectManifest(storage: Storage, path: string): Generator<string> {
   if (version > 1) yield line(8, `format version ${version}`)
   for (const edit of edits) yield line(0, `edit ${JSON.stringify(edit)}`).replace(/^ +0/, ' '.repeat(10))
   if (end < bytes.length)
-    yield line(end, `DAMAGED: ${bytes.length - end} bytes are not a whole edit: a crash cut it off, or it is damaged`)
+    yield line(
+      end,
+      `DAMAGED: the last ${bytes.length - end} bytes are not a complete edit: ` +
+        'a crash truncated it, or it is corrupt',
+    )
 }
 
 /** Dumps a Bitcask hint file. One checksum covers the entire file, so any corruption throws `CorruptionError`. */
@@ -72,7 +76,7 @@ function* inspectHint(bytes: Uint8Array, path: string, number: number): Generato
   const hint = new HintReader(bytes, undefined, path)
   const { dataFile, summary, count } = hint
   if (dataFile.number !== number)
-    yield line(16, `DAMAGED: it is the hint of data file ${dataFile.number}, not of the one that its name says`)
+    yield line(16, `DAMAGED: it is the hint of data file ${dataFile.number}, which does not match its file name`)
   yield line(
     12,
     `of data file ${dataFile.number}, salt ${hex(dataFile.salt)}, records up to ${dataFile.end}, checksum ok`,

@@ -11,7 +11,8 @@ export function* inspectKeydir(storage: Storage, path: string, number: number): 
   const reader = new KeydirSnapshotReader(storage, path, undefined)
   try {
     const { head } = reader
-    if (head.number !== number) yield line(16, `DAMAGED: it is keydir ${head.number}, not the one that its name says`)
+    if (head.number !== number)
+      yield line(16, `DAMAGED: it is keydir ${head.number}, which does not match its file name`)
     const keys = head.sizes.counts.reduce((sum, count) => sum + count, 0)
     yield line(12, `salt ${hex(head.salt)}, sequence ${head.sequence}, ${keys} keys, checksum of the head ok`)
     const names = new Map<number, number>()

@@ -38,7 +38,7 @@ export function* inspectSegment(storage: Storage, path: string, number: number, 
       at = align8(end)
     }
     const walk = walkFrames(segment, header.salt, path, file.capacity, () => {})
-    const unsealed = merged ? 'DAMAGED: not sealed, though every merged file is' : 'end: not sealed'
+    const unsealed = merged ? 'DAMAGED: not sealed, although every merged file must be' : 'end: not sealed'
     yield line(at, walk.sealed ? 'seal: no record is missing' : unsealed)
   } finally {
     file.close()

@@ -105,7 +105,7 @@ class DirectAesGcm implements AesGcm {
     this.#context = ssl.newContext()
     if (this.#context === 0 || ssl.init(this.#context, ssl.aes256Gcm, 0, this.#source.of(key, 0, 32), 0, 1) !== 1) {
       this.close()
-      throw new Error('OpenSSL cannot begin AES-256-GCM')
+      throw new Error('OpenSSL cannot initialize AES-256-GCM')
     }
   }
 

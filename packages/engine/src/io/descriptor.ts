@@ -192,6 +192,7 @@ export class Descriptor {
 export function endOfFile(path: string, offset: number, length: number, size: number): CaskadeError {
   return new CaskadeError(
     'CASKADE_IO',
-    `cannot read ${path}: ${length} bytes at offset ${offset} were expected, but the file ends at ${size}: it was cut, restore it`,
+    `cannot read ${path}: ${length} bytes at offset ${offset} were expected, but the file ends at ${size}: ` +
+      'it was truncated, restore it',
   )
 }

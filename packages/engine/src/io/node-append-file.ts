@@ -25,7 +25,8 @@ export class NodeAppendFile implements AppendFile {
       if (size < length) {
         throw new CaskadeError(
           'CASKADE_IO',
-          `cannot append to ${path}: its first ${length} bytes were expected, but it has ${size}: it was cut, restore it`,
+          `cannot append to ${path}: at least ${length} bytes were expected, but it has ${size}: ` +
+            'it was truncated, restore it',
         )
       }
       if (size > length) file.truncate(length)

@@ -49,7 +49,7 @@ export function createSegmentFile(
   syscalls: SegmentSyscalls,
 ): SegmentFile {
   if (!Number.isSafeInteger(capacity) || capacity < 1) {
-    throw new RangeError(`capacity must be a positive integer of bytes, not ${capacity}`)
+    throw new RangeError(`capacity must be a positive integer number of bytes, got ${capacity}`)
   }
   const { O_RDWR, O_CREAT, O_EXCL } = fs.constants
   const file = new Descriptor('create', path, O_RDWR | O_CREAT | O_EXCL)
@@ -231,7 +231,7 @@ class NodeSegmentFile implements SegmentFile {
    * `Storage.salvaging`).
    */
   load(salvages = false): Uint8Array {
-    if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `the bytes of ${this.path} are gone: it is closed`)
+    if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', `cannot access ${this.path}: it is closed`)
     const mode = this.#space === undefined ? 'read' : 'write'
     this.#mapping = this.#mmap && mapWhole(this.#mmap, this.#file, this.capacity, mode)
     this.residency = this.#mapping && new MappedResidency(this.path, this.#mapping)

@@ -8,12 +8,12 @@ const adviceByCode: Record<string, string> = {
   EACCES: 'check its owner and permissions',
   EPERM: 'check its owner, permissions and attributes',
   EROFS: 'its file system is mounted read-only: remount it writable, or open another directory',
-  EEXIST: 'a file of this name was not expected: find out who made it and move it away',
-  ENOENT: 'it or its directory was removed or never made: restore it from a backup if it should be there',
+  EEXIST: 'an unexpected file has this name: find out what created it, and move it away',
+  ENOENT: 'it or its directory was removed or never created: restore it from a backup if it should exist',
   ELOOP: 'it is a symbolic link where a file was expected: move it away',
   ERR_ACCESS_DENIED:
     "Node's permission model forbids calls that a store needs: run without --permission (--experimental-permission), or connect to a server",
-  EIO: 'the device failed: look at the kernel log, then check the disk',
+  EIO: 'the device failed: read the kernel log, then check the disk',
 }
 
 /** Errors that clear once disk space or descriptors are freed. Background work is retried after them. */

@@ -6,7 +6,7 @@ import type { ReadFile, Storage } from './storage.js'
  * docs/engine/durability.md#unreadable-sectors.
  */
 
-export const unreadableMessage = 'the disk cannot read it (EIO): look at the kernel log, then check the disk'
+export const unreadableMessage = 'the disk cannot read it (EIO): read the kernel log, then check the disk'
 
 /** The smallest unit that the page cache reads. */
 export const pageBytes = 4096

@@ -192,6 +192,6 @@ const mebibytes = (bytes: number) => `${Math.round((bytes / (1 << 20)) * 10) / 1
 const refusalOf = (directory: string, free: number, needed: number) =>
   new CaskadeError(
     'CASKADE_DISK_FULL',
-    `the disk of ${directory} has ${mebibytes(free)} left: values are refused until there are ${mebibytes(needed)}. ` +
-      'Deletions go on and give space back',
+    `the disk of ${directory} has only ${mebibytes(free)} left: writes of values are refused until ` +
+      `${mebibytes(needed)} are free. Deletions still work, and free space`,
   )

@@ -64,7 +64,8 @@ export class LogChanges {
 
   changes(since: number, options: ChangesOptions): Changes {
     checkChanges(since, options)
-    if (this.#log.inAtomic) throw new TypeError('changes() cannot be part of an atomic batch: call it before or after')
+    if (this.#log.inAtomic)
+      throw new TypeError('changes() cannot be called inside an atomic batch: call it before or after')
     this.#partAfter(since)
     return this.#feed.changes(since, options)
   }

@@ -196,7 +196,10 @@ export abstract class LogStore<S extends SegmentWriter> {
     if (options.readOnly)
       this.readOnlyReason =
         options.refusal ??
-        new CaskadeError('CASKADE_READ_ONLY', `${directory} was opened with readOnly: to write, open it without`)
+        new CaskadeError(
+          'CASKADE_READ_ONLY',
+          `${directory} was opened with readOnly: to write, open it without that option`,
+        )
     const consumer: SpaceConsumer = {
       neededBytes: () => this.backgroundBytes(),
       debtBytes: () => this.debtBytes(),
@@ -280,8 +283,8 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#isClockBehind = behindMs > clockBehindMsMax
     if (wasBehind || !this.#isClockBehind) return
     const message =
-      'the clock is behind the time that this store has reached, so nothing expires until it is there. ' +
-      `If that time was wrong, close the store and remove ${clockPath(this.directory)}`
+      'the system clock is behind the latest time that this store has seen, so no key expires until the ' +
+      `clock catches up. If that time was wrong, close the store and remove ${clockPath(this.directory)}`
     this.#options.onEvent({ level: 'warn', name: 'clock-behind', details: { behindMs, timeMs: latestMs, message } })
   }
 
@@ -614,8 +617,8 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.readOnlyReason = new CaskadeError(
       'CASKADE_READ_ONLY',
       error instanceof InvariantError
-        ? `the store takes no more writes until it is opened again, because of a ${reason}`
-        : `the store takes no more writes because of a failure: ${reason}. Mend its cause, then open the store again`,
+        ? `the store is read-only until it is opened again, because of a ${reason}`
+        : `the store is read-only because of a failure: ${reason}. Fix its cause, then open the store again`,
       { cause: error },
     )
     onEvent({ level: 'error', name: 'read-only', details: { reason } })
@@ -654,7 +657,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   protected admitMaintenance(operation: string): void {
     this.admitWrite()
     if (this.log.inAtomic)
-      throw new TypeError(`${operation}() cannot be part of an atomic batch: call it before or after`)
+      throw new TypeError(`${operation}() cannot be called inside an atomic batch: call it before or after`)
   }
 
   async flush(options?: AbortOptions): Promise<void> {

@@ -178,5 +178,9 @@ export function openSynced(storage: Storage, path: string, entry: SegmentEntry):
  */
 export function checkSalt(path: string, salt: number, entry: SegmentEntry | undefined): void {
   if (entry !== undefined && entry.salt !== salt)
-    throw new CorruptionError(path, 12, `it is segment ${entry.number} of another store, or of another time`)
+    throw new CorruptionError(
+      path,
+      12,
+      `it is segment ${entry.number} of another store, or of another copy of this store`,
+    )
 }

@@ -88,7 +88,12 @@ export function readSegmentHeader(
   const version = view.getUint32(8, true)
   if (version > segmentVersion) throw new NewerFormatError(file, version, segmentVersion)
   const found = Number(view.getBigUint64(16, true))
-  if (found !== fileNumber) throw new CorruptionError(file, 16, `this is segment ${found} under another's name`)
+  if (found !== fileNumber)
+    throw new CorruptionError(
+      file,
+      16,
+      `its header says that it is segment ${found}, which does not match its file name`,
+    )
   return { fileNumber, salt: view.getUint32(12, true) }
 }
 

@@ -45,7 +45,7 @@ export function walkFrames(
       if (end === 0) return false
       for (let record = walk.end + frameHeaderBytes; record < end; ) {
         const next = record + recordHeaderBytes <= end ? recordEnd(view, record) : Infinity
-        if (next > end || next <= record) throw new CorruptionError(file, record, 'a record reaches beyond its frame')
+        if (next > end || next <= record) throw new CorruptionError(file, record, 'a record extends beyond its frame')
         onRecord(record)
         record = next
       }
@@ -109,6 +109,7 @@ export function checkFramesOf(
     records += view.getUint32(position + 8, true)
     position = align8(end)
   }
-  if (next < offsets.length) throw new CorruptionError(file, offsets[next]!, 'a record that was written is in no frame')
+  if (next < offsets.length)
+    throw new CorruptionError(file, offsets[next]!, 'a record that was written is not inside any frame')
   return records
 }

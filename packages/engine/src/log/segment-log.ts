@@ -126,7 +126,7 @@ export abstract class SegmentLog<S extends SegmentWriter> extends SegmentChain<S
     const records = old.openRecords()
     const capacity = segmentCapacityFor(2 * (old.end - old.openFrameStart + bytes))
     if (capacity > segmentBytesMax)
-      throw new LimitError(`an atomic batch holds less than ${segmentBytesMax / 2} bytes: write it in several`)
+      throw new LimitError(`an atomic batch must be smaller than ${segmentBytesMax / 2} bytes: split it`)
     const next = this.host.create(capacity)
     this.rollBack(0)
     old.abortFrame()

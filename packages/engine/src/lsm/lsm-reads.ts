@@ -285,7 +285,8 @@ export class LsmReads {
   }
 
   snapshot(): Snapshot {
-    if (this.#log.inAtomic) throw new TypeError('snapshot() cannot be part of an atomic batch: call it before or after')
+    if (this.#log.inAtomic)
+      throw new TypeError('snapshot() cannot be called inside an atomic batch: call it before or after')
     const { sequence } = this.#log
     return this.#snapshots.open(sequence, this.#pinSequence(sequence))
   }

@@ -5,7 +5,7 @@ import { TableReader } from './table/table-reader.js'
 
 /** Error message for a table whose digest (a checksum over its contents) differs from the digest in the manifest. */
 export const digestMismatchMessage =
-  'it is not the table that the manifest lists, but one of another store or an older copy'
+  'it is not the table that the manifest lists, but one from another store or an older copy'
 
 /** Opens a table by its path. If that fails, for example on corruption, the file is closed again. */
 export function openTable(

@@ -65,8 +65,8 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   if (flushedSequence > sequenceMax)
     throw new CaskadeError(
       'CASKADE_TOO_OLD',
-      `${directory} cannot go back to sequence ${sequenceMax} (sequenceMax): its tables have writes up to ${flushedSequence}. ` +
-        'Open it without sequenceMax, or restore an older copy',
+      `${directory} cannot be rolled back to sequence ${sequenceMax} (sequenceMax): its tables contain ` +
+        `writes up to ${flushedSequence}. Open it without sequenceMax, or restore an older copy`,
     )
   dropMissingRetained(storage, directory, state, onEvent)
   const numbers = [...new Set([...state.segments.keys(), ...unlistedSegments(storage, directory, state)])]

@@ -89,14 +89,14 @@ test.each([
   const { write, copied } = setUp(...names)
   await expect(write()).rejects.toMatchObject({
     code: 'CASKADE_IO',
-    message: `cannot write a checkpoint to /copy: it holds ${content}; name a directory that is empty or not there`,
+    message: `cannot write a checkpoint to /copy: it contains ${content}; choose an empty or new directory`,
   })
   expect(copied()).toEqual(names.filter((name) => name !== 'UNFINISHED'))
 })
 
 test('another open store in the target is refused before its lock is touched', async () => {
   const { files, write } = setUp('CURRENT')
-  await expect(write()).rejects.toThrow('it holds CURRENT')
+  await expect(write()).rejects.toThrow('it contains CURRENT')
   expect(files.takeCalls()).toEqual(['makeDirectory /copy'])
 })
 

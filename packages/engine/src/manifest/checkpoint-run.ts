@@ -89,7 +89,7 @@ function checkEmpty(storage: Storage, target: string): void {
   if (content !== undefined && !names.includes(unfinishedName))
     throw new CaskadeError(
       'CASKADE_IO',
-      `cannot write a checkpoint to ${target}: it holds ${content}; name a directory that is empty or not there`,
+      `cannot write a checkpoint to ${target}: it contains ${content}; choose an empty or new directory`,
     )
 }
 
@@ -135,8 +135,5 @@ async function linkFiles(
 /** Throws if the directory is an unfinished checkpoint. */
 export function refuseUnfinished(storage: Storage, directory: string): void {
   if (storage.size(join(directory, unfinishedName)) === undefined) return
-  throw new CaskadeError(
-    'CASKADE_IO',
-    `${directory} is a checkpoint that was never finished: make it again, or remove it`,
-  )
+  throw new CaskadeError('CASKADE_IO', `${directory} is an unfinished checkpoint: create it again, or remove it`)
 }

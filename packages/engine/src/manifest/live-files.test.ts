@@ -172,7 +172,7 @@ test('raiseFormat accepts only known versions, and makes the store fail only aft
   const { files, live, failures } = withHeldJobs()
   for (const version of [manifestVersion + 1, 2.5])
     expect(() => live.raiseFormat(version)).toThrow(
-      `knows the format versions up to ${manifestVersion}, not ${version}`,
+      `must be at most ${manifestVersion} in this release, got ${version}`,
     )
   files.failOnce('create MANIFEST-000101', 'ENOSPC')
   expect(() => live.raiseFormat()).toThrow('ENOSPC')
@@ -184,10 +184,10 @@ test('raiseFormat accepts only known versions, and makes the store fail only aft
 })
 
 test.each([
-  ['is written anew', undefined, /^\/store\/CURRENT was damaged at offset 0, and is written anew$/, 0],
+  ['is written anew', undefined, /^\/store\/CURRENT was damaged at offset 0, and has been rewritten$/, 0],
   ['stays after halt()', 'halt', /checksum does not match$/, 0],
-  ['stays on a full disk', 'ENOSPC', /does not match; it cannot be written anew: .*ENOSPC/, 0],
-  ['makes the store fail if it cannot be written', 'EIO', /does not match; it cannot be written anew: .*EIO/, 1],
+  ['stays on a full disk', 'ENOSPC', /does not match; it cannot be rewritten: .*ENOSPC/, 0],
+  ['makes the store fail if it cannot be written', 'EIO', /does not match; it cannot be rewritten: .*EIO/, 1],
 ] as const)('a damaged CURRENT %s', (_, obstacle, message, count) => {
   const { files, live, failures } = withHeldJobs()
   expect(live.checkManifest()).toEqual([])

@@ -72,7 +72,7 @@ export class LiveFiles {
    */
   raiseFormat(version = 2): void {
     if (!Number.isInteger(version) || version > manifestVersion)
-      throw new RangeError(`this release knows the format versions up to ${manifestVersion}, not ${version}`)
+      throw new RangeError(`the format version must be at most ${manifestVersion} in this release, got ${version}`)
     try {
       this.manifest.raiseFormat(version)
     } catch (error) {
@@ -89,10 +89,12 @@ export class LiveFiles {
     if (this.#isHalted) return [{ file, offset, message }]
     try {
       this.manifest.rewrite()
-      return [{ file, offset, message: `${file} was damaged at offset ${offset}, and is written anew`, isHealed: true }]
+      return [
+        { file, offset, message: `${file} was damaged at offset ${offset}, and has been rewritten`, isHealed: true },
+      ]
     } catch (error) {
       if (!isPassing(error)) this.#onFailure(error)
-      return [{ file, offset, message: `${message}; it cannot be written anew: ${(error as Error).message}` }]
+      return [{ file, offset, message: `${message}; it cannot be rewritten: ${(error as Error).message}` }]
     }
   }
 

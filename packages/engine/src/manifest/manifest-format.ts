@@ -58,7 +58,7 @@ export interface ManifestContents {
 
 /** Decodes edits up to the first invalid one. The caller decides whether the rest is a torn tail or corruption. */
 export function decodeManifest(bytes: Uint8Array, file: string): ManifestContents {
-  if (bytes.length < manifestHeaderBytes) throw new CorruptionError(file, 0, `only ${bytes.length} bytes long`)
+  if (bytes.length < manifestHeaderBytes) throw new CorruptionError(file, 0, `it is only ${bytes.length} bytes long`)
   const view = viewOf(bytes)
   if (view.getBigUint64(0, true) !== manifestMagic) throw new CorruptionError(file, 0, 'not a manifest (bad magic)')
   if (view.getUint32(12, true) !== checksum(bytes, 0, 12, 0))

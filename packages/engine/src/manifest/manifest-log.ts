@@ -40,7 +40,7 @@ export function readManifest(storage: Storage, directory: string): LoadedManifes
   if (storage.size(path) === undefined) throw new CorruptionError(path, 0, 'CURRENT names it, but it is missing')
   const bytes = readWhole(storage, path)
   const { version, edits, end } = decodeManifest(bytes, path)
-  if (edits.length === 0) throw new CorruptionError(path, end, 'it holds no whole edit')
+  if (edits.length === 0) throw new CorruptionError(path, end, 'it contains no complete edit')
   const state = { ...emptyState(), format: version }
   for (const edit of edits) applyEdit(state, edit)
   return { state, path, tail: { offset: end, bytes: bytes.length - end } }
@@ -113,7 +113,7 @@ export class ManifestLog {
   /** Creates an instance for a read-only store, on which every edit throws. */
   static readOnly(storage: Storage, directory: string, state: ManifestState): ManifestLog {
     const log = new ManifestLog(storage, directory, state)
-    log.#failure = new CaskadeError('CASKADE_READ_ONLY', `${directory} is open for reading only`)
+    log.#failure = new CaskadeError('CASKADE_READ_ONLY', `${directory} is open read-only`)
     return log
   }
 

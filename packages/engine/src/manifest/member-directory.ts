@@ -21,7 +21,7 @@ export function memberRefusal(storage: Storage, directory: string): CaskadeError
     return undefined
   return new CaskadeError(
     'CASKADE_READ_ONLY',
-    `${directory} belongs to a member of a cluster, and only that node may write there: start it and connect to ` +
-      'caskade://HOST:7379, or make a directory of your own with "caskade backup"',
+    `${directory} belongs to a member of a cluster, and only that node may write there: ` +
+      'start it and connect to caskade://HOST:7379, or make a standalone copy with "caskade backup"',
   )
 }

@@ -40,7 +40,7 @@ describe('readDirectory', () => {
 
   test('refuses an unfinished checkpoint', () => {
     expect(() => read(new RecordedDisk('UNFINISHED'))).toThrow(
-      failure('CASKADE_IO', '/store is a checkpoint that was never finished: make it again, or remove it'),
+      failure('CASKADE_IO', '/store is an unfinished checkpoint: create it again, or remove it'),
     )
   })
 
@@ -75,7 +75,7 @@ describe('readDirectory', () => {
   ])('reports %s as corrupt with %i bytes instead of %i', (name, size, expected) => {
     const { files } = intact()
     files.write(`/store/${name}`, 'x'.repeat(size))
-    const what = `it has ${size} bytes, the manifest says ${expected}: it was cut, restore it`
+    const what = `it has ${size} bytes, but the manifest says ${expected}: it was truncated, restore it`
     expect(() => read(files)).toThrow(`/store/${name} is damaged at offset ${size}: ${what}`)
   })
 

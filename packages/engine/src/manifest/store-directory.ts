@@ -68,7 +68,11 @@ function requireFiles(storage: Storage, directory: string, { state, path, tail }
     const size = storage.size(file)
     if (size === undefined) missing.push(file)
     else if (isExact ? size !== bytes : size < bytes)
-      throw new CorruptionError(file, size, `it has ${size} bytes, the manifest says ${bytes}: it was cut, restore it`)
+      throw new CorruptionError(
+        file,
+        size,
+        `it has ${size} bytes, but the manifest says ${bytes}: it was truncated, restore it`,
+      )
   }
   for (const { number, fileBytes } of state.tables.values()) check(tablePath(directory, number), fileBytes, true)
   for (const { number, end = 0, merged = false } of state.segments.values())

@@ -377,7 +377,7 @@ export class MemoryBackend implements Store {
   #admitMaintenance(operation: string): void {
     this.#checkOpen()
     if (this.#atomicDepth > 0)
-      throw new TypeError(`${operation}() cannot be part of an atomic batch: call it before or after`)
+      throw new TypeError(`${operation}() cannot be called inside an atomic batch: call it before or after`)
   }
 
   async clear(...args: []): Promise<void> {
@@ -495,7 +495,7 @@ export class MemoryBackend implements Store {
 
   async checkpoint(): Promise<void> {
     this.#checkOpen()
-    throw new TypeError('a store in memory has no files that a checkpoint could share: copy its records instead')
+    throw new TypeError('an in-memory store has no files for a checkpoint: copy its records instead')
   }
 
   async flush(options?: AbortOptions): Promise<void> {

@@ -18,7 +18,7 @@ export class RecordChain extends SegmentChain<RecordSegment> {
     }
     const capacity = segmentCapacityFor(2 * (end - openFrameStart + bytes))
     if (capacity > segmentBytesMax)
-      throw new RangeError(`a commit takes less than ${segmentBytesMax / 2} bytes: commit more often`)
+      throw new RangeError(`a commit must be smaller than ${segmentBytesMax / 2} bytes: commit more often`)
     const next = this.host.create(capacity)
     const records = old.openRecords()
     old.abortFrame()

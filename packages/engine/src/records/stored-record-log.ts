@@ -189,7 +189,7 @@ export class StoredRecordLog implements RecordLog {
       if (number < segmentNumberEnd) return new RecordSegment(number, file, salt, this.#window)
       throw new CaskadeError(
         'CASKADE_EXHAUSTED',
-        `${this.directory} has had as many segments as it can have: use a new directory`,
+        `${this.directory} has used up its segment numbers: use a new directory`,
       )
     }
     const segment = this.#preallocator.begin(capacityMin, this.#chain.active.end, this.#options.salt, make)
@@ -472,8 +472,8 @@ export class StoredRecordLog implements RecordLog {
     this.#refusal = new CaskadeError(
       'CASKADE_READ_ONLY',
       error instanceof InvariantError
-        ? `the log takes no more records until it is opened again, because of a ${reason}`
-        : `the log takes no more records because of a failure: ${reason}. Mend its cause, then open the log again`,
+        ? `the log is read-only until it is opened again, because of a ${reason}`
+        : `the log is read-only because of a failure: ${reason}. Fix its cause, then open the log again`,
       { cause: error },
     )
     this.#options.onEvent({ level: 'error', name: 'read-only', details: { reason } })

@@ -118,7 +118,7 @@ describe.each(cases)('checkpoint, $name, mapped $mapped', ({ backend, mapped }) 
           await copy.close()
           outcomes.whole++
         } catch (error) {
-          expect((error as Error).message, label).toContain(`${target} is a checkpoint that was never finished`)
+          expect((error as Error).message, label).toContain(`${target} is an unfinished checkpoint`)
           expect(done, label).toBe(false)
           outcomes.refused++
           // A new checkpoint can be made in the same directory.
@@ -216,7 +216,7 @@ describe('in files', () => {
     for (let i = 0; i < 100; i++) store.putSync(bytes(`key ${i}`), bytes(`newer ${i}`))
     const copyAt = join(parent, 'deep', 'copy')
     await store.checkpoint(copyAt)
-    await expect(store.checkpoint(copyAt)).rejects.toThrow(/it holds 0.*name a directory that is empty/)
+    await expect(store.checkpoint(copyAt)).rejects.toThrow(/it contains 0.*choose an empty/)
     const tables = readdirSync(copyAt).filter((name) => /\.(sst|hint)$/.test(name))
     expect(tables.length).toBeGreaterThan(0)
     for (const name of tables) expect(statSync(join(copyAt, name)).nlink).toBeGreaterThan(1)

@@ -292,7 +292,7 @@ export class PowerCutStorage implements Storage {
       throw storageError(
         'append to',
         path,
-        new Error(`its first ${length} bytes were expected, but it has ${file.content.length}`),
+        new Error(`at least ${length} bytes were expected, but it has ${file.content.length}`),
       )
     file.resize(length)
     file.allocated = Infinity

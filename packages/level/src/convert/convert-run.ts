@@ -88,7 +88,7 @@ async function checkPaths(source: string, target: string): Promise<void> {
   if (!existsSync(target)) return
   const names = await readdir(target).catch(() => undefined)
   if (names === undefined || firstContentOf(names) !== undefined)
-    throw new ConvertError(`${target} exists and is not an empty directory: name a new one`)
+    throw new ConvertError(`${target} exists and is not an empty directory: choose a new one`)
 }
 
 async function copy(

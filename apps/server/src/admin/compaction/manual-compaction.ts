@@ -49,7 +49,7 @@ export class ManualCompaction {
     if (response === undefined)
       throw new RequestError('CASKADE_UNAVAILABLE', `node ${node} does not answer, or runs a version before 0.3.0`)
     if (response.report === undefined)
-      throw new RequestError('CASKADE_NOT_FOUND', `node ${node} has not begun a compaction since its last start`)
+      throw new RequestError('CASKADE_NOT_FOUND', `node ${node} has not started a compaction since its last restart`)
     return response.report
   }
 

@@ -64,7 +64,7 @@ export class HealthTracker {
         (each) =>
           isSilent(each) && this.#before?.nodes.some((previous) => previous.node === each.node && !previous.storage),
       )
-      .map(({ node }) => `Node ${node} sends no figures: it is starting, or very busy.`)
+      .map(({ node }) => `Node ${node} sends no statistics: it is starting, or very busy.`)
     const behind = transfers.filter(({ type }) => type === 'catch-up').map((each) => `${transferText(each)}.`)
     const isBad =
       withoutLeader > 0 ||

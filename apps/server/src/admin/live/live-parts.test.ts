@@ -108,7 +108,7 @@ test('the death and the return of a node are told once', () => {
     level: 'warning',
     sentences: ['Node 3 has been dead for 40 s; 341 partitions have new leaders.', 'Summary.'],
   })
-  expect(next({}).health.sentences[0]).toBe('Node 3 sends no figures: it is starting, or very busy.')
+  expect(next({}).health.sentences[0]).toBe('Node 3 sends no statistics: it is starting, or very busy.')
   expect(next({ storage: {} as Storage }).changes.map(({ text }) => text)).toEqual([
     'Summary.',
     'Node 3 is back.',

@@ -6,17 +6,18 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^verdict (dead|left)$|^peer-not-reached$/,
     'Could not reach {node}.',
-    'If it is still dead, check its machine and its log, and start it with the same data directory. It then gets what it has missed.',
+    'If it is still dead, check its machine and its log, and start it with the same data directory. ' +
+      'It then catches up on the writes that it has missed.',
   ],
   [
     /^(peer|join|frame)-refused$/,
     'A connection or a message between nodes was refused.',
-    'Check that all nodes have the same password and version, and that no client uses the port for other nodes.',
+    'Check that all nodes have the same password and version, and that no client uses the peer port.',
   ],
   [
     /^peer-tls-refused$/,
-    'A caller at the port for other nodes was refused: it uses no TLS, or another secret.',
-    'Give all nodes the same --cluster-secret-file. While a running cluster changes over, add --peer-tls optional.',
+    'A connection to the peer port was refused: it uses no TLS, or another cluster secret.',
+    'Give all nodes the same --cluster-secret-file. While you migrate a running cluster, add --peer-tls optional.',
   ],
   [
     /^tls-refused$/,
@@ -25,17 +26,17 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^certificate-not-reloaded$/,
-    'The files of the certificate are of no use. The old certificate stays until the node ends.',
-    'Mend the files before the next start: the node would refuse them.',
+    'The new certificate files are invalid. The old certificate stays in use until the node stops.',
+    'Fix the files before the next start: the node would refuse to start with them.',
   ],
   [
     /^etcd-unusable$/,
-    'The node could not use etcd. Meanwhile a dead leader gets no successor.',
+    'The node could not use etcd. Until it can, a dead leader is not replaced.',
     'Check etcd, and restart no node until it works. "caskade status" shows the reason.',
   ],
   [
     /^peer-port-taken$/,
-    'The port for other nodes is taken, so none can join.',
+    'The peer port is in use, so no other node can join.',
     'For a cluster, start this node again with another --peer-port.',
   ],
   [
@@ -50,7 +51,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^out-of-descriptors$|CASKADE_EXHAUSTED/,
-    'The process may open no more files.',
+    'The process has reached its limit of open files.',
     'Raise its limit (ulimit -n, or LimitNOFILE with systemd).',
   ],
   [
@@ -70,17 +71,17 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^copies-not-replaced$/,
-    'The copies of a partition differ, and the scrub has changed none of them.',
+    'The replicas of a partition differ, and the scrub could not repair them.',
     'Run "caskade check --cluster", and write or delete the keys that it names.',
   ],
   [
     /^(store-damaged|journal-damaged|repaired|copies-differ|scrub-ended)$/,
-    'Damage was found. The damaged node learns its records again from the other owners, if there are any.',
+    'Damage was found. The damaged node fetches its records again from the other replicas, if there are any.',
     'Check its disk. Stop no other node until "caskade status" shows all copies.',
   ],
   [
     /^state-(damaged|set-aside)$/,
-    'The own state of the node was damaged. It joins again as a new member.',
+    'The cluster state of the node was damaged. It joins again as a new member.',
     'Check its disk. Delete lost/member in its data directory when "caskade status" shows all copies.',
   ],
   [
@@ -90,7 +91,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^records-not-kept$/,
-    'The node must save its records under lost/ before they are replaced, and cannot. Its partitions wait.',
+    'The node cannot save its records under lost/, which it must do before they are replaced. ' +
+      'Its partitions wait.',
     'Check the free space and the permissions of its data directory.',
   ],
   [
@@ -100,12 +102,12 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^backlog-dropped$/,
-    'The writes that an absent node lacks are no longer kept. It will get new copies of its partitions.',
+    'The writes that an absent node has missed are no longer kept. It will need full snapshots of its partitions.',
     'Expect it to take longer to catch up. For the next time, raise backlog-bytes-max or free disk space.',
   ],
   [
     /^(only-copy-damaged|damage-not-removed)$/,
-    'A file is damaged, and does not heal by itself.',
+    'A file is damaged, and cannot be repaired automatically.',
     'Check the disk and its free space. The runbook for a damaged member has the steps.',
   ],
   [
@@ -125,38 +127,38 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^scrub-not-noted$/,
-    'The node could not note the progress of the scrub.',
+    'The node could not save the progress of the scrub.',
     'Check the free space and the permissions of the data directory.',
   ],
   [/^tables-set-aside$|CASKADE_CORRUPTION/, 'A file is damaged.', 'Check the disk, and run "caskade check --cluster".'],
   [
     /^records-discarded$/,
-    'Damaged records of a multi-master bucket were discarded, and are fetched from the other owners.',
+    'Damaged records of a multi-master bucket were discarded, and are fetched from the other replicas.',
     'Check the disk. Records of which this node had the only copy are lost.',
   ],
   [
     /^deleted-values-removed$/,
-    'Damage had uncovered deleted values of a multi-master bucket. They were removed again.',
+    'Damage had made deleted values of a multi-master bucket reappear. They were removed again.',
     'Check the disk.',
   ],
   [
     /^collection-stopped$/,
-    'A node is away, so deleted and expired records of multi-master buckets stay on the disks.',
+    'A node is down, so deleted and expired records of multi-master buckets stay on disk.',
     'Start it, or run "caskade node remove". After --away-max-seconds it is removed automatically.',
   ],
   [
     /^recopy-held$/,
-    'A node is dead, or was, and the cluster cannot make new copies by itself.',
+    'A node is or was dead, and the cluster cannot re-replicate its partitions automatically.',
     '"caskade status" says why. Start the node, or replace it.',
   ],
   [
     /^copies-paused$/,
-    "The disk is nearly full, so the node takes no more copies of partitions. Clients' writes go on.",
+    'The disk is nearly full, so the node accepts no more copies of partitions. Client writes still work.',
     'Free space or enlarge the disk, and the copies resume by themselves.',
   ],
   [
     /^away-too-long$/,
-    'A node was away for longer than --away-max-seconds, and is being removed.',
+    'A node was down for longer than --away-max-seconds, and is being removed.',
     'Add a node with an empty data directory in its place.',
   ],
   [
@@ -166,7 +168,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^records-corrupt$/,
-    'Two different writes in a multi-master bucket have the same identity. Only the later one is kept.',
+    'Two different writes in a multi-master bucket have the same write id (dot). Only the later one is kept.',
     'Check whether a node runs on a copy of a data directory. If none does, report this as a bug.',
   ],
   [
@@ -192,26 +194,28 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^warmup-failed$/,
     'A table could not be loaded and verified in the background. Reads verify its blocks themselves.',
-    'The log has the reason. If the table is damaged, a member of a cluster heals it, and a node alone needs a repair.',
+    'The log has the reason. If the table is damaged, a member of a cluster repairs it automatically, and a ' +
+      'standalone node needs "caskade repair".',
   ],
   [
     /^node-unfit$/,
-    'This node is unfit, and hands its leadership to the others.',
+    'This node is unfit, and transfers its leadership to other nodes.',
     '"caskade status" names the reason. Stop no other node meanwhile.',
   ],
   [
     /^link-broken$/,
-    'This node hears another one only through a third node, which relays their messages.',
+    'This node reaches another one only through a third node, which relays their messages.',
     '"caskade status" names the link. Check the firewall and the route between the two nodes.',
   ],
   [
     /^clock-differs$/,
-    'The clock of this node differs from those of the others. Unless they outvote it, records expire at wrong times.',
+    'The clock of this node differs from those of the others. ' +
+      'Unless it uses their time instead, records expire at wrong times.',
     'Stop the node, set the clock of its machine, and start it again.',
   ],
   [
     /^(keydir|hint)-unusable$/,
-    'A saved index could not be used, and was built again.',
+    'A saved index could not be used, and was rebuilt.',
     'No record is lost. If it happens again, check the disk.',
   ],
   [
@@ -221,7 +225,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /CASKADE_UNCERTAIN/,
-    'A write got no answer. It may have been made or not.',
+    'A write got no answer. It may or may not have been applied.',
     'Look for dead nodes. The client should read the key before it writes again.',
   ],
   [
@@ -231,13 +235,13 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^login-refused$/,
-    'A client has sent a wrong name or password, or its user is switched off.',
+    'A client sent a wrong user name or password, or its user is disabled.',
     'The log has the address of the client. If you do not know it, close the ports to it.',
   ],
   [
     /^access-refused$/,
-    'A user has asked for something without the right for it.',
-    'ACL LOG tells the user, the command and the key. "caskade user list" shows the rights.',
+    'A user sent a request without the permission for it.',
+    'ACL LOG shows the user, the command and the key. "caskade user list" shows the permissions.',
   ],
   [
     /^users-without-secret$/,
@@ -246,13 +250,13 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^default-user-unlocked$/,
-    'The user default may do everything at this node.',
+    'The default user is unlocked, and has full access on this node.',
     'When an administrator can log in again, start the node without --unlock-default-user.',
   ],
   [
     /^needs-one-partition$/,
-    'A program does something that a cluster with many partitions refuses, or runs far slower.',
-    '"caskade doctor" names it, and the way out: a hash tag, or --partitions 1.',
+    'A client uses a feature that a cluster with many partitions refuses, or runs much more slowly.',
+    '"caskade doctor" names the feature, and the remedy: a hash tag, or --partitions 1.',
   ],
   [
     /^background save failed$/,

@@ -78,7 +78,7 @@ export class GiveUpCoordinator {
     // be reconstructed afterwards.
     this.#onGivenUp(report)
     const result = await node.change(change, stepTimeoutMs)
-    if (result.status !== 'ok') throw unfinishedError('the other nodes have not agreed in time')
+    if (result.status !== 'ok') throw unfinishedError('the other nodes did not agree in time')
     if (result.epoch <= topology.epoch + 1) return report
     // Another change came first, and may have finished moves to the lost nodes.
     const corrected = reportOf(withMovesFinished(topology), change, true)
@@ -141,7 +141,7 @@ export class GiveUpCoordinator {
 const notLostError = (nodes: readonly number[]) =>
   new RequestError(
     'CASKADE_BAD_REQUEST',
-    `only dead nodes can be given up, and the cluster considers ${nodeNames(nodes)} alive. Nothing was changed`,
+    `only dead nodes can be given up, but the cluster considers ${nodeNames(nodes)} alive. Nothing was changed`,
   )
 
 const noResponseError = (nodes: readonly number[]) =>
@@ -151,7 +151,7 @@ const noResponseError = (nodes: readonly number[]) =>
   )
 
 const unfinishedError = (reason: string) =>
-  new RequestError('CASKADE_UNCERTAIN', `the command may not be complete: ${reason}. Then run it again`)
+  new RequestError('CASKADE_UNCERTAIN', `the command may be incomplete: ${reason}. Then run it again`)
 
 function reportOf(topology: Topology, change: GiveUp, done: boolean): GiveUpReport {
   const slots = slotCount / topology.partitions

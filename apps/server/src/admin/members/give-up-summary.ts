@@ -19,7 +19,7 @@ export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>): string[] {
     const until = Math.min(...times)
     const which = until > 0 ? `Acknowledged writes after ${new Date(until).toISOString()}` : 'Acknowledged writes'
     messages.push(
-      `${partitionsText(recoverable.length)} go on from the newest copy that is left. ${which} may be lost.`,
+      `${partitionsText(recoverable.length)} continue from the newest copy that is left. ${which} may be lost.`,
     )
   }
   if (recoverable.length < affected.length)
@@ -41,7 +41,7 @@ export function giveUpSummary(report: Omit<GiveUpReport, 'summary'>): string[] {
   messages.push(
     done
       ? `The cluster has given up ${nodeNames(nodes)}.`
-      : 'Nothing was changed. To go on, repeat the command with --accept-loss. That cannot be undone.',
+      : 'Nothing was changed. To proceed, repeat the command with --accept-loss. That cannot be undone.',
   )
   return messages
 }

@@ -128,10 +128,10 @@ test('what is not possible is refused with the reason, and changes nothing', asy
   for (const [line, reason] of [
     ['node drain 1', 'node 1 is the only one that is up'],
     ['node remove 7', 'there is no node 7'],
-    ['node remove a', 'name a node by its number'],
+    ['node remove a', 'a node must be given by its number'],
     ['node add', 'give its HTTP address'],
     [`node add ${b.url}`, 'give it an empty data directory'],
-    [`node add ${a.url}`, 'reaches no node of the cluster'],
+    [`node add ${a.url}`, 'cannot reach any node of the cluster'],
     [`node replace 7 ${b.url}`, 'there is no node 7'],
   ] as const)
     expect((await a.run(line)).err).toContain(reason)

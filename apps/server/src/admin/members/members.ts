@@ -86,7 +86,7 @@ export class Members {
     const { joinsOf, loneTopology } = await loadChanges()
     const { dryRun = false, join = [], replaces } = request
     if (!dryRun && (join.length > 0 || replaces !== undefined))
-      throw refusal('"join" and "replaces" need "dryRun": a new node joins with its own /api/v1/cluster/join')
+      throw refusal('"join" and "replaces" need "dryRun": a new node must join through its own /api/v1/cluster/join')
     const { node, count } = this.#partitions
     const topology = node.topology ?? loneTopology(this.#location, count, node.settings)
     const changes = changesOf(request, topology, this.#dead, node.strong?.self)
@@ -178,9 +178,13 @@ export class Members {
   }
 
   async maintenance({ nodes, forMs }: MaintenanceRequest): Promise<MaintenanceReport> {
-    if (this.#partitions.node.isAlone) throw refusal('this node is alone, so no other makes copies in its place')
-    if (nodes.length === 0) throw refusal('name at least one node')
-    if (forMs > maintenanceMaxMs) throw refusal('maintenance lasts at most 30 days: for longer, drain the node')
+    if (this.#partitions.node.isAlone)
+      throw refusal(
+        'this node is standalone, so maintenance has no effect: no other node would re-replicate its partitions',
+      )
+    if (nodes.length === 0) throw refusal('at least one node must be given')
+    if (forMs > maintenanceMaxMs)
+      throw refusal('maintenance may last at most 30 days: for a longer absence, drain the node')
     const until = forMs === 0 ? 0 : Math.floor(this.#partitions.clock()) + forMs
     await this.#commitChange({ type: 'maintenance', members: nodes, untilMs: until })
     return { summary: [maintenanceMessage(nodes, until)], until }
@@ -241,7 +245,8 @@ export class Members {
   async join({ members, replaces, isPlanned = false }: JoinRequest): Promise<{ node: number }> {
     const { node } = this.#partitions
     const addresses = members.flatMap((text) => addressFrom(text) ?? [])
-    if (addresses.length === 0 || addresses.length < members.length) throw refusal('"members" is a list of HOST:PORT')
+    if (addresses.length === 0 || addresses.length < members.length)
+      throw refusal('"members" must be a list of HOST:PORT')
     const checkSpace = isPlanned ? undefined : (bytes: number) => requireSpace(node.diskSpace, bytes)
     await node.join(addresses, replaces, checkSpace).catch((error: unknown) => {
       throw error instanceof RangeError ? refusal(error.message) : error
@@ -253,7 +258,7 @@ export class Members {
       if (this.#partitions.runtime.nowMs() > deadlineMs)
         throw new RequestError(
           'CASKADE_UNCERTAIN',
-          `the new node goes on asking to join. Do the others reach it at ${node.address}?`,
+          `the new node has not joined yet, and keeps trying. Can the other nodes reach it at ${node.address}?`,
         )
       await this.#partitions.runtime.sleep(20)
     }

@@ -51,18 +51,18 @@ test('five machines lose two, one after the other, with all features on. One ret
   await write(1)
 
   await nodes[5]!.halt()
-  await says('Others have taken over the partitions of node 5.')
+  await says('Other nodes have taken over the partitions of node 5.')
   await write(2)
   await nodes[4]!.halt()
   await says('Every partition has a leader and 3 copies. Any node may end')
-  await says('Others have taken over the partitions of nodes 4 and 5.')
+  await says('Other nodes have taken over the partitions of nodes 4 and 5.')
   await write(3)
   await ok('check --cluster')
 
   // With node 3 stopped, only two of five members run. They are still a majority of the three members that hold
   // partitions.
   await nodes[3]!.halt()
-  await says('No new copies are made for the partitions of node 3: no living machine is left without a copy.')
+  await says('No new copies are made for the partitions of node 3: every live machine already has a copy.')
   await says('only 2 copies, because node 3 is dead.')
   await ok('index list')
   expect((await ok('query by-round 3 -o ndjson')).trim().split('\n')).toHaveLength(40)
@@ -87,7 +87,7 @@ test('five machines lose two, one after the other, with all features on. One ret
 test('maintenance holds the copies off until it is ended, and the metrics say so', async () => {
   const { nodes, ok, run, says, probe } = await clusterOf(4)
   for (const [args, error] of [
-    ['4', '--for takes a time'],
+    ['4', '--for must be a time'],
     ['4 --for 31d', 'at most 30 days'],
     ['4 9 --for 2h', 'there is no node 9'],
   ])
@@ -97,14 +97,14 @@ test('maintenance holds the copies off until it is ended, and the metrics say so
   await says('Maintenance until')
 
   await nodes[4]!.halt()
-  await says('Because of maintenance, the partitions of node 4 get new copies only in 5 h.')
+  await says('Because of maintenance, the partitions of node 4 will be re-replicated only in 5 h.')
   const metrics = await probe(1, '/metrics')
   expect(metrics).toContain('caskade_cluster_recopy_nodes{phase="maintenance",brake=""} 1')
   expect(metrics).toMatch(/caskade_cluster_recopy_wait_seconds 1[78]\d\d\d/)
 
   expect(await ok('node maintenance 4 --for 0')).toBe('The maintenance of node 4 has ended.\n')
-  await says('Others have taken over the partitions of node 4.')
-  expect((await run('node maintenance 4 --for 1h')).err).toContain('given to others already')
+  await says('Other nodes have taken over the partitions of node 4.')
+  expect((await run('node maintenance 4 --for 1h')).err).toContain('already re-replicated')
   await ok('node remove 4 --wait')
   await untilHealthy(nodes[1]!, [1, 2, 3])
 })

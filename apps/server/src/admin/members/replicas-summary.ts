@@ -11,7 +11,7 @@ export const standaloneMessage =
 export function factorMessage(replicas: number, before: number = replicas): string {
   return replicas === before
     ? `The replication factor is ${replicas}.`
-    : `The replication factor goes from ${before} to ${replicas}.`
+    : `The replication factor changes from ${before} to ${replicas}.`
 }
 
 /**
@@ -36,7 +36,7 @@ export function bucketMessages(before: Topology, after: Topology = before): stri
   return (after.prefixes ?? []).flatMap((bucket) => {
     const [old, next] = [requestedIn(before, bucket.multiMaster), requestedIn(after, bucket.multiMaster)]
     if (old === undefined || next === undefined) return []
-    if (next.n !== old.n) return `The ${bucketLabel(bucket)} goes from ${quorumsText(old)} to ${quorumsText(next)}.`
+    if (next.n !== old.n) return `The ${bucketLabel(bucket)} changes from ${quorumsText(old)} to ${quorumsText(next)}.`
     if (next.n >= replicas) return []
     return `The ${bucketLabel(bucket)} keeps n=${next.n}: "caskade replicas ${replicas} --raise-buckets" raises it too.`
   })
@@ -62,7 +62,7 @@ export function copiesMessages(copies: number, bytes: number, bucketCopies: numb
     ...(bucketCopies > 0
       ? [
           `Multi-master buckets need ${countText(bucketCopies)} new copies on nodes that already hold the partition.`,
-          `All copies have about ${bytesText(bytes)}.`,
+          `All copies together take about ${bytesText(bytes)}.`,
         ]
       : []),
   ]

@@ -95,7 +95,7 @@ test('other factors are refused with the reason', async () => {
   })
   await expect(createTestCluster({ replicas: 2 })).rejects.toThrow(RangeError)
   expect(await a.post({ replicas: 7 })).toMatchObject(refusal('at most five voters'))
-  expect(await a.post({ replicas: 0 })).toMatchObject(refusal('must be 1, 3 or 5, not 0'))
+  expect(await a.post({ replicas: 0 })).toMatchObject(refusal('must be 1, 3 or 5, got 0'))
 })
 
 test('the progress of lowering counts the surplus copies', async () => {
@@ -159,12 +159,12 @@ test('five nodes go from three replicas to five, one and three under writes, and
     expect(await a.ok('query by-n --gte 0 -o ndjson')).toMatch(/^(.*"doc:\d".*\n){10}$/)
     await a.redis.call('SET', 'waited', '1')
     expect(await a.redis.call('WAIT', '9', '0')).toBe(`:${replicas - 1}\r\n`)
-    expect(await a.ok('check --cluster')).toContain('All is sound.')
+    expect(await a.ok('check --cluster')).toContain('No damage was found.')
   }
 
   expect(await a.ok('replicas 5 --dry-run')).toMatch(/from 3 to 5.\nThis needs 16 new copies.*"cart:" keeps n=3/s)
   expect(factorOf(a.node)).toBe(3)
-  expect((await a.run('bucket put big: --kind multi-master --owners 5')).err).toContain('n is at most 3')
+  expect((await a.run('bucket put big: --kind multi-master --owners 5')).err).toContain('must be at most 3')
   await a.ok('replicas 5 --wait')
   await expectReplicas(5, 3)
 
@@ -180,7 +180,7 @@ test('five nodes go from three replicas to five, one and three under writes, and
   const lowered = await a.run('replicas 1 --wait', { isTerminal: true, answer: 'y' })
   // The remaining replica has the strong records, but need not be the one that has the bucket.
   const copies =
-    /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*\nAll copies have about .*).\nAfterwards/
+    /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*\nAll copies together take about .*).\nAfterwards/
   expect(lowered).toMatchObject({ code: 0, out: expect.stringMatching(copies) })
   await expectReplicas(1, 1)
 

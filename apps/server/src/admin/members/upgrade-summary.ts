@@ -2,7 +2,8 @@ import type { UpgradeReport } from './member-schema.js'
 
 type Nodes = UpgradeReport['nodes']
 
-export const standaloneUpgradeMessage = 'This node is alone, so there is nothing to do: only a cluster has a protocol.'
+export const standaloneUpgradeMessage =
+  'This node is standalone, so there is nothing to do: only a cluster has a protocol version.'
 
 const named = (nodes: Nodes): string =>
   `${nodes.length === 1 ? 'Node' : 'Nodes'} ${nodes.map(({ node, peers }) => `${node} (${peers})`).join(', ')}`
@@ -29,6 +30,8 @@ export function blockerMessages(nodes: Nodes, targetProtocol: number): string[] 
 export function upgradeMessages(protocol: number, highest: number, nodes: Nodes): string[] {
   if (protocol >= highest) return [`The cluster uses protocol ${protocol}. There is nothing to do.`]
   const blockers = blockerMessages(nodes, highest)
-  const ready = `All nodes speak protocol ${highest}: "caskade upgrade finish" makes them use it. After that no node can go back.`
+  const ready =
+    `All nodes support protocol ${highest}: "caskade upgrade finish" makes them use it. ` +
+    'After that no node can be downgraded.'
   return [`The cluster uses protocol ${protocol}.`, ...(blockers.length > 0 ? blockers : [ready])]
 }

@@ -11,7 +11,7 @@ test.each([{ peerPort: 0 }, { store: 'bitcask' as const }])('a node alone has no
   for (const command of ['status', 'finish'])
     expect(await caskade(['upgrade', command, '--url', url])).toMatchObject({
       code: 0,
-      out: 'This node is alone, so there is nothing to do: only a cluster has a protocol.\n',
+      out: 'This node is standalone, so there is nothing to do: only a cluster has a protocol version.\n',
     })
 })
 

@@ -101,7 +101,7 @@ export class Upgrade {
       ready.map((node) => this.#poll(node, {}, propagationTimeoutMs, ({ uses }) => uses === highestProtocol)),
     )
     const summary = [
-      `The cluster now uses protocol ${highestProtocol}. No node can go back to an older release.`,
+      `The cluster now uses protocol ${highestProtocol}. No node can be downgraded to an older release.`,
       ...(before.waiting.length > 0 ? ['From now on:'] : []),
       ...before.waiting.map((text) => `- ${text}`),
     ]
@@ -144,7 +144,7 @@ export class Upgrade {
       raiseTimeoutMs,
       (each) => each.isRaised ?? each.failure !== undefined,
     )
-    if (status === undefined) return [`node ${node} has stopped answering, or has gone back to an old release`]
+    if (status === undefined) return [`node ${node} has stopped answering, or was downgraded to an old release`]
     return status.failure === undefined ? [] : [`node ${node} cannot write to its disk (${status.failure})`]
   }
 
@@ -189,6 +189,6 @@ export class Upgrade {
 const unfinishedError = (code: RequestError['code'], reason: string): RequestError =>
   new RequestError(
     code,
-    `the upgrade is not finished: ${reason}. Some nodes can no longer go back to the old release. ` +
+    `the upgrade is not finished: ${reason}. Some nodes can no longer be downgraded to the old release. ` +
       'Run all nodes with the new one, and repeat "caskade upgrade finish"',
   )

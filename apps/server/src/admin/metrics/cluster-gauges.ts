@@ -33,12 +33,12 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
   ['partitions_without_leader', 'Partitions whose keys wait for a new leader.', ({ withoutLeader }) => withoutLeader],
   [
     'partitions_with_fewer_copies',
-    'Partitions with fewer copies on living nodes than there should be.',
+    'Partitions with fewer replicas on live nodes than the replication factor requires.',
     ({ withFewerCopies }) => withFewerCopies,
   ],
   [
     'buckets_without_quorum',
-    'Multi-master buckets in which some keys have too few living replicas for a quorum read or write.',
+    'Multi-master buckets in which some keys have too few live replicas for a quorum read or write.',
     ({ buckets = [] }) => buckets.filter(lacksQuorum).length,
   ],
   [
@@ -48,12 +48,12 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
   ],
   [
     'nodes_with_paused_copies',
-    'Nodes that take no copies of partitions, for lack of disk space.',
+    'Nodes that accept no copies of partitions, for lack of disk space.',
     ({ pausedCopies = [] }) => pausedCopies.length,
   ],
   [
     'recopy_wait_seconds',
-    'Until the partitions of a dead node get new copies. 0: none is waited for.',
+    'Seconds until the partitions of a dead node are re-replicated; 0 if none is waiting.',
     (overview) => {
       const waits = recopiesOf(overview).flatMap(({ phase, inMs }) => (phase === 'returning' ? [] : (inMs ?? [])))
       return waits.length === 0 ? 0 : Math.min(...waits) / 1000
@@ -61,17 +61,17 @@ export const clusterGauges: [name: string, help: string, read: (overview: Cluste
   ],
   [
     'recopy_progress_ratio',
-    'How far the new copies in place of dead nodes are. 1: none are being made.',
+    'Progress of re-replication, from 0 to 1; 1 if none is running.',
     (overview) => Math.min(1, ...recopiesOf(overview).map(({ progress = 1 }) => progress)),
   ],
 ]
 
 /** Gauges for corruption in this member's own files. */
 export const damageGauges: [name: string, help: string, read: (damage: MemberDamage) => number][] = [
-  ['partitions_damaged', 'Partitions that this node is learning again after damage.', ({ partitions }) => partitions],
+  ['partitions_damaged', 'Partitions that this node is fetching again after damage.', ({ partitions }) => partitions],
   [
     'lasting_damage',
-    '1 while this node has damage that does not heal.',
+    '1 while this node has damage that it cannot repair automatically.',
     ({ lasting }) => Number(lasting !== undefined),
   ],
   [

@@ -28,7 +28,11 @@ const respTotals = [
   ['authFailures', 'auth_failures', 'Wrong passwords on the Redis port.'],
   ['keyspaceHits', 'keyspace_hits', 'Reads that found their key.'],
   ['keyspaceMisses', 'keyspace_misses', 'Reads that did not find their key.'],
-  ['largeCommands', 'large_commands', 'Commands of this node that were too large for a leader, and ran in a thread.'],
+  [
+    'largeCommands',
+    'large_commands',
+    'Commands of this node that were too large to run on a leader, and ran in a worker thread.',
+  ],
   ['slowReadersCut', 'slow_readers_cut', 'Connections closed because the client did not read its replies.'],
   ['unfinishedFramesCut', 'unfinished_frames_cut', 'Connections closed because a command arrived too slowly.'],
   ['clientsEvicted', 'clients_evicted', 'Connections closed because the limit of memory for clients was reached.'],
@@ -135,10 +139,10 @@ export function createMetrics(sources: MetricSources): Metrics {
     'When the node started, in seconds since the epoch.',
     () => sources.startedAtSeconds,
   )
-  gauge('caskade_ready', '1 if a load balancer should send requests to the node.', () => Number(sources.ready()))
+  gauge('caskade_ready', '1 if the node is ready for requests from a load balancer.', () => Number(sources.ready()))
   gauge('caskade_process_resident_memory_bytes', 'Memory of the process in RAM.', residentMemoryBytes)
   gauge('caskade_process_heap_used_bytes', 'JavaScript heap in use.', () => getHeapStatistics().used_heap_size)
-  counter('caskade_process_cpu_seconds_total', 'Processor time of the process, in user and system mode.', () => {
+  counter('caskade_process_cpu_seconds_total', 'CPU time of the process, in user and system mode.', () => {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1e6
   })
@@ -157,7 +161,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   counter(
     'caskade_collection_cache_evictions_total',
-    'Entries that left the cache to make room.',
+    'Entries that were evicted from the page cache of collections.',
     () => pages().evictions,
   )
   counter(
@@ -177,27 +181,28 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   gauge(
     'caskade_backup_proven_time_seconds',
-    'When a restore has last proven that target, in seconds since the epoch; 0 if never.',
+    'When a test restore last verified the target of the continuous backup, in seconds since the epoch; ' +
+      '0 if never.',
     () => sources.backups.target.reported.provenAt / 1000,
   )
   gauge(
     'caskade_backup_problems',
-    'Problems that the runner of that backup has now. "caskade status" names them.',
+    'Current problems of the continuous backup. "caskade status" names them.',
     () => sources.backups.target.reported.problems.length,
   )
   counter(
     'caskade_backup_failures_total',
-    'Failures of that runner since its start.',
+    'Failures of the continuous backup since its runner started.',
     () => sources.backups.target.reported.failures,
   )
   gauge(
     'caskade_event_loop_delay_p99_seconds',
-    'How late timers ran in the last seconds, 99th percentile.',
+    'Event loop delay in the last seconds, 99th percentile.',
     () => sources.loopDelay.p99Ms / 1000,
   )
   gauge(
     'caskade_event_loop_delay_max_seconds',
-    'How late timers ran in the last seconds, maximum.',
+    'Event loop delay in the last seconds, maximum.',
     () => sources.loopDelay.maxMs / 1000,
   )
 
@@ -205,7 +210,7 @@ export function createMetrics(sources: MetricSources): Metrics {
     gauge(`caskade_cluster_${name}`, help, () => (overview === undefined ? 0 : read(overview)))
   new Gauge({
     name: 'caskade_cluster_recopy_nodes',
-    help: 'Nodes that are dead or have not got their share back, by what the cluster does about it.',
+    help: 'Nodes that are dead or have not got their partitions back, by phase of re-replication.',
     labelNames: ['phase', 'brake'],
     registers,
     collect() {
@@ -228,7 +233,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   })
   gauge(
     'caskade_cluster_partitions_stalled',
-    'Partitions that commit nothing although writes wait, as this node sees them.',
+    'Stalled partitions, which commit nothing although writes are waiting, as seen by this node.',
     sources.stalledPartitions,
   )
   gauge(
@@ -243,7 +248,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   counter(
     'caskade_cluster_shared_reads_total',
-    'Reads that have got the reply of an identical one, instead of being forwarded to their leader.',
+    'Reads that shared the reply of an identical read, instead of being forwarded to their leader.',
     sources.sharedReads,
   )
   for (const [name, help, read] of damageGauges)
@@ -254,7 +259,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   addTaskMetrics(registers, sources.tasks)
   gauge(
     'caskade_cluster_scrub_ended_timestamp_seconds',
-    'When the last scrub of the cluster has ended. 0: none has.',
+    'When the last scrub of the cluster finished, in seconds since the epoch; 0 if never.',
     () => sources.scrubbedAt() / 1000,
   )
   gauge(
@@ -270,7 +275,7 @@ export function createMetrics(sources: MetricSources): Metrics {
 
   gauge(
     'caskade_cluster_collection_stopped',
-    '1 while deleted records of multi-master buckets are kept because a node is away.',
+    '1 while tombstones of multi-master buckets are kept because a node is down.',
     () => Number(sources.isCollectionStopped()),
   )
   counter(
@@ -280,14 +285,14 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   counter(
     'caskade_cluster_bucket_requests_general_total',
-    'Reads and writes of multi-master buckets that have left the packed path.',
+    'Reads and writes of multi-master buckets that could not use the fast path of packed requests.',
     () => sources.requestPaths().general,
   )
 
   for (const [name, help, field, perUnit] of [
-    ['kept_seconds', 'The span that the history really keeps.', 'keptMs', 1000],
-    ['keep_seconds', 'The span that the history is to keep. 0: it is off.', 'keepMs', 1000],
-    ['bytes', 'About so much disk space the history takes at this node.', 'bytes', 1],
+    ['kept_seconds', 'Time span that the history currently covers.', 'keptMs', 1000],
+    ['keep_seconds', 'Configured retention of the history; 0 if it is off.', 'keepMs', 1000],
+    ['bytes', 'Estimated disk space of the history on this node.', 'bytes', 1],
     ['readers', 'Readers of change streams that wait for changes at this node.', 'readers', 1],
     [
       'unpublished_seconds',
@@ -311,7 +316,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   gauge(
     'caskade_eviction_live_bytes',
-    'Keys and values of the whole database at the last count. 0: eviction is off.',
+    'Size of all keys and values in the database at the last count; 0 if eviction is off.',
     () => eviction.bytes ?? 0,
   )
   counter('caskade_evicted_keys_total', 'Keys that this node has evicted.', () => eviction.evictedKeys)
@@ -336,7 +341,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   )
   counter(
     'caskade_client_connections_closed_total',
-    'Connections closed because the node needed their files.',
+    'Connections closed because the node needed their file descriptors.',
     () => connections.closed,
   )
 
@@ -369,7 +374,7 @@ export function createMetrics(sources: MetricSources): Metrics {
   gauge('caskade_http_body_bytes', 'Bytes of HTTP request bodies in memory.', () => sources.http.bodyBudget.used)
   gauge(
     'caskade_http_answer_bytes',
-    'Bytes of HTTP answers that are not sent yet.',
+    'Bytes of HTTP responses that are not sent yet.',
     () => sources.http.responseBudget.used,
   )
   counter(
@@ -451,14 +456,14 @@ export function createMetrics(sources: MetricSources): Metrics {
       for (const [detail, rawValue] of Object.entries(stats.details)) {
         const { name, value } = storeMetric(detail, rawValue)
         const existing = registry.getSingleMetric(name) as Gauge | undefined
-        const metric = existing ?? new Gauge({ name, help: `The figure ${detail} of the store.`, registers })
+        const metric = existing ?? new Gauge({ name, help: `The store statistic ${detail}.`, registers })
         metric.set(value)
       }
       return [
         await registry.metrics(),
         histogramText(
           'caskade_http_request_duration_seconds',
-          'From the headers of a request to the end of its answer.',
+          'Time from the headers of a request to the end of its response.',
           requestSeries(sources.http.counters),
         ),
         histogramText(

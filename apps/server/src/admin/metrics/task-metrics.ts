@@ -8,16 +8,16 @@ const metrics: readonly (readonly [name: string, help: string, read: (task: Task
     '1 while the task has made no progress since its last error.',
     ({ state }) => Number(state === 'failing'),
   ],
-  ['progress', 'Records or bytes that the present round of the task, or the last, has done.', ({ done }) => done],
-  ['failures_total', 'Rounds of the task that have ended with an error.', ({ failures }) => failures],
+  ['progress', 'Records or bytes that the current or last round of the task has processed.', ({ done }) => done],
+  ['failures_total', 'Rounds of the task that failed.', ({ failures }) => failures],
   [
     'last_success_timestamp_seconds',
-    'When a round last ended well. 0: never.',
+    'When a round of the task last succeeded, in seconds since the epoch; 0 if never.',
     ({ succeededAt }) => succeededAt / 1000,
   ],
   [
     'last_error_timestamp_seconds',
-    'When a round last failed. 0: never.',
+    'When a round of the task last failed, in seconds since the epoch; 0 if never.',
     ({ lastError }) => (lastError?.at ?? 0) / 1000,
   ],
 ]

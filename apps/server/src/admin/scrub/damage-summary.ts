@@ -19,9 +19,9 @@ export const damageStatus = (damage: MemberDamage | undefined): DamageStatus => 
 
 export function damageMessages({ node, state, damagedPartitions = 0, lastingDamage = '' }: Member): string[] {
   if (state === 'dead') return []
-  if (lastingDamage !== '') return [`Node ${node} has damage that does not heal by itself: ${lastingDamage}.`]
+  if (lastingDamage !== '') return [`Node ${node} has damage that it cannot repair automatically: ${lastingDamage}.`]
   if (damagedPartitions === 0) return []
-  return [`Node ${node} was damaged, and is learning ${countOf(damagedPartitions, 'partition')} again from the others.`]
+  return [`Node ${node} was damaged, and is fetching ${countOf(damagedPartitions, 'partition')} again from the others.`]
 }
 
 /** Explains why a live node does not count towards redundancy: it has corrupt data, or it is catching up. */

@@ -87,7 +87,7 @@ const metricsOf = async (node: TestClusterNode) => (await fetch(`${node.url}/met
 
 async function expectHealed(cluster: Awaited<ReturnType<typeof filled>>, number: number) {
   await expect.poll(() => cluster.logOf(number), pollOptions).toMatch(/"warn".*store-damaged[\s\S]*damage-healed/)
-  expect(await check(cluster.node(1))).toMatchObject({ code: 0, out: expect.stringContaining('All is sound.') })
+  expect(await check(cluster.node(1))).toMatchObject({ code: 0, out: expect.stringContaining('No damage was found.') })
   expect(await wrongKeys(cluster.node(number), 'eventual')).toEqual([])
   expect(cluster.hasLoss()).toBe(false)
 }
@@ -134,7 +134,7 @@ describe('a damaged table at one node of three reaches no client, and heals', ()
     await damage(cluster, 2, async (directory) => {
       flip(directory)
       expect(await caskade(['check', directory])).toMatchObject({ code: 4, out: expect.stringContaining('--cluster') })
-      expect((await caskade(['repair', directory])).out).toContain('learns its records again')
+      expect((await caskade(['repair', directory])).out).toContain('fetches its records again')
     })
     expect(await wrongKeys(cluster.node(2))).toEqual([])
     await expectHealed(cluster, 2)
@@ -199,7 +199,7 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
     const file = openSync(path, 'r+')
     writeSync(file, 'T', at + 2)
     closeSync(file)
-    expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has healed') })
+    expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has been repaired') })
     await expectHealed(cluster, 2)
     await cluster.restart(2)
     expect(cluster.logOf(2)).not.toContain('state-damaged')
@@ -231,7 +231,7 @@ test('two damaged nodes of three heal from the third', async () => {
   await damage(cluster, 2)
   await damage(cluster, 3, (directory) => flip(directory, 0.6))
   const { code, out, err } = await check(cluster.node(1))
-  expect({ code, out }).toEqual({ code: 4, out: expect.stringContaining('The damage has healed.') })
+  expect({ code, out }).toEqual({ code: 4, out: expect.stringContaining('The damage has been repaired.') })
   expect(err).toContain('verifying checksums')
   for (const number of [2, 3]) await expectHealed(cluster, number)
 })
@@ -242,7 +242,7 @@ test('status, doctor and the metrics show a damaged node until it has healed', a
   cluster.partition(2, { silent: true })
   await expect(async () => [...cluster.node(2).server.store.scan()]).rejects.toThrow('is damaged')
   await expect.poll(() => metricsOf(cluster.node(2)), pollOptions).toMatch(/^caskade_cluster_partitions_damaged 8/m)
-  const expectedSummary = 'Node 2 was damaged, and is learning 8 partitions again from the others.'
+  const expectedSummary = 'Node 2 was damaged, and is fetching 8 partitions again from the others.'
   for (const command of ['status', 'doctor'])
     expect((await caskade([command, '--url', cluster.node(2).url])).out).toContain(expectedSummary)
   cluster.heal()
@@ -258,7 +258,7 @@ test('on five nodes under writes, the check finds copies that differ although al
     const client = await redisClient(cluster.node(3).server)
     while (!isOver) await client.all(...keysOf('hot:', 20).flatMap((key) => [`DEL ${key}`, `INCR ${key}`]))
   })()
-  expect(await check(cluster.node(4))).toMatchObject({ code: 0, out: expect.stringContaining('All is sound.') })
+  expect(await check(cluster.node(4))).toMatchObject({ code: 0, out: expect.stringContaining('No damage was found.') })
   const leader = cluster.leaderOf('key:7')
   leader.server.store.deleteSync(Buffer.from('key:7'))
   const { code, out } = await check(cluster.node(4))
@@ -267,7 +267,7 @@ test('on five nodes under writes, the check finds copies that differ although al
   expect(code).toBe(4)
   expect(out).toMatch(
     new RegExp(
-      `^The copies of node ${leader.number} were wrong in 1 partition.\n.*1 key: "key:7".\n.*\nThe damage has healed`,
+      `^The copies of node ${leader.number} were wrong in 1 partition.\n.*1 key: "key:7".\n.*\nThe damage has been repaired`,
     ),
   )
   expect(await wrongKeys(cluster.node(1))).toEqual([])
@@ -280,7 +280,7 @@ test('a check without an answer of each node does not end with 0', async () => {
   await cluster.stop(3)
   const { code, out } = await check(cluster.node(1))
   expect(code).toBe(1)
-  expect(out).toContain('Not checked, for lack of an answer: node 3.\nNot compared: the copies of 8 partitions.')
+  expect(out).toContain('Not checked, because there was no answer: node 3.\nNot compared: the copies of 8 partitions.')
 })
 
 test('the scrub in the background finds damage in a running node that no client reads', async () => {
@@ -311,7 +311,8 @@ describe('a multi-master bucket', () => {
     await damage(cluster, 2, (directory) => flip(join(directory, 'cluster/node')))
     await cluster.ready()
     if (what === 'a listing') expect(await bucketClient(cluster.node(2)).keys('prefix=m:')).toHaveLength(own.length)
-    else expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has healed') })
+    else
+      expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has been repaired') })
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
     await expect.poll(() => cluster.logOf(2), pollOptions).toMatch(/records-discarded[\s\S]*partition-refetched/)
     await expect.poll(async () => (await check(cluster.node(1))).code, pollOptions).toBe(0)
@@ -331,7 +332,7 @@ describe('a multi-master bucket', () => {
     await using cluster = await withBucket(3, { r: 1, w: 3 })
     await damage(cluster, 2, flipBuckets())
     await damage(cluster, 3, flipBuckets(0.6))
-    expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has healed') })
+    expect(await check(cluster.node(1))).toMatchObject({ code: 4, out: expect.stringContaining('has been repaired') })
     for (const node of cluster.nodes) expect(await wrongKeys(node, 'redis', own)).toEqual([])
     expect(cluster.hasLoss()).toBe(false)
   })
@@ -397,7 +398,7 @@ test('the only copy of a record stays damaged: clients get an error, and never "
   expect(wrong.length).toBeGreaterThan(0)
   for (const reply of wrong) expect(reply).toContain('is damaged')
   expect((await reportOf(cluster.node(1))).summary.join(' ')).toContain(
-    'Node 1 has damage that does not heal by itself',
+    'Node 1 has damage that it cannot repair automatically',
   )
   expect(await check(cluster.node(1))).toMatchObject({
     code: 4,
@@ -410,7 +411,7 @@ test.each(['lsm', 'bitcask'] as const)('a node alone with the store %s verifies 
   await node.store.put(Buffer.from('key'), randomBytes(100))
   expect(await caskade(['check', '--cluster', '--url', url])).toMatchObject({
     code: 0,
-    out: expect.stringContaining('All is sound.'),
+    out: expect.stringContaining('No damage was found.'),
   })
   expect(await caskade(['check', '--cluster', './data'])).toMatchObject({ code: 2 })
 })

@@ -52,7 +52,9 @@ test('two encrypted nodes with corrupt journals save the writes that the third l
   writeFileSync(join(lost, 'records-interrupted/UNFINISHED'), '')
 
   const starting = Promise.all([0, 1, 2].map(start))
-  await expect.poll(status, pollOptions).toContain('it must save its records before they are replaced, and cannot')
+  await expect
+    .poll(status, pollOptions)
+    .toContain('it cannot save its records, which it must do before they are replaced')
   rmSync(blocked)
   const [node] = await starting
   await untilHealthy(node!, [1, 2, 3])

@@ -54,7 +54,7 @@ test('with one replica, a kill loses nothing, and a corrupt journal and table co
   expect(failed.length).toBeLessThan(100)
   for (const reply of failed) expect(reply).toContain('CASKADE_CORRUPTION')
   const { out } = await run('status')
-  expect(out).toContain('Node 2 has damage that does not heal by itself')
+  expect(out).toContain('Node 2 has damage that it cannot repair automatically')
   expect(out).not.toMatch(/refuses writes|from the others/)
 
   await cluster.stop(2)

@@ -57,13 +57,13 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
 
   writeFileSync(join(storeOf(3).directory, 'lost'), 'no directory')
   change(3, first, 'three')
-  await expectUnchanged('node 3 could not keep')
+  await expectUnchanged('node 3 could not save')
 
   change(2, first, 'replaced first')
   change(2, last, 'replaced last')
   const out = await check()
   expect(out).toContain('differ in 2 keys: "a", "z\\x1b[2J".')
-  expect(out).toContain('The damage has healed.')
+  expect(out).toContain('The damage has been repaired.')
   expect([first, last].flatMap(replicaValues)).toEqual(Array(6).fill('right'))
   const directory = /caskade dump (.*)" there/.exec(out)![1]!
   expect(readdirSync(directory).filter((name) => readFileSync(join(directory, name)).includes('replaced'))).toEqual([])

@@ -55,7 +55,8 @@ export class ReplicaRepair {
         nodeDifferences.flatMap(({ keys }) => keys),
       )
       for (const { difference } of nodeDifferences) {
-        if (failure !== undefined) difference.unresolved ??= `node ${node} could not keep its records: ${failure}`
+        if (failure !== undefined)
+          difference.unresolved ??= `node ${node} could not save its differing records: ${failure}`
         if (directory !== undefined && !difference.kept.some((each) => each.node === node))
           difference.kept.push({ node, directory })
       }
@@ -103,7 +104,7 @@ export class ReplicaRepair {
     for (const [partition, { difference, owners }] of this.#byPartition) {
       if (unchecked.has(partition)) difference.unresolved ??= 'not all of its records could be compared'
       if (owners !== this.#replicasOf(partition).join())
-        difference.unresolved ??= 'its owners have changed during the check'
+        difference.unresolved ??= 'its replicas changed during the check'
       onDecided(difference)
     }
     const decided = this.differences.filter(({ unresolved }) => unresolved === undefined)
@@ -111,7 +112,7 @@ export class ReplicaRepair {
       const nodeDifferences = decided.filter(({ nodes }) => nodes.includes(node))
       const partitions = nodeDifferences.map(({ partition }) => partition)
       if ((await this.#options.callNode(node, 'distrust', { partitions, areKept: true })) !== true)
-        throw new Error(`node ${node} could not note that its copies are wrong`)
+        throw new Error(`node ${node} could not mark its copies as wrong`)
       for (const difference of nodeDifferences) difference.isReplaced = true
     }
   }

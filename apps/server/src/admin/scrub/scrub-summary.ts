@@ -24,7 +24,9 @@ function differenceMessages(differences: ScrubStats['differences'], showsKeys: b
     messages.push(`"-o json" lists all ${countOf(differences.length, 'partition')} whose copies differ.`)
   const kept = differences
     .flatMap(({ kept }) => kept)
-    .map(({ node, directory }) => `Node ${node} has kept its differing records: run "caskade dump ${directory}" there.`)
+    .map(
+      ({ node, directory }) => `Node ${node} has saved its differing records: run "caskade dump ${directory}" there.`,
+    )
   return [...messages, ...new Set(kept)]
 }
 
@@ -39,8 +41,9 @@ export function scrubSummary(report: ScrubStats, showsKeys = true): string[] {
   messages.push(...differenceMessages(differences, showsKeys))
   const losses = differences.filter(({ mayLoseWrites, isReplaced }) => mayLoseWrites && isReplaced).length
   if (losses > 0) messages.push(`Writes may be lost in ${countOf(losses, 'partition')}.`)
-  if (failure !== undefined) messages.push(`The check has ended early: ${failure}.`)
-  if (uncheckedNodes.length > 0) messages.push(`Not checked, for lack of an answer: ${nodeNames(uncheckedNodes)}.`)
+  if (failure !== undefined) messages.push(`The check stopped early: ${failure}.`)
+  if (uncheckedNodes.length > 0)
+    messages.push(`Not checked, because there was no answer: ${nodeNames(uncheckedNodes)}.`)
   if (uncheckedPartitions > 0)
     messages.push(`Not compared: the copies of ${countOf(uncheckedPartitions, 'partition')}.`)
   messages.push(`Verified ${bytesText(bytes)} of files, and compared ${countText(records)} copies of records.`)
@@ -57,9 +60,12 @@ export function scrubSummary(report: ScrubStats, showsKeys = true): string[] {
 }
 
 function conclusion(report: ScrubStats, mayHaveLost: boolean): string {
-  if (!hasFoundDamage(report)) return isComplete(report) ? 'All is sound.' : 'What could be checked is sound.'
+  if (!hasFoundDamage(report))
+    return isComplete(report) ? 'No damage was found.' : 'No damage was found in what could be checked.'
   if (!isComplete(report)) return 'Damage was found, and the check is incomplete: run it again.'
   if (!mayHaveLost && report.nodesWithLosses !== undefined)
     return `The copies agree again, but writes may be lost: see the log of ${nodeNames(report.nodesWithLosses)}.`
-  return mayHaveLost ? 'The copies agree again, without the writes that only a minority had.' : 'The damage has healed.'
+  return mayHaveLost
+    ? 'The copies agree again, without the writes that only a minority had.'
+    : 'The damage has been repaired.'
 }

@@ -135,7 +135,7 @@ export class Scrub {
           if (unresolved !== undefined)
             return log.error({ event: 'copies-not-replaced', ...fields, reason: unresolved })
           log.warn({ event: 'copies-differ', ...fields })
-          if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'the copies of its owners differ' })
+          if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'its replicas differ' })
         },
       },
       options.isPaced ? Math.min(intervalMs, 5000) : 100,

@@ -14,7 +14,7 @@ async function expectHealing(url: string, directory: string, name: RegExp): Prom
   closeSync(file)
   const { code, out } = await caskade(['check', '--cluster', '--url', url])
   expect(out).toContain(path)
-  expect([code, out]).toEqual([4, expect.stringContaining('The damage has healed.')])
+  expect([code, out]).toEqual([4, expect.stringContaining('The damage has been repaired.')])
 }
 
 test.each(['lsm', 'bitcask'] as const)('a scrub heals the manifest of a node alone: %s', async (store) => {

@@ -28,5 +28,5 @@ function adviceFor({ prefix, change, needsGiveUp }: BucketStatus, dead: readonly
   if (change?.from === undefined) return ifLost
   const { n, r, w } = change.from
   const command = `caskade bucket put ${shellWord(prefix)} --owners ${n} --read-quorum ${r} --write-quorum ${w}`
-  return `${ifLost}. To take the change back: ${command}`
+  return `${ifLost}. To revert the change: ${command}`
 }

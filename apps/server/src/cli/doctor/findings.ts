@@ -41,7 +41,14 @@ export function findingsOf(
   return {
     cluster: [
       ...checkups.flatMap(({ refusal }) =>
-        refusal ? [problem('The node is a stranger.', `In full: ${refusal}.`)] : [],
+        refusal
+          ? [
+              problem(
+                'The node serves no clients, because another cluster expects a member at its address.',
+                `In full: ${refusal}.`,
+              ),
+            ]
+          : [],
       ),
       ...clusterFindings(report),
       ...bucketFindings(report),
@@ -108,7 +115,8 @@ function* clusterFindings({
   if (withoutLeader > 0)
     yield problem(
       `There is no leader for ${countOf(withoutLeader, 'partition')}.`,
-      `If this lasts for more than some seconds, ${replicas === 1 ? 'their' : 'most of their'} nodes are dead or cut off: bring them back.`,
+      `If this lasts for more than a few seconds, ${replicas === 1 ? 'their' : 'most of their'} nodes are ` +
+        'dead or cut off: bring them back.',
     )
   for (const text of stallMessages(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
   for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitMessages))
@@ -127,7 +135,7 @@ function* clusterFindings({
   for (const text of linkMessages(nodes)) yield problem(text, 'Check the firewall and the route between the two nodes.')
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []))
   if (versions.size > 1)
-    yield warning(`The nodes have different versions: ${[...versions].join(', ')}.`, 'Finish the upgrade.')
+    yield warning(`The nodes have different versions: ${[...versions].join(', ')}.`, 'Upgrade the remaining nodes.')
 }
 
 const listeners: [listener: Listener, name: string, flag: string][] = [
@@ -165,7 +173,7 @@ function* addressFindings(
   }
   if (ports.resp !== undefined && ports.clusterClient === ports.resp)
     yield warning(
-      `Node ${node} sends cluster clients to its Redis port, where they do not hear of new leaders.`,
+      `Node ${node} sends Redis Cluster clients to its Redis port, where they do not learn of new leaders.`,
       `If you use such clients, set --advertise-cluster-client${suffix}.`,
     )
 }
@@ -183,7 +191,8 @@ function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
   for (const text of futureFenceMessages(nodes))
     yield warning(
       text,
-      'Keep all clocks right, and finish any upgrade. They catch up in twice that time, and no write is lost.',
+      'Keep all clocks correct, and finish any upgrade. ' +
+        'The timestamps return to normal in twice that time, and no write is lost.',
     )
   for (const text of futureTimeMessages(nodes))
     yield warning(text, 'Wait for the clocks to catch up, or see "A clock is wrong" in the runbooks.')
@@ -214,7 +223,8 @@ function* diskFindings({
   }
   if (syncMs > syncMsMax)
     yield warning(
-      `A sync takes ${countText(syncMs)} ms at node ${node}. New leaders, and writes with durability sync, wait for it.`,
+      `An fsync takes ${countText(syncMs)} ms on node ${node}. ` +
+        'New leaders, and writes with durability sync, wait for it.',
       'Look for other programs that use the disk, or use a faster one.',
     )
 }

@@ -17,7 +17,7 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
     // No warning for a single machine, where more replicas would not help.
     if (machines > 1)
       yield warning(
-        'Each partition has one replica, so no machine or zone may fail.',
+        'Each partition has only one replica, so the failure of any machine or zone makes keys unavailable.',
         'Unless this cluster is a cache, run "caskade replicas 3".',
       )
     return
@@ -30,9 +30,10 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
   if (machines < 3)
     yield warning(
       `The nodes are on ${countOf(machines, 'machine')}.`,
-      'To go on when a machine fails, a cluster needs three.',
+      'To survive the failure of a machine, a cluster needs three.',
     )
-  if (zones === 2) yield warning('The nodes are in 2 zones.', 'To go on when a zone fails, a cluster needs three.')
+  if (zones === 2)
+    yield warning('The nodes are in 2 zones.', 'To survive the failure of a zone, a cluster needs three.')
   // During a failure or a rebalance, the numbers of machines and zones that may fail (`spareMachines`, `spareZones`)
   // reflect that event and not the layout. Other findings report the event.
   if (withFewerCopies > 0 || !report.nodes.every(isSettled)) return

@@ -36,7 +36,7 @@ export async function inspectNode(member: Member, access: NodeAccess, isSeed: bo
     try {
       if (ports === undefined) throw new Error(isTls ? 'the node has no TLS ports' : 'the node has only TLS ports')
       const address = ports[listener]
-      if (address === undefined) throw new Error('the node has not told it yet')
+      if (address === undefined) throw new Error('the node has not announced it yet')
       return await run(address)
     } catch (error) {
       failures[listener] = failureReason(error as Error)

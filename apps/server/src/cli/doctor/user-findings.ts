@@ -5,7 +5,7 @@ import type { Finding } from './finding.js'
 
 const warnings: Record<UserRisk, [text: string, advice: string]> = {
   'open-default': [
-    'There are users, but a client without a login may do everything',
+    'There are users, but a client without a login has full access',
     'Create an administrator, then run "caskade user put default off".',
   ],
   'shared-secret': [
@@ -13,7 +13,7 @@ const warnings: Record<UserRisk, [text: string, advice: string]> = {
     'Start all nodes with --cluster-secret-file, and without --peer-tls optional.',
   ],
   'unlocked-default': [
-    'The user default may do everything, whatever its rules say,',
+    'The default user is unlocked, and has full access regardless of its rules,',
     'When an administrator can log in again, start without --unlock-default-user.',
   ],
 }

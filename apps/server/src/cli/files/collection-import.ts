@@ -35,7 +35,7 @@ const itemsPerCommandMax = 10_000
 class UnexpectedValueError extends Error {}
 
 function expect<T>(value: T, isValid: boolean, form: string): T {
-  if (!isValid) throw new UnexpectedValueError(`expected ${form}, not ${JSON.stringify(value)?.slice(0, 40)}`)
+  if (!isValid) throw new UnexpectedValueError(`expected ${form}, got ${JSON.stringify(value)?.slice(0, 40)}`)
   return value
 }
 
@@ -72,7 +72,7 @@ const longListBytes = 2 << 20
 
 /** Validates the items of the JSON array at offset `at` one by one, without keeping them in memory. */
 function checkItems(bytes: Buffer, { at, json }: JsonMember, parse: (item: unknown) => unknown): void {
-  if (!json.startsWith('[')) throw new UnexpectedValueError(`expected a list, not ${json.slice(0, 40)}`)
+  if (!json.startsWith('[')) throw new UnexpectedValueError(`expected a list, got ${json.slice(0, 40)}`)
   const scanner = new JsonScanner(bytes, at)
   scanner.array(() => {
     const { start, end } = scanner.value(storedDepthMax + 1)
@@ -95,10 +95,10 @@ export function collectionChunkOf(
   if (type === undefined) return undefined
   const unknown = members.find(({ name }) => !(type === 'stream' ? streamMembers : commonMembers).includes(name))
   if (unknown !== undefined)
-    throw new RecordError(unknown.at, `a line of a ${type} has no member "${unknown.name.slice(0, 40)}"`)
+    throw new RecordError(unknown.at, `a line of a ${type} must not have the member "${unknown.name.slice(0, 40)}"`)
   // The output of a key scan has collection lines without members. Reject such a line, because importing it would
   // delete the key.
-  if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} has "members"`)
+  if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} must have "members"`)
 
   function read<T>(name: string, parse: (value: unknown) => T, parseItem?: (item: unknown) => unknown): T {
     const member = named(name)

@@ -59,6 +59,7 @@ export function csvFormatter(): ExportFormatter {
     warning: () =>
       longCells === 0
         ? undefined
-        : `Excel would cut ${countOf(longCells, 'cell')} of more than 32,767 characters: import the file as it is, without saving it there`,
+        : `Excel would truncate ${countOf(longCells, 'cell')} of more than 32,767 characters: ` +
+          'import the file as it is, without saving it in Excel',
   }
 }

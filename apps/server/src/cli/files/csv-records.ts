@@ -53,14 +53,14 @@ function valueMembers(text: string, encoding: string, at: number, encodingAt: nu
     return [value, { name: 'encoding', json: `"${encoding}"`, at: encodingAt }]
   throw new RecordError(
     encodingAt,
-    `the encoding is text, json, base64, base64-text or siblings, not ${quoted([encoding])}`,
+    `encoding must be text, json, base64, base64-text or siblings, got ${quoted([encoding])}`,
   )
 }
 
 function keyMember(text: string, encoding: string, at: number, encodingAt: number): JsonMember {
   if (encoding === '' || encoding === 'text') return { name: 'key', json: JSON.stringify(text), at }
   if (encoding !== 'base64')
-    throw new RecordError(encodingAt, `keyEncoding is text or base64, not ${quoted([encoding])}`)
+    throw new RecordError(encodingAt, `keyEncoding must be text or base64, got ${quoted([encoding])}`)
   try {
     return { name: 'key', json: keyJson(base64Bytes(text, 'the key', 'CASKADE_INVALID_KEY')), at }
   } catch (error) {
@@ -103,7 +103,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
     if (seconds === '') return members
     // At most two decimals are allowed, because the point in 1.000 may be a thousands separator.
     if (!/^\d+(?:\.\d\d?)?$/.test(seconds))
-      throw new RecordError(ttlSeconds, `ttlSeconds is a number such as 3600 or 1.5, not ${quoted([seconds])}`)
+      throw new RecordError(ttlSeconds, `ttlSeconds must be a number such as 3600 or 1.5, got ${quoted([seconds])}`)
     return [...members, { name: 'ttlSeconds', json: String(Number(seconds)), at: ttlSeconds }]
   }
 }
@@ -201,17 +201,17 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
     if (more !== -1)
       throw new RecordError(
         more,
-        `the header has no such column: put a cell with ${quoted([header.delimiter])} in quotes`,
+        `the row has more cells than the header: put a cell that contains ${quoted([header.delimiter])} in quotes`,
       )
     if (names.every((name, at) => name === (cells[at] ?? '').trim()))
-      throw new RecordError(0, 'the row repeats the header, as in files that were joined')
+      throw new RecordError(0, 'the row repeats the header, probably because files were concatenated: remove it')
     for (const at of unnamed)
       if (cells[at]!.trim() !== '' && unnamed.delete(at)) warn(`column ${at + 1} has no name, and is left out`)
     last = writeOf(line, membersOf(cells), rules)
     const { key } = last.operation
     if (!hasGuards && !hasPaddedKey && (key[0] === 0x20 || key.at(-1) === 0x20)) {
       hasPaddedKey = true
-      warn(`line ${line}: the key begins or ends with a space, which is kept. Later keys may, too`)
+      warn(`line ${line}: the key begins or ends with a space, which is kept. Later such keys are not reported`)
     }
     return last
   }
@@ -240,5 +240,5 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   yield records(reader.read(Buffer.alloc(0), true))
   const lastKey = last?.operation.key.toString().slice(rules.keyPrefix.length) ?? ''
   if (!hasGuards && /^(?:(?:grand )?totals?|sum):?$/i.test(lastKey))
-    warn(`line ${last!.line} looks like a row of totals, and counts as the record "${lastKey}"`)
+    warn(`line ${last!.line} looks like a row of totals, but is imported as the record "${lastKey}"`)
 }

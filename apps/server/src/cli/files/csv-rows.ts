@@ -116,12 +116,12 @@ export class RowReader {
       } else if (byte === lf || byte === cr) break
       else if (byte === this.#delimiter) {
         if (row.bounds.push(row.cellStart, at - from) === 2 * cellsMax)
-          return `the row has more than ${countText(cellsMax)} cells: its line end may be missing`
+          return `the row has more than ${countText(cellsMax)} cells: its line break may be missing`
         row.cellStart = at + 1 - from
         row.state = 'plain'
       } else if (row.state === 'closed') {
         if (byte !== quote)
-          return 'the cell goes on after its closing quote: write each quote inside a cell twice, and close each cell'
+          return 'the cell continues after its closing quote: write each quote inside a cell twice, and close each cell'
         row.doubledQuotes++
         row.state = 'quoted'
       } else if (byte === quote) {
@@ -137,7 +137,10 @@ export class RowReader {
 
   #rowError({ scanned, doubledQuotes, state }: PartialRow, isLast: boolean): string | undefined {
     if (scanned - doubledQuotes > this.#rowBytesMax)
-      return `the row is longer than ${bytesText(this.#rowBytesMax)}: a ${state === 'plain' ? 'line end' : 'closing quote'} may be missing`
+      return (
+        `the row is longer than ${bytesText(this.#rowBytesMax)}: ` +
+        `a ${state === 'plain' ? 'line break' : 'closing quote'} may be missing`
+      )
     return isLast && state === 'quoted' ? 'the quote that opens the cell is never closed' : undefined
   }
 

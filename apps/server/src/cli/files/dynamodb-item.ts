@@ -20,7 +20,7 @@ function number(scanner: JsonScanner): string {
   const [, sign = '', integer = '', fraction = '', exponent = ''] =
     /^([+-]?)(\d*)(?:\.(\d*))?([eE][+-]?\d+)?$/.exec(text) ?? []
   if (integer + fraction === '')
-    throw new RecordError(offset, `${JSON.stringify(text.slice(0, 40))} is no number (type N)`)
+    throw new RecordError(offset, `${JSON.stringify(text.slice(0, 40))} is not a number (type N)`)
   return `${sign.replace('+', '')}${integer.replace(/^0+/, '') || '0'}${fraction && `.${fraction}`}${exponent}`
 }
 
@@ -76,7 +76,7 @@ function attribute(scanner: JsonScanner, depth: number): string {
   const { offset } = scanner
   if (depth > depthMax) throw new RecordError(offset, `the item is nested deeper than ${depthMax}`)
   const noType = () =>
-    new RecordError(offset, 'a value of DynamoDB has one type: S, N, B, BOOL, NULL, M, L, SS, NS or BS')
+    new RecordError(offset, 'a DynamoDB value must have exactly one type: S, N, B, BOOL, NULL, M, L, SS, NS or BS')
   let json: string | undefined
   scanner.object((type) => {
     json = json === undefined ? typed(scanner, type, depth) : undefined
@@ -95,6 +95,7 @@ export function plainDocument(line: Buffer): string {
     else scanner.value(storedDepthMax)
   })
   scanner.finish()
-  if (document === undefined) throw new RecordError(0, 'a line of a full export of DynamoDB has the member "Item"')
+  if (document === undefined)
+    throw new RecordError(0, 'each line of a full DynamoDB export must have the member "Item"')
   return document
 }

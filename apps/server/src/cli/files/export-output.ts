@@ -9,7 +9,8 @@ import { arrayFormatter, type ExportFormatter, ndjsonFormatter } from './export-
 export const isGzip = (path: string): boolean => /\.gz$/i.test(path)
 
 export async function formatterOf(format: string): Promise<ExportFormatter> {
-  if (format === 'dynamodb') throw new CliError(exitCode.usage, 'an export has the format ndjson, json, csv or rdb')
+  if (format === 'dynamodb')
+    throw new CliError(exitCode.usage, 'the format of an export must be ndjson, json, csv or rdb')
   if (format === 'csv') return (await import('./csv-export.js')).csvFormatter()
   return format === 'json' ? arrayFormatter : ndjsonFormatter
 }

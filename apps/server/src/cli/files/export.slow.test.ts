@@ -167,7 +167,7 @@ test('cells of CSV that a spreadsheet would run or change begin with an apostrop
   const rows = parse(text, { from: 2, bom: true })
   expect([rows.map(([key]) => key).sort(), rows.map(([, value]) => value).sort()]).toEqual([cells, cells])
   await server.caskade('put', 'long', 'x'.repeat(40_000))
-  expect((await server.caskade('export', file)).err).toContain('Excel would cut 1 cell')
+  expect((await server.caskade('export', file)).err).toContain('Excel would truncate 1 cell')
 })
 
 test('no formula begins where a spreadsheet splits a cell at semicolons, tabs or line breaks', async () => {

@@ -78,7 +78,7 @@ async function warnOfOmissions({ config, err }: CommandContext, client: NodeClie
 /** Exports to an RDB file. Such an export cannot resume, and always starts over. */
 async function exportRdb(context: CommandContext, path: string): Promise<ExitCode> {
   const { config, out, err } = context
-  if (config.has('limit')) throw new CliError(exitCode.usage, '--limit is not for an RDB file')
+  if (config.has('limit')) throw new CliError(exitCode.usage, '--limit cannot be used for an RDB file')
   const { RdbExport } = await import('../move-in/rdb-export.js')
   const started = performance.now()
   const client = await NodeClient.from(config)
@@ -135,7 +135,7 @@ export const exportFile: Command = async (context) => {
     const hash = resumedHash || createHash('sha256')
     let { records = 0, bytes = 0 } = resumed ?? {}
     if (resumed !== undefined)
-      err.write(`resuming ${path} after ${countOf(records, 'record')} (--restart begins again)\n`)
+      err.write(`resuming ${path} after ${countOf(records, 'record')} (--restart starts over)\n`)
     const progress = await createProgress('exporting', err, config.boolean('progress') && toFile, clock)
 
     const counted = (chunk: Buffer) => {

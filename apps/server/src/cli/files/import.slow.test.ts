@@ -153,7 +153,10 @@ describe('documents', () => {
   })
 
   test.each([
-    ['id,at\nu1,1\nu1,2\n', 'at least 1 record replaced an earlier one with the same key (line 3 has that of line 2)'],
+    [
+      'id,at\nu1,1\nu1,2\n',
+      'at least 1 record replaced an earlier one with the same key (line 3 has the key of line 2)',
+    ],
     ['id,n\nu1,1\nTotal,1\n', 'line 3 looks like a row of totals'],
     ['id,n\nu1 ,1\n', 'line 2: the key begins or ends with a space'],
     [',id\n0,u1\n', 'column 1 has no name'],
@@ -170,13 +173,13 @@ test('a message names the line, the column and the cause, and nothing of a small
   const id = ['--key', 'id']
   const cases: [name: string, content: string | Buffer, message: string, flags?: string[]][] = [
     ['a.ndjson', `${ab}{"key": "c", "value": oops}\n`, 'a.ndjson: line 3, column 23: expected a value, found "o"'],
-    ['a.ndjson', `${ab}oops`, 'mend the line, then run it again'],
+    ['a.ndjson', `${ab}oops`, 'fix the line, then run the command again'],
     ['a.ndjson', '{"key": "é😀", "value": x}', 'line 1, column 24: '],
     ['a.ndjson', latin1('\n{"key": "a", "value": "café"}'), 'line 2, column 27: the text is not UTF-8'],
     ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1, column 24: the text is not UTF-8'],
     ['a.ndjson', '{"id": "u1", "name": "Ada"}', 'name the field with their key: --key FIELD'],
-    ['a.ndjson', '{"value": 1, "key": ""}', 'column 21: a key has 1 to'],
-    ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: a key is a string or plain digits'],
+    ['a.ndjson', '{"value": 1, "key": ""}', 'column 21: a key must have 1 to'],
+    ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: a key must be a string or plain digits'],
     ['a.ndjson', '{"key": "a", "value": 1, "ttlSeconds": "1h"}', 'column 40: ttlSeconds: expected a number'],
     ['a.ndjson', '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}', 'column 39: expiresAt is in whole milli'],
     [
@@ -184,24 +187,29 @@ test('a message names the line, the column and the cause, and nothing of a small
       '{"key": "a", "value": 1, "expiresAt": "2100-02-30T00:00Z"}',
       'column 39: expiresAt is in whole milli',
     ],
-    ['a.ndjson', '{"name": "Ada"}', 'line 1, column 1: the document has no field "id" (--key), but "name"', id],
-    ['a.ndjson', '{"id": null}', 'line 1, column 8: a key is a string or plain digits, but "id" is null', id],
+    [
+      'a.ndjson',
+      '{"name": "Ada"}',
+      'line 1, column 1: the document has no field "id" (--key): its fields are "name"',
+      id,
+    ],
+    ['a.ndjson', '{"id": null}', 'line 1, column 8: a key must be a string or plain digits, but "id" is null', id],
     [
       'a.ndjson',
       `// users\n${ab}`,
-      'line 1, column 1: expected an object, found "/" (CASKADE_INVALID_JSON): JSON has no comments',
+      'line 1, column 1: expected an object, found "/" (CASKADE_INVALID_JSON): JSON does not allow comments',
     ],
     ['a.ndjson', "{'key': 'a'}", 'straight double quotes'],
     ['a.json', array.replace('"b"', 'b'), 'line 5, column 12: expected a value'],
     ['a.json', array.slice(0, -3), 'line 6, column 4: the file ends before its last bracket is closed'],
-    ['a.json', '[{"key": "a", "value": 1}, 2]', 'line 1, column 28: expected a record'],
-    ['a.json', '{"Item":{"id":{"S":"u1"}}}', 'an export of DynamoDB: name its partition key with --key FIELD'],
-    ['a.json', '{"Item":{"id":{"S":"u1"},"n":{"N":"x"}}}', 'line 1, column 35: "x" is no number', id],
+    ['a.json', '[{"key": "a", "value": 1}, 2]', 'line 1, column 28: each record must be a JSON'],
+    ['a.json', '{"Item":{"id":{"S":"u1"}}}', 'a DynamoDB export: name its partition key with --key FIELD'],
+    ['a.json', '{"Item":{"id":{"S":"u1"},"n":{"N":"x"}}}', 'line 1, column 35: "x" is not a number', id],
     ['a.csv', 'id,name\nu1,Ada\n', 'this line has "id", "name". Name the column with the keys: --key FIELD'],
-    ['a.csv', 'key,value\r\na,"1\r\n2"\r\nb,two, too\r\n', 'line 4, column 3: the header has no such column'],
+    ['a.csv', 'key,value\r\na,"1\r\n2"\r\nb,two, too\r\n', 'line 4, column 3: the row has more cells than the header'],
     ['a.csv', 'key,value\na\n', 'line 2, column 2 (value): the cell is missing'],
     ['a.csv', 'key,value\na,"1\nb,2\n', 'line 2, column 2 (value): the quote that opens the cell is never closed'],
-    ['a.csv', 'key,value\na,"1\nb,"2"\n', 'line 2, column 2 (value): the cell goes on after its closing quote'],
+    ['a.csv', 'key,value\na,"1\nb,"2"\n', 'line 2, column 2 (value): the cell continues after its closing quote'],
     ['a.csv', latin1('key,value\na,1\nb,café'), 'line 3, column 2 (value): the text is not UTF-8'],
     ['a.csv', 'key,value\na,1\nkey,value\n', 'line 3, column 1 (key): the row repeats the header'],
     ['a.csv', 'key,value,expiresAt\na,1,4.10244E+12\n', 'line 2, column 3 (expiresAt): expiresAt is in whole'],
@@ -210,7 +218,7 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.csv', 'id,n\n,1\n', 'line 2, column 1 (id): the cell with the key is empty', id],
     ['commands.aof', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', 'redis-cli -p 7379 --pipe'],
     ['a.xlsx', 'PK\x03\x04', 'save the sheet as "CSV UTF-8"'],
-    ['a.gz', gzipSync(ab).subarray(0, -9), 'the compressed data is cut or damaged'],
+    ['a.gz', gzipSync(ab).subarray(0, -9), 'the compressed data is truncated or damaged'],
   ]
   for (const [name, content, message, flags = []] of cases)
     expect(await run(name, content, ...flags)).toMatchObject({

@@ -65,7 +65,7 @@ async function readerOf(
 function keyFieldsOf(config: Config): string[] | undefined {
   const fields = config.optionalText('key')?.split(',')
   if (fields?.some((field) => field.trim() === ''))
-    throw new CliError(exitCode.usage, '--key takes the name of a field, or several with commas')
+    throw new CliError(exitCode.usage, '--key must be the name of a field, or several separated by commas')
   return fields?.map((field) => field.trim())
 }
 
@@ -84,8 +84,8 @@ async function serverInfoOf({ config, err }: CommandContext, client: NodeClient)
     const serverInfo = await fetchServerInfo(client)
     if (serverInfo.isCache)
       err.write(
-        'warning: eviction is on, so keys may be deleted during the import, and a collection may arrive in part. ' +
-          'To keep all, first run CONFIG SET maxmemory 0\n',
+        'warning: eviction is on, so keys may be deleted during the import, and a collection may be ' +
+          'incomplete. To keep all, first run CONFIG SET maxmemory 0\n',
       )
     return serverInfo
   } catch (error) {
@@ -181,7 +181,7 @@ async function importRecords(context: CommandContext, text: InputText, client: N
    */
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
-    if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a good line of the same key')
+    if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a valid line of the same key')
     if (toSkip <= 0) {
       // Finish the pending batches first, because an earlier line may write the same key.
       if (!isDryRun) await sender.finish()
@@ -251,7 +251,8 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
   const code = error instanceof CliError ? error.exitCode : exitCode.failed
   if (stored === undefined) return new CliError(code, reason)
   const advice = isRefusal
-    ? 'mend the line, then run it again. --dry-run lists all bad lines, and --skip-bad-lines leaves them out'
+    ? 'fix the line, then run the command again. --dry-run lists all bad lines, and --skip-bad-lines leaves ' +
+      'them out'
     : `run the same command again${stamp === undefined ? '' : ' to continue'}`
   return new CliError(code, `${reason}\n${countOf(stored, 'record')} ${stored === 1 ? 'is' : 'are'} stored; ${advice}`)
 }
@@ -277,7 +278,7 @@ export const importFile: Command = async (context) => {
   if (path === undefined && (config.has('from') || config.boolean('finish'))) return importRedis(context)
   const isFlag = (name: 'from' | 'follow' | 'finish') => config.resolved.get(name)?.source === 'flag'
   if (path === undefined || isFlag('from') || isFlag('follow') || isFlag('finish'))
-    throw new CliError(exitCode.usage, 'import takes either a file, or --from redis://HOST with or without --follow')
+    throw new CliError(exitCode.usage, 'import needs either a file, or --from redis://HOST with or without --follow')
   if (/^(?:redis|valkey)s?:\/\//.test(path))
     throw new CliError(exitCode.usage, 'write --from before the address of a server')
   const text = await openText(path, input)

@@ -47,7 +47,7 @@ async function* gunzipped(chunks: AsyncIterable<Buffer>, name: string): AsyncGen
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     if (!code?.startsWith('Z_')) throw error
-    throw new CliError(exitCode.failed, `${name}: the compressed data is cut or damaged (${message})`)
+    throw new CliError(exitCode.failed, `${name}: the compressed data is truncated or damaged (${message})`)
   }
 }
 
@@ -95,10 +95,13 @@ const unsupportedFormats: readonly (readonly [RegExp, string])[] = [
   [/^file \S+\.aof\.\d+\.(?:base|incr)\./, `the manifest of an append-only file (AOF): ${appendOnlyAdvice}`],
   [/^PK[^ -~]{2}/, 'a workbook or another ZIP archive: save the sheet as "CSV UTF-8", or unpack the archive'],
   [/^\xd0\xcf.\xe0\xa1\xb1/s, 'an Excel workbook: save the sheet as "CSV UTF-8"'],
-  [/^SQLite format 3\0/, 'a database of SQLite: write a table as CSV with "sqlite3 -header -csv"'],
+  [/^SQLite format 3\0/, 'a SQLite database: write a table as CSV with "sqlite3 -header -csv"'],
   [/^PAR1[^ -~]/, 'a Parquet file: convert it to NDJSON or CSV'],
   [/^\$ion_1_0/, 'in the format Amazon Ion: export the table as DynamoDB JSON'],
-  [/^(?:\(\xb5\/\xfd|\xfd7zXZ|BZh\d1AY)/, 'compressed, but not with gzip: unpack it into "caskade import -"'],
+  [
+    /^(?:\(\xb5\/\xfd|\xfd7zXZ|BZh\d1AY)/,
+    'compressed, but not with gzip: decompress it, and pipe it into "caskade import -"',
+  ],
 ]
 
 const utf32 = [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'UTF-32: save it as UTF-8'] as const

@@ -26,11 +26,11 @@ export function firstNotUtf8(bytes: Buffer): number {
 
 /** Hints for common JSON mistakes, matched against the text at the error's position. */
 const hints: readonly (readonly [RegExp, string])[] = [
-  [/^(?:\/[/*]|#)/, 'JSON has no comments'],
-  [/^```/, 'remove the fence of Markdown'],
-  [/^(?:NaN|Infinity)/, 'JSON has no such number; write null'],
-  [/^(?:'|\xe2\x80[\x98-\x9e])/, 'strings and names of JSON are in straight double quotes'],
-  [/^,\s*$/, 'only in an array is there a comma after a record'],
+  [/^(?:\/[/*]|#)/, 'JSON does not allow comments'],
+  [/^```/, 'remove the Markdown code fence'],
+  [/^(?:NaN|Infinity)/, 'JSON cannot represent this number; write null'],
+  [/^(?:'|\xe2\x80[\x98-\x9e])/, 'JSON strings and names must be in straight double quotes'],
+  [/^,\s*$/, 'a comma after a record is allowed only inside an array'],
 ]
 
 /** Describes a mistake at the offset `at` of the item. */

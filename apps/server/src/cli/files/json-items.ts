@@ -54,7 +54,8 @@ const fatal = (line: number, column: number, cause: string): BadLine => ({
   isFatal: true,
 })
 const tooLong = (bytesMax: number) =>
-  `the record is longer than ${bytesText(bytesMax)}, which no value of the node needs (setting value-bytes-max)`
+  `the record is longer than ${bytesText(bytesMax)}, which is more than any valid value needs (setting ` +
+  'value-bytes-max)'
 const isWhitespace = (byte: number) => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09
 
 /** Splits NDJSON, in which each non-blank line is an item. */
@@ -120,7 +121,7 @@ class BracketSplitter implements ItemSplitter {
         this.#partial.add(chunk.subarray(from, to))
       } else if (!this.#consumeSeparator(chunk[from]!)) {
         const found = JSON.stringify([...chunk.toString('utf8', from, from + 4)][0])
-        return yield fatal(this.#line, this.#column, `expected a record, which is an object, found ${found}`)
+        return yield fatal(this.#line, this.#column, `each record must be a JSON object, got ${found}`)
       }
       from = to
     }
@@ -132,7 +133,7 @@ class BracketSplitter implements ItemSplitter {
     // Yield the incomplete item too, so that the parser reports where a bracket or quote is missing.
     if (this.#depth > 0) yield { bytes: this.#partial.take(Buffer.alloc(0)), ...this.#start }
     if (this.#depth > 0 || this.#isInArray)
-      yield fatal(this.#line, this.#column + 1, 'the file ends before its last bracket is closed: it may be cut')
+      yield fatal(this.#line, this.#column + 1, 'the file ends before its last bracket is closed: it may be truncated')
   }
 
   #count(byte: number): void {

@@ -75,8 +75,9 @@ function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMembe
 const notARecordError = (at: number, cause: string, members: readonly JsonMember[]): RecordError =>
   new RecordError(
     at,
-    `${cause}: a record has key, value, and perhaps encoding and expiresAt or ttlSeconds. ` +
-      `To store whole objects, name the field with their key: --key FIELD. This one has ${namesOf(members)}`,
+    `${cause}: a record must have key and value, and may have encoding and expiresAt or ttlSeconds. ` +
+      'To store whole objects, name the field with their key: ' +
+      `--key FIELD. This one has ${namesOf(members)}`,
   )
 
 const namesOf = (members: readonly JsonMember[]) =>
@@ -91,7 +92,7 @@ function keyText({ name, json, at }: JsonMember): string {
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
   const [inner] = json.startsWith('{') ? selectMembers(Buffer.from(json)) : []
   const advice = inner === undefined ? '' : `; --key ${name}.${inner.name} names a field inside`
-  throw new RecordError(at, `a key is a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
+  throw new RecordError(at, `a key must be a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
 }
 
 /**
@@ -142,7 +143,10 @@ function documentMembers(bytes: Buffer, fields: readonly string[]): JsonMember[]
   const parts = fields.map((field) => {
     const found = fieldOf(members, field)
     if (found !== undefined) return found
-    throw new RecordError(0, `the document has no field "${field}" (--key), but ${namesOf(members) || 'none at all'}`)
+    throw new RecordError(
+      0,
+      `the document has no field "${field}" (--key): its fields are ${namesOf(members) || 'none at all'}`,
+    )
   })
   const value = bytes.subarray(bytes.indexOf('{'), bytes.lastIndexOf('}') + 1)
   return [
@@ -156,8 +160,8 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Js
   if (fields === undefined)
     throw new RecordError(
       0,
-      'this is an export of DynamoDB: name its partition key with --key FIELD, or with a sort key --key FIELD,FIELD. ' +
-        `The item has ${namesOf(selectMembers(document))}`,
+      'this is a DynamoDB export: name its partition key with --key FIELD, or with a sort key --key ' +
+        `FIELD,FIELD. The item has ${namesOf(selectMembers(document))}`,
     )
   // Report errors at offset 0, because offsets in the converted document do not match those in the file.
   try {

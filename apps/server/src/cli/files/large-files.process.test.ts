@@ -75,7 +75,7 @@ test('files of settings, secrets and certificates are read only up to their limi
   await truncate(file, 3 * 2 ** 30)
   for (const flag of ['--config', '--password-file', '--tls-ca-file']) {
     const { code, err } = await caskade(['get', 'a', '--url', url.replace('http', 'https'), flag, file])
-    expect([code, err]).toEqual([2, expect.stringMatching(/wrong, line 10001: the file goes on after [14].0 MiB/)])
+    expect([code, err]).toEqual([2, expect.stringMatching(/wrong, line 10001: the file exceeds [14].0 MiB/)])
   }
 })
 

@@ -120,8 +120,8 @@ export function expiryJson(text: string, at: number): string {
   if (!Number.isNaN(ms) && new Date(day!).toJSON()?.startsWith(day!)) return String(Math.max(1, ms))
   throw new RecordError(
     at,
-    'expiresAt is in whole milliseconds since the epoch, or a time with its zone such as 2100-01-01T00:00:00Z, ' +
-      `not ${JSON.stringify(text.slice(0, 40))}`,
+    'expiresAt must be whole milliseconds since the epoch, or a time with its zone such as ' +
+      `2100-01-01T00:00:00Z, got ${JSON.stringify(text.slice(0, 40))}`,
   )
 }
 

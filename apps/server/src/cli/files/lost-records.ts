@@ -36,7 +36,7 @@ export class LostRecords {
     if (lines === undefined) return
     const name = key.toString('latin1')
     if (lines.has(name) && this.#repeated++ === 0)
-      this.#firstRepeated = `line ${line} has that of line ${lines.get(name)}`
+      this.#firstRepeated = `line ${line} has the key of line ${lines.get(name)}`
     if (lines.size === runRecords) lines.clear()
     lines.set(name, line)
   }

@@ -73,7 +73,9 @@ export abstract class RedisConnection {
     client.send(encodeCommands(commands))
     this.#replies = this.#replies.then(() => client.values(commands.length, errorOf))
     const replies = await this.#replies
-      .catch((error: Error) => Promise.reject(new CliError(exitCode.failed, `${this.name} sends ${error.message}`)))
+      .catch((error: Error) =>
+        Promise.reject(new CliError(exitCode.failed, `${this.name} sent invalid data: ${error.message}`)),
+      )
       .finally(() => clearTimeout(timer))
     if (replies.length < commands.length)
       throw new ConnectionError(

@@ -61,7 +61,8 @@ export class RedisLink extends RedisConnection {
     if (!info.includes(`\nprocess_id:${pid}\r`) || !info.includes(`\ndata_directory:${directory}\r`))
       throw new CliError(
         exitCode.failed,
-        `port ${this.#port} is of another node: name the Redis port with --url caskade://HOST:PORT`,
+        `the Redis port ${this.#port} belongs to a different node than the HTTP address: ` +
+          'give the Redis port with --url caskade://HOST:PORT',
       )
   }
 }

@@ -125,7 +125,7 @@ async function collectionDifference(pair: ConnectionPair, key: Buffer, type: str
   if (!Object.hasOwn(sizeCommands, type)) return 'its type cannot be compared'
   const [theirs, ours] = await callBoth(pair, sizeCommands[type as keyof typeof sizeCommands], key)
   if (theirs !== ours)
-    return `it has ${countOf(ours as number, 'member')} here, and ${countText(theirs as number)} at the source`
+    return `it has ${countOf(ours as number, 'member')} in Caskade, and ${countText(theirs as number)} at the source`
   if (type === 'stream') return streamDifference(pair, key)
   if (type !== 'list') return memberDifference(pair, key, type as 'set')
   return (await haveSamePages(pair, (link) => listPages(link, key))) ? undefined : 'its elements differ'
@@ -163,8 +163,8 @@ async function differencesOf(
   const differenceOf = async (key: Buffer, i: number) => {
     const [type, time, nodeTime] = [`${types[i]}`, times[i]!, nodeTimes[i]!]
     if (time === -2) return undefined
-    if (nodeTime === -2) return 'it is missing here'
-    if (type !== `${nodeTypes[i]}`) return `it is a ${nodeTypes[i]} here, and a ${type} at the source`
+    if (nodeTime === -2) return 'it is missing in Caskade'
+    if (type !== `${nodeTypes[i]}`) return `it is a ${nodeTypes[i]} in Caskade, and a ${type} at the source`
     if (Math.abs(time - nodeTime) > expiryToleranceMs) return 'its expiry differs'
     if (type !== 'string') return collectionDifference(pair, key, type)
     if (values[i] instanceof RedisError) throw values[i]
@@ -221,7 +221,7 @@ export const compare: Command = async ({ config, args, out, err }) => {
           const keys = page.slice(at, at + keysPerBatch)
           const results = hasDatabase
             ? await differencesOf([source, node], keys, isExpiryHeld)
-            : keys.map(() => 'it is missing here')
+            : keys.map(() => 'it is missing in Caskade')
           for (const [i, difference] of results.entries())
             if (difference !== undefined) reportDifference(database, keys[i]!, difference)
         }
@@ -235,7 +235,7 @@ export const compare: Command = async ({ config, args, out, err }) => {
         keys.filter((key) => !(isExpiryHeld && isPositionKey(database, key))),
       )
       for (const [i, time] of (await timesAt(node, unknown, isExpiryHeld)).entries())
-        if (time !== -2 && !isAboutToExpire(time)) reportDifference(database, unknown[i]!, 'it is only here')
+        if (time !== -2 && !isAboutToExpire(time)) reportDifference(database, unknown[i]!, 'it exists only in Caskade')
     }
   } finally {
     progress.stop()

@@ -23,7 +23,8 @@ const reportEveryMs = 5000
  */
 const largeCommandMs = 120_000
 const resumeAdvice =
-  'No key expires until the import has ended. The same command goes on; without the source, "caskade import --finish" ends it'
+  'No key expires until the import has finished. ' +
+  'Run the same command to resume; without the source, run "caskade import --finish"'
 
 interface FollowDeps {
   readonly config: Config
@@ -90,8 +91,7 @@ export class FollowRun {
 
   async #checkBegun(): Promise<void> {
     const stored = await this.#storedPositions(this.#deps.openNode())
-    if (stored.length === 0)
-      throw new CliError(exitCode.failed, 'the node has no import with --follow that has not ended')
+    if (stored.length === 0) throw new CliError(exitCode.failed, 'the node has no unfinished import with --follow')
     const warning = stored.includes(incompleteMarker)
       ? 'keys of the source are missing'
       : 'the last writes of the source may be missing'
@@ -123,13 +123,14 @@ export class FollowRun {
         for (const { replica } of masters) replica.stop()
         masters = await this.#connect(sources, [])
       }
-      if (stored.length > 0) report.print('the import cannot go on where it was, so everything is loaded again')
+      if (stored.length > 0) report.print('the import cannot resume where it stopped, so everything is loaded again')
       await this.#load(masters, node)
-    } else report.print('going on where the import was')
+    } else report.print('resuming the import where it stopped')
     this.#stopped ??= onStopSignal(() => process.exit(exitCode.failed)).then(() => {
       this.#isEnding = true
       report.print(
-        'ending when all writes so far are applied. A second signal breaks off, and the same command goes on later',
+        'stopping when all writes so far are applied. A second signal stops at once, and the same command ' +
+          'resumes later',
       )
     })
     const followers = masters.map(
@@ -199,8 +200,11 @@ export class FollowRun {
   async #offsetOf({ replica: { source }, slots }: Master): Promise<number> {
     const offset = Number((await source.info('replication')).master_repl_offset)
     if (Number.isNaN(offset))
-      throw new CliError(exitCode.failed, `${source.name} refuses INFO, which tells the lag: give its user +info`)
-    if ((await source.slots()) !== slots) throw new ConnectionError(`${source.name} has other slots now`)
+      throw new CliError(
+        exitCode.failed,
+        `${source.name} refuses INFO, which is needed to measure the lag: give its user +info`,
+      )
+    if ((await source.slots()) !== slots) throw new ConnectionError(`the slots of ${source.name} have changed`)
     return offset
   }
 
@@ -222,7 +226,7 @@ export class FollowRun {
       if (lag === 0 || `${applied}` !== `${before}`) retrier.markProgress()
       if (lag === 0 && isEnding) return
       if (lag === 0 && !wasCaughtUp)
-        report.print('in step with the source. To move the clients, stop their writes and press Ctrl-C here')
+        report.print('in sync with the source. To move the clients, stop their writes and press Ctrl-C here')
       const isDue = performance.now() - reportedAtMs > reportEveryMs
       if (lag > 0 && isDue) report.print(`${bytesText(lag)} behind the source`)
       if (lag === 0 || isDue) [reportedAtMs, wasCaughtUp] = [performance.now(), lag === 0]
@@ -239,7 +243,7 @@ export class FollowRun {
     const stored = await this.#storedPositions(node)
     if (stored.length === 0) return
     await node.call('SET', positionKey(0), endingMarker)
-    report.print('the clients can move now. The keys get their times of expiry meanwhile')
+    report.print('the clients can move now. Meanwhile, the expiry times of the keys are being applied')
     await report.withProgress('finishing', () => releaseExpiry(node, (keys) => report.rules.onProgress(0, 0, keys)))
     await node.pipeline([
       ['SELECT', '0'],

@@ -103,7 +103,7 @@ export class Follower {
       const reason =
         problem ??
         (keys === undefined
-          ? 'Caskade lacks this command'
+          ? 'Caskade does not support this command'
           : this.#problemOf(step.keys ? argv : step.argv, keys, database))
       if (reason !== undefined) this.#rules.onIncompatible(`${writeLabel({ ...write, name })}: ${reason}`)
       else {
@@ -124,13 +124,13 @@ export class Follower {
   }
 
   #problemOf(argv: readonly Argument[], keys: Buffer[], database: number): string | undefined {
-    if (database >= databaseCount) return `there are only ${databaseCount} databases`
+    if (database >= databaseCount) return `Caskade has only ${databaseCount} databases`
     const { valueBytesMax } = this.#rules
     if (argv.some(({ length }) => length > valueBytesMax))
-      return `a value has at most ${valueBytesMax} bytes (value-bytes-max)`
+      return `a value must have at most ${valueBytesMax} bytes (value-bytes-max)`
     return keys
       .map((key) =>
-        isPositionKey(database, key) ? 'the import needs this name' : keyProblem(database, key, 0, key.length),
+        isPositionKey(database, key) ? 'the import reserves this key name' : keyProblem(database, key, 0, key.length),
       )
       .find(Boolean)
   }

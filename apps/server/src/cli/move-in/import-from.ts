@@ -29,7 +29,7 @@ async function checkCommands(sources: readonly RedisSource[], report: ImportRepo
   for (const source of sources) {
     const fields = Object.entries(await source.info('commandstats'))
     if (fields.length === 0)
-      report.print(`${source.name} does not tell which commands its clients use: give its user +info`)
+      report.print(`${source.name} does not report which commands its clients use: give its user +info`)
     for (const [field, value] of fields) {
       const name = field.replace('cmdstat_', '').toLowerCase()
       if (table.named(name) === undefined && !adminCommands.test(name) && !value.startsWith('calls=0,'))
@@ -38,7 +38,8 @@ async function checkCommands(sources: readonly RedisSource[], report: ImportRepo
   }
   for (const name of [...missing].sort())
     report.rules.onIncompatible(
-      `the command ${name.replace('|', ' ').toUpperCase()}: clients of the source have used it, and Caskade lacks it`,
+      `the command ${name.replace('|', ' ').toUpperCase()}: ` +
+        'clients of the source have used it, but Caskade does not support it',
     )
 }
 
@@ -111,7 +112,7 @@ async function copyKeys(
   })
   if (node === undefined) return checked
   const counts = await pass('importing', node, files.includes(undefined) ? report.rules : report.rulesAfterCheck, true)
-  if ((await slotsNow()) !== slots) throw new ConnectionError('the source has moved slots meanwhile')
+  if ((await slotsNow()) !== slots) throw new ConnectionError('the source moved slots during the import')
   return counts
 }
 

@@ -49,7 +49,7 @@ export async function importRdb(
     await report
       .withProgress('importing', () => loader.loadFile(file))
       .catch((error: Error) => {
-        const advice = 'Some keys may be stored, one of them in part: run the same command again'
+        const advice = 'Some keys may be stored, and one of them may be incomplete: run the same command again'
         throw new CliError(error instanceof CliError ? error.exitCode : exitCode.failed, `${error.message}\n${advice}`)
       })
     return report.end(loader.counts)

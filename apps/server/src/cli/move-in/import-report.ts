@@ -44,10 +44,10 @@ export class ImportReport {
     }
     this.rulesAfterCheck = { ...this.rules, onIncompatible() {} }
     if (context.config.resolved.get('format')?.source === 'flag' && context.config.text('format') !== 'rdb')
-      throw new CliError(exitCode.usage, 'this is data of Redis: leave out --format')
+      throw new CliError(exitCode.usage, '--format does not apply to Redis data: leave it out')
     for (const flag of ['key', 'key-prefix'] as const)
       if (context.config.resolved.get(flag)?.source === 'flag')
-        throw new CliError(exitCode.usage, `--${flag} is not for the data of Redis`)
+        throw new CliError(exitCode.usage, `--${flag} does not apply to Redis data: leave it out`)
   }
 
   /** Prints a line to standard error. On a terminal, it erases the progress bar first. */
@@ -83,7 +83,8 @@ export class ImportReport {
     if (!this.continuesOnError)
       throw new CliError(
         isDamaged ? exitCode.corruption : exitCode.failed,
-        `cannot keep ${printable(message)}\n--dry-run lists all that does not fit, and --skip leaves it out`,
+        `cannot import ${printable(message)}\n--dry-run lists everything that cannot be imported, and --skip ` +
+          'leaves it out',
       )
     this.#incompatibleCount++
     this.print(`${this.isDryRun ? 'does not fit' : 'left out'}: ${message}`)

@@ -156,10 +156,12 @@ export class KeyLoader {
     const { key, typeName } = value
     const { holdsExpiry } = this.#rules
     value.problem ??=
-      database < databaseCount ? keyProblem(database, key, 0, key.length) : `there are only ${databaseCount} databases`
+      database < databaseCount
+        ? keyProblem(database, key, 0, key.length)
+        : `Caskade has only ${databaseCount} databases`
     if (expiresAt !== undefined && expiresAt > expiresAtMax - (holdsExpiry ? holdOffsetMs : 0))
       value.problem ??= 'it expires in more than 140,000 years'
-    if (holdsExpiry && isPositionKey(database, key)) value.problem ??= 'the import needs this name'
+    if (holdsExpiry && isPositionKey(database, key)) value.problem ??= 'the import reserves this key name'
     const hasExpired = this.#hasExpired(entry)
     const expiry = expiresAt === undefined ? undefined : `${Math.max(0, expiresAt) + (holdsExpiry ? holdOffsetMs : 0)}`
     let hasWritten = false

@@ -11,7 +11,7 @@ async function followIntoCluster() {
   onTestFinished(() => cluster.close())
   const source = await startSource({ 'repl-backlog-size': '200mb', 'proto-max-bulk-len': '512mb' })
   const run = follow(source.url, cluster.url)
-  await run.waitForOutput('in step with the source')
+  await run.waitForOutput('in sync with the source')
   return { ...source, cluster, run }
 }
 
@@ -53,7 +53,7 @@ describe.skipIf(!hasRedis)('an import that follows into a cluster', () => {
       err: expect.stringContaining('cannot keep SETRANGE "sparse" in database 2'),
     })
     const skipping = follow(url, cluster.url, '--skip')
-    await skipping.waitForOutput('going on where the import was')
+    await skipping.waitForOutput('resuming the import where it stopped')
     await skipping.waitForOutput('left out: SETRANGE "sparse" in database 2')
     await skipping.waitForOutput('left out: XADD "wide" in database 2')
     await link.call('SET', 'long', 'x'.repeat(9 << 20))

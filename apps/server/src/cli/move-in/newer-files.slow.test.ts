@@ -38,7 +38,7 @@ test('a file of Redis 8.8 has what its commands write, and the rest is named', a
   const { code, err } = await caskade('import', redisFixture('redis-8.8.rdb'), '--skip', '--no-progress')
   expect(err.replaceAll(' in database 8', '').trim().split('\n').sort()).toEqual([
     'left out: the key "array": it is an array',
-    'left out: the key "expiring": its fields expire',
+    'left out: the key "expiring": it has fields with their own expiry, which Caskade does not support',
     'left out: the key "ring": it is an array',
     'left out: the key "vectors": it is a value of a module (vectorset)',
     `warning: the key "jobs": ${keyWarning.released}`,
@@ -80,7 +80,7 @@ test('any version is read, and an unknown type is not called damage', async () =
   await load('VALKEY081\0\x01b\x012')
   const restore = (value: string) => ['RESTORE', 'c', '0', withChecksum(`${value}\x14\0`), 'REPLACE']
   const replies = await link.tryPipeline([`${metadata}\0\x013`, '\x63?', '\x1c\0\0'].map(restore))
-  expect(`${replies}`).toMatch(/^OK,.*cannot be kept: its type 99 is unknown,.*cannot be kept: it is an array$/)
+  expect(`${replies}`).toMatch(/^OK,.*cannot be stored: its type 99 is unknown,.*cannot be stored: it is an array$/)
   expect(`${await link.call('MGET', 'a', 'b', 'c')}`).toBe('1,2,3')
 })
 

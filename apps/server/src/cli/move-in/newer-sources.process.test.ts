@@ -12,7 +12,7 @@ async function following(program: string, deployment = 0, ...flags: string[]) {
   const source = await startSource({ 'stream-node-max-entries': 3 }, program)
   const node = await nodeWithCommands(deployments[deployment]!.testNode)
   const run = follow(source.url, node.url, ...flags)
-  await run.waitForOutput('in step with the source')
+  await run.waitForOutput('in sync with the source')
   const end = async () => {
     const { code, err } = await run.stop()
     expect(code, err).toBe(0)
@@ -142,9 +142,9 @@ describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
     )
     const err = await end()
     expect(err.match(/(?<=^left out: ).*/gm)).toEqual([
-      'HSETEX "h": its fields expire',
-      'HPEXPIREAT "h": its fields expire',
-      'ARSET "r": Caskade lacks this command',
+      'HSETEX "h": it has fields with their own expiry, which Caskade does not support',
+      'HPEXPIREAT "h": it has fields with their own expiry, which Caskade does not support',
+      'ARSET "r": Caskade does not support this command',
       expect.stringMatching(/^BITOP "b".*the import needs the name/),
     ])
     expect(err).toContain('warning: the key "s": Redis does not send all')

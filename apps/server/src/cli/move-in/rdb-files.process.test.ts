@@ -207,8 +207,8 @@ test('files of Redis 6.2 and 7.4 have what their commands write, also from a pip
   await new TestLink(respPort).run('FLUSHALL')
   const { err } = await caskade('import', redisFixture('redis-7.4.rdb'), '--skip')
   expect(err.match(/^left out.*/gm)!.sort()).toEqual([
-    'left out: the key "expiring:large": its fields expire',
-    'left out: the key "expiring:small": its fields expire',
+    'left out: the key "expiring:large": it has fields with their own expiry, which Caskade does not support',
+    'left out: the key "expiring:small": it has fields with their own expiry, which Caskade does not support',
   ])
   expect(await contentOf(respPort, { isExact: false })).toEqual(expected)
 })
@@ -241,9 +241,9 @@ test.skipIf(!valkey.isInstalled)(
     const file = await save()
     const { caskade, respPort } = await nodeWithCommands(() => testNode({ valueBytesMax: 65_536 }))
     const problems = [
-      'the key "": a key has 1 to 65535 bytes, not 0',
-      'the key "far" in database 17: there are only 16 databases',
-      'the key "fields": its fields expire',
+      'the key "": a key must have 1 to 65535 bytes, got 0',
+      'the key "far" in database 17: Caskade has only 16 databases',
+      'the key "fields": it has fields with their own expiry, which Caskade does not support',
       'the key "long": it has a string of 70000 bytes, and the limit is 65536 (value-bytes-max)',
       'the library mine of functions: Caskade has only scripts',
     ]
@@ -252,7 +252,7 @@ test.skipIf(!valkey.isInstalled)(
     expect(dry.err.match(/(?<=^does not fit: ).*/gm)!.sort()).toEqual(problems)
     expect(await caskade('import', file)).toMatchObject({
       code: 1,
-      err: expect.stringContaining(`cannot keep ${problems[4]}`),
+      err: expect.stringContaining(`cannot import ${problems[4]}`),
     })
     expect(await contentOf(respPort)).toEqual({})
     const skipped = await caskade('import', file, '--skip')

@@ -52,7 +52,7 @@ export class RedisSource extends RedisConnection {
     )
     const isTls = /(?:redis|valkey)s:/.test(url.protocol)
     if (!isTls && (caFile ?? certFile ?? keyFile) !== undefined)
-      throw new CliError(exitCode.usage, 'files for TLS need a source that begins with rediss://')
+      throw new CliError(exitCode.usage, 'the TLS flags need a source that begins with rediss://')
     const first = {
       password: (await passwordFrom(config, 'from-password')) ?? (decoded(url.password) || undefined),
       tls: isTls ? readPems({ caFile, certFile, keyFile }, '--from') : undefined,
@@ -71,7 +71,8 @@ export class RedisSource extends RedisConnection {
         const master = new RedisSource(host?.toString().replace('?', '') || seed.#host, port, access, true)
         if (!masters.has(master.name)) masters.set(master.name, master)
       }
-      if (masters.size === 0) throw new CliError(exitCode.failed, `${seed.name} is of a cluster that has no slots`)
+      if (masters.size === 0)
+        throw new CliError(exitCode.failed, `${seed.name} belongs to a Redis Cluster that has no assigned slots`)
       return [...masters.values()]
     } finally {
       seed.close()
@@ -121,7 +122,7 @@ export class RedisSource extends RedisConnection {
     if (reply instanceof RedisError && !reply.message.startsWith('NOPERM'))
       throw new CliError(
         exitCode.failed,
-        `${this.name} answers: ${reply.message}. A login goes into its URL, or into --from-password-file`,
+        `${this.name} answers: ${reply.message}. Give the login in its URL, or with --from-password-file`,
       )
   }
 
@@ -145,7 +146,7 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
-    throw new CliError(exitCode.usage, 'a name or password in a URL is percent-encoded: write % as %25')
+    throw new CliError(exitCode.usage, 'the user and password in a URL must be percent-encoded: write % as %25')
   }
 }
 

@@ -45,7 +45,7 @@ export class Replica {
     this.source = source
     const lost = (reason: string) =>
       this.#fail(new ConnectionError(`the connection to ${source.name} has ended: ${reason}`))
-    this.#socket = source.socket().setTimeout(idleTimeoutMs, () => lost('it is silent'))
+    this.#socket = source.socket().setTimeout(idleTimeoutMs, () => lost('it has stopped sending data'))
     this.#socket.on('error', ({ message }) => lost(message)).on('close', () => lost('it was closed'))
     this.#socket.on('data', (chunk: Buffer) => {
       try {
@@ -54,7 +54,8 @@ export class Replica {
         this.#fail(
           new CliError(
             exitCode.failed,
-            `cannot keep what the source sends: ${(error as Error).message}. TMPDIR names another directory`,
+            `cannot buffer the data from the source: ${(error as Error).message}. ` +
+              'Set TMPDIR to use another directory',
           ),
         )
       }
@@ -117,7 +118,7 @@ export class Replica {
     const mark = header.startsWith('$EOF:') ? Buffer.from(header.slice('$EOF:'.length), 'latin1') : undefined
     const length = mark === undefined ? Number(header.slice(1)) : Number.POSITIVE_INFINITY
     if (!header.startsWith('$') || !(length > 0))
-      throw new ConnectionError(`${this.source.name} sends no snapshot: ${header}`)
+      throw new ConnectionError(`${this.source.name} did not send a snapshot: ${header}`)
     const snapshot = this.#snapshot
     let tail = none
     let isComplete = false
@@ -185,7 +186,7 @@ function parseCommand(bytes: Buffer): { argv: Buffer[]; bytes: number } | undefi
     if (end < 0) return undefined
     const count = Number(bytes.toString('latin1', at + 1, end))
     if (bytes[at] !== mark.charCodeAt(0) || !(count >= 0))
-      throw new CliError(exitCode.failed, 'the source sends something that is no command')
+      throw new CliError(exitCode.failed, 'the source sent data that is not a Redis command')
     at = end + 1
     return count
   }

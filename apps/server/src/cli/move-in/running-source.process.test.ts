@@ -61,15 +61,15 @@ describe.for(ciCases(sourcePrograms, -1))('$name', ({ program, isInstalled }) =>
         await load.some()
         await run.stop('SIGKILL')
         run = follow(url, node.url)
-        await run.waitForOutput('going on where the import was')
+        await run.waitForOutput('resuming the import where it stopped')
         await load.some()
         await link.run('CLIENT KILL TYPE replica')
-        await run.waitForOutput('going on where the import was')
+        await run.waitForOutput('resuming the import where it stopped')
         await load.some()
         node.child.kill('SIGKILL')
         await node.ended
         node = await startServer(...start)
-        await run.waitForOutput('going on where the import was')
+        await run.waitForOutput('resuming the import where it stopped')
       }
       await load.some()
       await load.stop()
@@ -120,7 +120,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await link.run('SELECT 3', 'SET first 1', 'WAIT 1 60000')
     const node = await nodeWithCommands()
     const run = follow(replica.url, node.url)
-    await run.waitForOutput('in step with the source')
+    await run.waitForOutput('in sync with the source')
     // The 50 ms expiry of `renewed` passes before the Caskade node receives the PEXPIREAT that extends it.
     await link.run(
       'DEBUG SET-ACTIVE-EXPIRE 0',
@@ -152,7 +152,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const [{ link, url }, empty, node] = [await startSource(), await startSource(), await nodeWithCommands()]
     await link.run('SET only 1')
     const run = follow(url, node.url)
-    await run.waitForOutput('in step with the source')
+    await run.waitForOutput('in sync with the source')
     await run.stop('SIGKILL')
     expect(await follow(empty.url, node.url).ended).toMatchObject({
       code: 1,
@@ -160,7 +160,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     })
     expect(await contentOf(node.respPort)).toHaveProperty(['0 only'])
     const again = follow(empty.url, node.url, '--restart')
-    await again.waitForOutput('in step with the source')
+    await again.waitForOutput('in sync with the source')
     expect((await again.stop()).code).toBe(0)
     expect(await contentOf(node.respPort)).toEqual({})
   })
@@ -169,7 +169,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const { link, url } = await startSource()
     const node = await nodeWithCommands()
     const run = follow(url, node.url)
-    await run.waitForOutput('in step with the source')
+    await run.waitForOutput('in sync with the source')
     await link.run(
       'ZADD all 1 ada',
       'GEOSEARCHSTORE visitors all FROMMEMBER ada BYRADIUS 1 km',
@@ -179,12 +179,12 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     for (const ended of [await run.ended, await follow(url, node.url).ended])
       expect(ended).toMatchObject({
         code: 1,
-        err: expect.stringContaining('cannot keep GEOSEARCHSTORE "visitors": Caskade lacks this command'),
+        err: expect.stringContaining('cannot keep GEOSEARCHSTORE "visitors": Caskade does not support this command'),
       })
     expect(await node.caskade('import', '--from', url, '--dry-run', '--no-progress')).toEqual({
       code: 1,
       out: 'would import 2 keys (1 string, 1 zset); 1 would not fit\n',
-      err: 'does not fit: the command GEOSEARCHSTORE: clients of the source have used it, and Caskade lacks it\n',
+      err: 'does not fit: the command GEOSEARCHSTORE: clients of the source have used it, but Caskade does not support it\n',
     })
     const skipping = follow(url, node.url, '--skip')
     await skipping.waitForOutput('left out: GEOSEARCHSTORE "visitors"')
@@ -223,7 +223,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     const failureOf = async (...args: string[]) => (await caskade('import', '--from', ...args)).err
     expect(await failureOf(...reader, '--follow')).toContain('Give its user +psync and +replconf')
     expect(await failureOf(as('mover:hunter2'), ...tls)).toMatch(/^(?!.*hunter2).*WRONGPASS/s)
-    expect(await failureOf(as('mover:p%40ss'))).toContain('name that with --from-ca-file')
+    expect(await failureOf(as('mover:p%40ss'))).toContain('give that authority with --from-ca-file')
   })
 
   test('from a Redis Cluster, also when a slot moves', async () => {
@@ -251,7 +251,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await new TestLink(respPort).run('FLUSHALL')
 
     const run = follow(a.url, url)
-    await run.waitForOutput('in step with the source')
+    await run.waitForOutput('in sync with the source')
     await write()
     await b.link.run('SET foo 1')
     const [idOfA, idOfB] = [await a.link.call('CLUSTER', 'MYID'), await b.link.call('CLUSTER', 'MYID')]
@@ -259,7 +259,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await b.link.run(`CLUSTER SETSLOT 12182 MIGRATING ${idOfA}`, `MIGRATE 127.0.0.1 ${a.redis.port} foo 0 60000`)
     for (const { link } of masters) await link.run(`CLUSTER SETSLOT 12182 NODE ${idOfA}`)
     await run.waitForOutput('everything is loaded again')
-    await run.waitForOutput('in step with the source')
+    await run.waitForOutput('in sync with the source')
     await write()
     expect((await run.stop()).code).toBe(0)
     expect(await contentOf(respPort)).toEqual(await expected())
@@ -310,20 +310,20 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     expect(code).toBe(1)
     expect(out.trim().split('\n').sort()).toEqual([
       '"entries": its entries differ',
-      '"extra": it is only here',
+      '"extra": it exists only in Caskade',
       '"groups": its groups differ',
       '"hash": its member "a" is missing or differs',
       '"last": its last id differs',
       '"later": its expiry differs',
       '"list": its elements differ',
-      '"missing": it is missing here',
+      '"missing": it is missing in Caskade',
       '"never": its expiry differs',
-      '"other" in database 2: it is missing here',
+      '"other" in database 2: it is missing in Caskade',
       '"pending": the pending entries of its group "g" differ',
       '"score": its member "a" is missing or differs',
       '"set": its member "a" is missing or differs',
-      '"size": it has 2 members here, and 1 at the source',
-      '"type": it is a set here, and a string at the source',
+      '"size": it has 2 members in Caskade, and 1 at the source',
+      '"type": it is a set in Caskade, and a string at the source',
       '"value": its value differs',
       '"zset": its member "a" is missing or differs',
       'compared 17 keys of the source: 17 differences',

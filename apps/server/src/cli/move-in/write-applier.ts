@@ -132,7 +132,7 @@ export class WriteApplier {
       ['WATCH', key],
       ['GET', key],
     ])
-    const changed = () => new ConnectionError(`somebody else has changed ${key}`)
+    const changed = () => new ConnectionError(`another client has changed ${key}`)
     if (`${current}` !== master.stored) throw changed()
     const commands: (readonly Argument[])[] = [['SET', key, text]]
     const indexes = writes.map(({ database, argv }, i) => {

@@ -125,7 +125,9 @@ export class ChangeStreamLoad implements Load {
         this.#lines = this.#lines.slice(retainedMax)
     }
     if (last && this.#sum !== 0) {
-      this.#violations.push(`after the commit that ends at ${cursor}, the sum of the money is ${this.#sum}`)
+      this.#violations.push(
+        `after the commit that ends at ${cursor}, the account balances have the wrong sum ${this.#sum}`,
+      )
       this.#sum = 0
     }
     return true

@@ -107,7 +107,7 @@ export class ConditionalLoad implements Load {
       isCounter ? checkCounters(operations) : checkConditionalWrites(operations, rule),
     )
     return {
-      promise: 'Conditional writes to a multi-master key each see the one before, and no refused one is made',
+      promise: 'Each conditional write to a multi-master key sees the previous one, and no refused one is applied',
       operations: this.#keys
         .flatMap(({ operations }) => operations)
         .filter(({ outcome }) => outcome === 'acknowledged' || outcome === 'unchanged').length,

@@ -46,7 +46,7 @@ export class HotKeyLoad implements Load {
   }
 
   async check(): Promise<Check> {
-    const promise = 'Clients that share a key get the results of a single copy of it'
+    const promise = 'Concurrent clients of one key see linearizable results'
     return { promise, ...(await this.observed.check(this.#context.target.nodes())) }
   }
 

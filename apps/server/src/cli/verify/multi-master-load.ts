@@ -85,7 +85,7 @@ export class MultiMasterLoad implements Load {
     const unobserved = { probes: [], topologies: [], changes: [], finalTopologies: [] }
     const { violations } = check({ operations, finalReads, copies, ...unobserved, ...this.faults })
     return {
-      promise: 'Multi-master buckets keep the promises of each level, and their copies converge',
+      promise: 'Multi-master buckets keep the guarantees of each consistency level, and their replicas converge',
       operations: operations.filter(({ outcome }) => outcome === 'ok').length,
       violations: [...this.#wrongResponses, ...violations.map(({ checker, message }) => `${checker}: ${message}`)],
     }

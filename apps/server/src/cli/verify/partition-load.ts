@@ -114,7 +114,7 @@ export class PartitionLoad implements Load {
     // Wait again, because `untilWritable` may have sent requests after `stop`.
     await Promise.all(this.#inFlight)
     const promise =
-      'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is made'
+      'In each partition, no acknowledged write is lost, repeated or out of order, and no refused one is applied'
     return { promise, ...(await this.observed.check(this.#context.target.nodes())) }
   }
 

@@ -12,7 +12,7 @@ export function outcomeOf({ checks }: Verdict): 'passed' | 'failed' | 'unproven'
 }
 
 const lastLines = {
-  passed: 'Passed: all answers agree with the promises.',
+  passed: 'Passed: all responses agree with the guarantees.',
   failed: 'Failed: see the shortest example above. Its times are in milliseconds.',
   unproven: 'Not proven: too few requests were answered.',
 }

@@ -120,7 +120,8 @@ export class LeaderBudget {
     if (this.mayOffload) throw this.offload()
     if (this.#pages - this.#earlierPages > manyPages && nowMs - this.#startMs > leaderMsMax)
       throw new LimitError(
-        `The command has changed nothing: it did not end within ${leaderMsMax} ms. Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT`,
+        `The command has changed nothing: it did not finish within ${leaderMsMax} ms. ` +
+          'Work in smaller parts, with HSCAN, SSCAN, ZSCAN, ranges or LIMIT',
       )
   }
 }

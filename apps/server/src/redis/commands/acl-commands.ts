@@ -159,15 +159,15 @@ const help = [
   'DELUSER <username> [<username> ...]',
   '    Delete users, and close their connections.',
   'DRYRUN <username> <command> [<arg> ...]',
-  '    Tell whether the user may run the command, without running it.',
+  '    Check whether the user may run the command, without running it.',
   'GENPASS [<bits>]',
-  '    Make a random password, of 256 bits by default.',
+  '    Generate a random password, of 256 bits by default.',
   'GETUSER <username>',
   '    Show the rules of a user.',
   'LIST',
   '    Show the rules of all users.',
   'LOG [<count> | RESET]',
-  '    Show the latest refusals of this node, or forget them.',
+  '    Show the latest denials of this node, or reset them.',
   'SETUSER <username> [<rule> ...]',
   '    Create a user, or change one.',
   'USERS',
@@ -205,7 +205,7 @@ export const aclCommands: readonly CommandSpec[] = [
     arity: -2,
     since: '6.0.0',
     complexity: 'Depends on subcommand.',
-    summary: 'Show and change users and their rights',
+    summary: 'Show and change users and their permissions',
     subcommands: [
       subcommand('setuser', -3, adminFlags, 'Create a user, or change one', {
         isSecret: (index) => index >= 2,
@@ -229,13 +229,13 @@ export const aclCommands: readonly CommandSpec[] = [
         run: ({ user }, _args, out) => out.bulkText(user.name),
       }),
       subcommand('cat', -2, publicFlags, 'List the categories, or the commands of one', { run: cat }),
-      subcommand('genpass', -2, publicFlags, 'Make a random password', { run: generatePassword }),
-      subcommand('dryrun', -4, adminFlags, 'Tell whether a user may run a command', {
+      subcommand('genpass', -2, publicFlags, 'Generate a random password', { run: generatePassword }),
+      subcommand('dryrun', -4, adminFlags, 'Check whether a user may run a command', {
         since: '7.0.0',
         isSecret: (index) => index >= 4,
         run: dryRun,
       }),
-      subcommand('log', -2, adminFlags, 'Show the latest refusals of this node', {
+      subcommand('log', -2, adminFlags, 'Show the latest denials of this node', {
         differs: 'includes HTTP denials, with the context `http`',
         run: log,
       }),

@@ -12,7 +12,7 @@ const beyondLimits: [command: string, error: string][] = [
   [`BITFIELD bits SET u8 ${64 * MiB} 1`, 'bit offset'],
   ['LCS text text', 'transient memory'],
   ['EXPIRE text 99999999999999', 'invalid expire time'],
-  [`SSCAN set 0 MATCH *${'a'.repeat(2000)}*`, 'a pattern has at most'],
+  [`SSCAN set 0 MATCH *${'a'.repeat(2000)}*`, 'a pattern must have at most'],
   [`PUBLISH ${'c'.repeat(70_000)} message`, 'name of a channel'],
   ['SRANDMEMBER set -1000000000', 'the reply is larger'],
 ]
@@ -51,7 +51,7 @@ describe.each([1, 3])('with %i nodes', (nodes) => {
     const { redis } = await setUp()
     const badOffset = '-ERR bit offset is not an integer or out of range'
     const tooLong = '-ERR string exceeds maximum allowed size (proto-max-bulk-len)'
-    const hint = ': a value has at most 8388608 bytes (setting value-bytes-max)'
+    const hint = ': a value must have at most 8388608 bytes (setting value-bytes-max)'
     const atBit = (bit: number | string) =>
       redis.all(`SETBIT k ${bit} 1`, `GETBIT k ${bit}`, `BITFIELD k INCRBY u1 #${bit} 1`, `BITFIELD_RO k GET u1 ${bit}`)
     for (const bit of [64 * MiB, 2 ** 32 - 1]) expect(await atBit(bit)).toEqual(Array(4).fill(badOffset + hint))

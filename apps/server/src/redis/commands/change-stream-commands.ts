@@ -79,7 +79,7 @@ async function xread(session: Session, args: CommandArguments): Promise<Reply> {
   const count = (args.count - at - 1) / 2
   if (!Number.isInteger(count) || count < 1)
     throw new RangeError("Unbalanced 'xread' list of streams: for each stream key an ID or '$' must be specified.")
-  if (count > streamsMax) throw new RangeError(`XREAD takes at most ${streamsMax} streams`)
+  if (count > streamsMax) throw new RangeError(`XREAD must have at most ${streamsMax} streams`)
   const selections = Array.from({ length: count }, (_, i) => selectionOf(session, args, at + 1 + i))
   const controller = new AbortController()
   const deadlineMs = session.node.monotonic() + waitMs
@@ -163,7 +163,7 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
     }
     if (page.isNewest || comparePositions(page.end, last) >= 0) break
     if (bytes > responseBytesMax)
-      throw new RequestError('CASKADE_TOO_LARGE', `the reply has more than ${responseBytesMax} bytes: use COUNT`)
+      throw new RequestError('CASKADE_TOO_LARGE', `the reply would exceed ${responseBytesMax} bytes: use COUNT`)
     since = endOf(page)
   }
   return (out) => writeEntries(out, session.database, id, changes)

@@ -103,7 +103,7 @@ function restoreOptions(args: CommandArguments): { replaces: boolean; isAbsolute
 }
 
 const badData = () => new RangeError('Bad data format')
-const cannotKeep = (problem: string) => new LimitError(`the value cannot be kept: ${problem}`)
+const cannotKeep = (problem: string) => new LimitError(`the value cannot be stored: ${problem}`)
 
 /**
  * Builds RESTORE, which translates the payload into ordinary write commands and runs them. If one fails, all are rolled
@@ -172,7 +172,7 @@ export const dumpCommands = (commands: () => Commands): CollectionSpec[] => [
     keyFlags: ['OW update'],
     categories: '@keyspace @dangerous',
     event: 'restore',
-    summary: 'Write a value that DUMP has given',
+    summary: 'Write a value that DUMP returned',
     differs: '`IDLETIME` and `FREQ` have no effect',
     call: restoreCommand(commands),
   },

@@ -43,7 +43,7 @@ function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   // Caskade rejects expiry times after the year 287396.
   if (/invalid expire time/.test(ours) && words.some((word) => /^\d{16,}$/.test(String(word)))) return true
   // The reference Redis has the same value limit. Caskade adds the name of its setting to the error.
-  if (theirs === ours.replaceAll(': a value has at most 8388608 bytes (setting value-bytes-max)', '')) return true
+  if (theirs === ours.replaceAll(': a value must have at most 8388608 bytes (setting value-bytes-max)', '')) return true
   // The reference Redis has no replicas.
   if (name === 'wait') return theirs === ':0\r\n' && ours === ':1\r\n'
   if (name === 'randomkey') return theirs[0] === ours[0]
@@ -198,7 +198,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
 
   test('a value over the limit: the reply of Redis, followed by the name of the setting', async () => {
     const [theirs, ours] = await repliesTo('*1 $8388609 ')
-    const more = ': a value has at most 8388608 bytes (setting value-bytes-max), not 8388609'
+    const more = ': a value must have at most 8388608 bytes (setting value-bytes-max), got 8388609'
     expect(ours).toBe(theirs!.replace('\r\n', `${more}\r\n`))
   })
 

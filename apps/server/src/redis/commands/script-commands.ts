@@ -115,13 +115,13 @@ function kill({ node }: Session): SubcommandResult {
 
 const help = [
   'EXISTS <sha1> [<sha1> ...]',
-  '    Tell for each script whether it is known.',
+  '    Check for each script whether it is cached.',
   'FLUSH [ASYNC|SYNC]',
-  '    Forget all scripts.',
+  '    Remove all scripts from the cache.',
   'KILL',
-  '    End the scripts that take long. They change nothing.',
+  '    Kill the scripts that take long. They change nothing.',
   'LOAD <script>',
-  '    Keep a script for EVALSHA, without running it.',
+  '    Cache a script for EVALSHA, without running it.',
 ]
 
 export const scriptCommands: readonly CommandSpec[] = [
@@ -134,7 +134,7 @@ export const scriptCommands: readonly CommandSpec[] = [
     arity: -2,
     since: '2.6.0',
     complexity: 'Depends on subcommand.',
-    summary: 'Load, find, forget and end Lua scripts',
+    summary: 'Load, check, flush and kill Lua scripts',
     subcommands: [
       {
         name: 'load',
@@ -143,7 +143,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         tips: 'request_policy:all_nodes response_policy:all_succeeded',
         since: '2.6.0',
         complexity: 'O(N) with N being the length in bytes of the script body.',
-        summary: 'Keep a script for EVALSHA, without running it',
+        summary: 'Cache a script for EVALSHA, without running it',
         ...onAllNodes(load),
       },
       {
@@ -153,7 +153,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         tips: 'request_policy:all_shards response_policy:agg_logical_and',
         since: '2.6.0',
         complexity: 'O(N) with N being the number of scripts to check.',
-        summary: 'Tell for each script whether it is known',
+        summary: 'Check for each script whether it is cached',
         ...onAllNodes(exists),
       },
       {
@@ -163,7 +163,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         tips: 'request_policy:all_nodes response_policy:all_succeeded',
         since: '2.6.0',
         complexity: 'O(1)',
-        summary: 'Forget all scripts',
+        summary: 'Remove all scripts from the cache',
         isAudited: true,
         ...onAllNodes(flush),
       },
@@ -174,7 +174,7 @@ export const scriptCommands: readonly CommandSpec[] = [
         tips: 'request_policy:all_shards response_policy:one_succeeded',
         since: '2.6.0',
         complexity: 'O(1)',
-        summary: 'End the scripts that take long',
+        summary: 'Kill the scripts that take long',
         isAudited: true,
         ...onAllNodes(kill),
       },

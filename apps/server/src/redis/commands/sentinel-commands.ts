@@ -23,7 +23,7 @@ export const sentinelCommands: readonly CommandSpec[] = [
     arity: -2,
     since,
     complexity: 'Depends on subcommand.',
-    summary: 'Tell clients of Redis Sentinel a living node',
+    summary: 'Direct Redis Sentinel clients to a live node',
     differs: 'works on the Redis port of every node: see [Sentinel](sentinel.md)',
     subcommands,
   },

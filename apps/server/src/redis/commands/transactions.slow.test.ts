@@ -282,7 +282,7 @@ describe('in a cluster', () => {
     ['too long', /^-ERR .*12 MiB/],
     ['refused', /^-MISCONF /],
   ] as const)(
-    'if the outcome of EXEC is "%s", the client hears it, and the transaction has ended',
+    'if the outcome of EXEC is "%s", the client hears it, and the transaction has already ended',
     async (outcome, reply) => {
       const partitions = {
         isClustered: true,

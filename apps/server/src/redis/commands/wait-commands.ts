@@ -120,7 +120,7 @@ export const waitCommands: readonly CommandSpec[] = [
     name: 'wait',
     arity: 3,
     since: '3.0.0',
-    summary: 'Wait until so many nodes besides the leader have the writes of this connection',
+    summary: 'Wait until a given number of nodes besides the leader have the writes of this connection',
     differs: 'never waits for more replicas than exist: see [below](#waiting-for-copies)',
   },
   {
@@ -129,7 +129,7 @@ export const waitCommands: readonly CommandSpec[] = [
     arity: 4,
     flags: 'noscript',
     since: '7.2.0',
-    summary: 'Wait until the leader and so many other nodes have the writes of this connection on disk',
+    summary: 'Wait until the leader and a given number of other nodes have the writes of this connection on disk',
     differs: 'forces an fsync: see [below](#waiting-for-copies)',
   },
 ]

@@ -57,13 +57,14 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
     if (command?.script !== undefined) {
       if (fetches?.mustWait(command, args)) return context.store.postpone()
       scripts.caller = flagged === database ? node.users.unrestricted : node.users.named(args.text(--args.count))
-      if (scripts.caller === undefined) return limitReply(out, 'NOPERM the leader of this key does not know this user')
+      if (scripts.caller === undefined)
+        return limitReply(out, 'NOPERM the leader of this key does not know this user yet, or the user was deleted')
     }
     if (command !== undefined && listsAtLeader(node, command)) listAtLeader(node, command, database, args, out)
     else if (command?.runOnKeys === undefined)
       limitReply(
         out,
-        `ERR the leader of this key does not know the command '${args.printable(0, 128)}': update all nodes`,
+        `ERR the leader of this key does not know the command '${args.printable(0, 128)}': upgrade all nodes`,
       )
     else runLoaded(node, command, database, args, out)
   }

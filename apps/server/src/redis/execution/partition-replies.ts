@@ -20,7 +20,7 @@ interface SplitCommand {
 const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
   unavailable:
     '-TRYAGAIN The command has not run: a partition had no leader, a key was locked for too long, or a node was too busy.\r\n',
-  uncertain: '-UNCERTAIN The leader did not answer. The write may have been made, or may still be made.\r\n',
+  uncertain: '-UNCERTAIN The leader did not answer. The write may have been applied, or may still be applied.\r\n',
   'too long': `-ERR ${tooLongMessage}\r\n`,
   refused: "-MISCONF The disk of the partition's leader is full. The command has changed nothing.\r\n",
   exhausted:

@@ -120,7 +120,7 @@ export class Channels {
     for (const subscriber of this.subscribers.pattern.get(pattern)!) {
       const sum = (stepsOf.get(subscriber) ?? 0) + steps
       stepsOf.set(subscriber, sum)
-      if (sum > stepsMax) subscriber.close('the patterns of a subscriber take too long')
+      if (sum > stepsMax) subscriber.close('matching the patterns of a subscriber takes too long')
     }
   }
 }

@@ -45,7 +45,7 @@ test('PUBSUB refuses names that are too long for a message between nodes', async
   const name = '\0'.repeat(2_200_000)
   await subscriber.last(`SSUBSCRIBE ${name}`)
   for (const command of ['PUBSUB SHARDCHANNELS', `PUBSUB NUMSUB ${name}`])
-    expect((await client.last(command)).slice(0, 50)).toMatch(/^-ERR in a cluster, the names/)
+    expect((await client.last(command)).slice(0, 50)).toMatch(/^-ERR in a cluster, the channel names/)
   expect(await client.last('PUBSUB SHARDCHANNELS a*')).toBe('*0')
 })
 
@@ -88,7 +88,7 @@ test.each(['alone', 'in a cluster'])('a script publishes once, and not if it is 
   const script = "redis.call('incr', KEYS[1]) redis.call('publish', 'news', ARGV[1]) redis.call('incr', KEYS[#KEYS])"
   await last('SELECT 4')
   // The endless script is interrupted and retried before it finally fails.
-  expect(await raw.call('EVAL', `${script} while true do end`, '1', 'a', 'never')).toMatch(/did not end/)
+  expect(await raw.call('EVAL', `${script} while true do end`, '1', 'a', 'never')).toMatch(/did not finish/)
   expect(await raw.call('EVAL_RO', "redis.call('publish', 'news', 'never')", '0')).toMatch(/^-ERR Write commands/)
   const received = async (count: number) => (await listener.read(count)).map((message) => message.split(' * ')[1])
   await raw.call('EVAL', script, '2', 'a', 'b', 'once')

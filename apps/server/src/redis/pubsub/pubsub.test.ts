@@ -68,7 +68,7 @@ test('a message comes before the end of its subscription, and never inside a rep
 test('a refused subscription has changed nothing', async () => {
   const { subscriber, publisher } = await start({ subscriptionsBytesMax: 5000 })
   expect(await subscriber.last(`SUBSCRIBE a ${'x'.repeat(5000)}`)).toMatch(/^-ERR the subscriptions of a connection/)
-  expect(await subscriber.last(`PSUBSCRIBE a *${'x'.repeat(1025)}`)).toMatch(/^-ERR a pattern has at most/)
+  expect(await subscriber.last(`PSUBSCRIBE a *${'x'.repeat(1025)}`)).toMatch(/^-ERR a pattern must have at most/)
   expect(await publisher.last('PUBLISH a m')).toBe(':0')
 })
 

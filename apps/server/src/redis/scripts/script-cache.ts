@@ -35,7 +35,7 @@ export const sha1Of = (text: string): string => createHash('sha1').update(text, 
  */
 export function scriptOf(source: string): Script {
   if (source.length > sourceBytesMax)
-    throw new LimitError(`a script has at most ${sourceBytesMax} bytes, not ${source.length}`)
+    throw new LimitError(`a script must have at most ${sourceBytesMax} bytes, got ${source.length}`)
   const sha = sha1Of(source)
   const runs = { sinceMs: 0, count: 0 }
   if (!source.startsWith('#!')) return { sha, source, body: source, flags: undefined, runs }

@@ -46,11 +46,11 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
   let bytes = 0
   for (let i = 0; i < args.count; i++) {
     if (args.length(i) > valueBytesMax)
-      return `ERR an argument has at most ${valueBytesMax} bytes (setting value-bytes-max), not ${args.length(i)}`
+      return `ERR an argument must have at most ${valueBytesMax} bytes (setting value-bytes-max), got ${args.length(i)}`
     bytes += args.length(i)
   }
   return bytes > limits.queryBytesMax
-    ? `ERR a command has at most ${limits.queryBytesMax} bytes, not ${bytes}`
+    ? `ERR a command must have at most ${limits.queryBytesMax} bytes, got ${bytes}`
     : undefined
 }
 

@@ -96,7 +96,7 @@ test('the time in which the process does not run is given back to a script, but 
   const starved = () => {
     for (;;) step(99)
   }
-  expect(() => scheduler.runOnce(starved)).toThrow('did not end within')
+  expect(() => scheduler.runOnce(starved)).toThrow('did not finish within')
   expect(now - start).toBeLessThan(1000)
 })
 
@@ -175,7 +175,7 @@ describe.each([30, 60, 10_000])('a stall of %i ms', (stallMs) => {
 
   test('does not let an EXEC of short scripts go on without end', () => {
     const { clocks, pass, exec } = machine()
-    expect(() => exec(1e5, (i) => pass(i === 0 ? stallMs : 0.1, 0.1))).toThrow('did not end within')
+    expect(() => exec(1e5, (i) => pass(i === 0 ? stallMs : 0.1, 0.1))).toThrow('did not finish within')
     expect(clocks.now - stallMs).toBeLessThan(210)
   })
 

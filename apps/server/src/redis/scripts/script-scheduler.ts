@@ -270,7 +270,7 @@ export class ScriptScheduler {
   #tooLong(): Error {
     return (
       this.#options.offload?.() ??
-      new ScriptLimitError(`it did not end within ${this.#options.limitMs()} ms. Split its work`)
+      new ScriptLimitError(`it did not finish within ${this.#options.limitMs()} ms. Split its work`)
     )
   }
 

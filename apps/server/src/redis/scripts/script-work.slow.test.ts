@@ -36,6 +36,6 @@ test('a script of 200 fast commands runs once, with five stalls that are longer 
 
 test.each(["'get', 'a'", "'dbsize'", "'nothing'"])('ten slow calls of %s make a script long', async (words) => {
   const { reply, calls } = await run(`while true do redis.pcall(${words}) end`, () => 30)
-  expect(reply).toContain('did not end within')
+  expect(reply).toContain('did not finish within')
   expect(calls).toBeLessThanOrEqual(10)
 })

@@ -9,7 +9,7 @@ import { PubSub } from '../pubsub/pubsub.js'
 import { ScriptCache, scriptOf, sha1Of } from './script-cache.js'
 
 const endless = "redis.call('set', KEYS[1], 'changed') while true do end"
-const tooLong = /^-ERR The script has changed nothing: it did not end within \d+ ms/
+const tooLong = /^-ERR The script has changed nothing: it did not finish within \d+ ms/
 const killed = '-ERR Script killed by user with SCRIPT KILL...\r\n'
 const none = '$-1\r\n'
 
@@ -61,8 +61,8 @@ describe('limits', () => {
     await client.call('CONFIG', 'SET', 'busy-reply-threshold', '100000')
     const call = (words: string) =>
       client.call('EVAL', `local s = 'x' for i = 1, 23 do s = s .. s end return redis.call(${words})`, '0')
-    expect(await call("'set', 'a', s .. 'x'")).toMatch(/^-ERR an argument has at most 8388608 bytes/)
-    expect(await call(`'mset'${", 'a', s".repeat(9)}`)).toMatch(/^-ERR a command has at most 67108864 bytes/)
+    expect(await call("'set', 'a', s .. 'x'")).toMatch(/^-ERR an argument must have at most 8388608 bytes/)
+    expect(await call(`'mset'${", 'a', s".repeat(9)}`)).toMatch(/^-ERR a command must have at most 67108864 bytes/)
     expect(await call("'setnx', 'a', s")).toBe(':1\r\n')
   })
 
@@ -96,7 +96,7 @@ describe('limits', () => {
     const all = [['MULTI'], ['INCR', 'a'], ['EVAL', endless, '1', 'a'], ['INCR', 'a'], ['EXEC']]
     // The second EXEC must wait, because scripts are paused for a while after the first EXEC's long script.
     const replies = await pipeline(client, ...all, ...all)
-    expect(replies[9]).toMatch(/^-EXECABORT .*it did not end within 60 ms/)
+    expect(replies[9]).toMatch(/^-EXECABORT .*it did not finish within 60 ms/)
     expect(await client.call('GET', 'a')).toBe(none)
   })
 

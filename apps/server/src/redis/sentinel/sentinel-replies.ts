@@ -61,7 +61,7 @@ function writeNode(
  */
 const writeMaster: WriteView = (out, view, client) => {
   const { name, master, epoch } = view
-  if (master === undefined) return out.error('TRYAGAIN this node does not reach its cluster: ask another one')
+  if (master === undefined) return out.error('TRYAGAIN this node cannot reach its cluster: ask another one')
   writeNode(out, master, addressForClient(client.localAddress, master.addresses.resp), {
     name,
     flags: 'master',

@@ -57,7 +57,7 @@ export class AccessLog {
     this.#add(reason, object, user, origin)
     const { context, address: client } = origin
     const fields = { event: 'access-refused', user, command: command.fullName, reason, context, client }
-    this.#limited?.('warn', fields, 'a user lacks a right')
+    this.#limited?.('warn', fields, 'a request was denied, because its user lacks a permission')
   }
 
   /**

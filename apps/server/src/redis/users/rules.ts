@@ -33,7 +33,7 @@ export const defaultUser: CatalogUser = {
 export function newUser(name: string, id: string): CatalogUser {
   if (/[\s\0]/.test(name)) throw new RangeError("Usernames can't contain spaces or null characters")
   if (!/^[!-~]+$/.test(name) || name.length > nameBytesMax)
-    throw new RangeError(`the name of a user has 1 to ${nameBytesMax} printable ASCII characters`)
+    throw new RangeError(`a user name must have 1 to ${nameBytesMax} printable ASCII characters`)
   return { name, id, isOn: false, passwords: [], selectors: [noPermissions] }
 }
 
@@ -124,7 +124,7 @@ function withPasswordRule(user: CatalogUser, rule: string, context: RuleContext)
     throw new RuleError('The password you are trying to remove from the user does not exist')
   }
   if (isKnown) return user
-  if (others.length >= passwordsMax) throw new RuleError(`A user has at most ${passwordsMax} passwords`)
+  if (others.length >= passwordsMax) throw new RuleError(`A user can have at most ${passwordsMax} passwords`)
   // Reuse one salt for all of a user's passwords, so that a login needs only one scrypt computation.
   return { ...rest, passwords: [...others, hashWith(others.length === 0 ? context.newSalt : saltOf(others[0]!))] }
 }
@@ -142,7 +142,7 @@ function withPermission(selector: CatalogSelector, given: string, table: Command
   if (rule.toLowerCase() === 'resetchannels') return { ...selector, channels: [] }
   if (rule.toLowerCase() === 'alldbs') return selector
   if (/^(?:resetdbs$|db[+-]?=)/i.test(rule))
-    throw new RuleError('Rights hold in all databases here. Limit the user by key patterns instead')
+    throw new RuleError('Permissions apply to all databases in Caskade. Limit the user by key patterns instead')
   if (/^[~%]/.test(rule)) return { ...selector, keys: withKeys(selector.keys, rule) }
   if (rule.startsWith('&')) return { ...selector, channels: withChannels(selector.channels, rule.slice(1)) }
   if (/^[+-]/.test(rule)) return { ...selector, commands: withCommands(selector.commands, rule.toLowerCase(), table) }

@@ -96,7 +96,8 @@ export class Users {
     this.#unlocksDefault = unlocksDefault
     this.#catalog = new UserCatalog(router, hasOwnSecret, (users) => this.#adopt(users))
     this.#adopt(this.#catalog.users)
-    if (unlocksDefault) log?.warn({ event: 'default-user-unlocked' }, 'the user default may do everything at this node')
+    if (unlocksDefault)
+      log?.warn({ event: 'default-user-unlocked' }, 'the default user is unlocked, and has full access on this node')
     if (this.#catalog.isExposed) log?.warn({ event: 'users-without-secret' }, sharedSecretProblem)
   }
 
@@ -190,7 +191,7 @@ export class Users {
     for (const salt of salts.size === 0 ? [unusedSalt] : salts) {
       if (hasher.isFull(queueKey, salt, digest)) {
         await this.runtime.sleep(busyDelayMs)
-        throw new RequestError('CASKADE_OVERLOADED', 'too many logins wait for their check: try again')
+        throw new RequestError('CASKADE_OVERLOADED', 'too many logins are waiting for their password check: try again')
       }
       const hash = await hasher.hash(queueKey, salt, digest)
       // Compare with the user's current state, which may have changed during hashing.

@@ -108,7 +108,7 @@ export class SentinelSession {
   #logIn(user: string, password: Uint8Array, out: ReplyWriter): boolean {
     const isAccepted = this.#context.checkLogin?.(user, password) ?? true
     if (isAccepted) this.isAuthenticated = true
-    else out.error('WRONGPASS invalid username-password pair: this port takes the sentinel-password')
+    else out.error('WRONGPASS invalid username-password pair: this port needs the sentinel-password')
     return isAccepted
   }
 
@@ -147,7 +147,8 @@ export class SentinelSession {
     else if (is('id', 2)) out.integer(this.#context.id)
     else if (!is('getname', 2))
       out.error(
-        'ERR unknown subcommand or wrong number of arguments: the Sentinel port has CLIENT ID, GETNAME, SETNAME and SETINFO',
+        'ERR unknown subcommand or wrong number of arguments: ' +
+          'the Sentinel port supports only CLIENT ID, GETNAME, SETNAME and SETINFO',
       )
     else if (this.#name === '') out.null()
     else out.bulkText(this.#name)
@@ -189,7 +190,9 @@ export class SentinelSession {
     if (names.length === 0) return void out.error(wrongArity(command))
     const added = names.filter((name) => !own.has(name))
     if (this.subscriptions + added.length > subscriptionsMax || added.some(({ length }) => length > nameBytesMax))
-      return void out.error(`ERR the Sentinel port allows ${subscriptionsMax} subscriptions of ${nameBytesMax} bytes`)
+      return void out.error(
+        `ERR the Sentinel port allows at most ${subscriptionsMax} subscriptions of up to ${nameBytesMax} bytes`,
+      )
     for (const name of names) {
       own.set(
         name,

@@ -141,7 +141,10 @@ export class BucketChanges {
     )
     const { aloneReason } = this.#partitions.node
     if (aloneReason !== undefined)
-      throw new RequestError('CASKADE_BAD_REQUEST', `a bucket makes this node a cluster, and ${aloneReason}`)
+      throw new RequestError(
+        'CASKADE_BAD_REQUEST',
+        `creating a bucket would turn this node into a cluster, but ${aloneReason}`,
+      )
     await this.#partitions.node.beginCluster()
     await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
     await this.#finishPendingChange(prefix)
@@ -244,7 +247,7 @@ export class BucketChanges {
    * member acknowledges a write of its keys to `source`.
    */
   #fenceMembers({ since: epoch, prefix }: KeyBucket, { multiMaster: bucket }: KeyBucket): Promise<void> {
-    return this.#waitUntil('not all nodes answer', async () => {
+    return this.#waitUntil('not all nodes are responding', async () => {
       const others = this.#partitions.node.strong?.others
       return others !== undefined && this.#haveAllAdopted(others, { about: 'bucket-known', epoch, bucket, prefix })
     })
@@ -283,7 +286,7 @@ export class BucketChanges {
     const { node, requestTimeoutMs } = this.#partitions
     const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
-      return this.#waitUntil('the topology has not arrived', () => node.topology!.epoch >= result.epoch)
+      return this.#waitUntil('this node has not received the topology yet', () => node.topology!.epoch >= result.epoch)
     throw new RequestError(requestErrorCodes[result.code] ?? (result.code as RequestErrorCode), result.message)
   }
 

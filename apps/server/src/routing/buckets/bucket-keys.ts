@@ -32,7 +32,7 @@ const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
 const keyOf = (text: string) => Buffer.from(text, 'base64')
 
 export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `too few owners answer to list the ${bucketLabel(bucket)}: try again`)
+  new RequestError('CASKADE_UNAVAILABLE', `too few replicas responded to list the ${bucketLabel(bucket)}: try again`)
 
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.

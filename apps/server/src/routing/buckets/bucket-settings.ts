@@ -39,7 +39,9 @@ const prefixBytesMax = 255
 /** Validates a bucket prefix, and returns it as a string. The empty prefix is that of the default bucket. */
 export function checkPrefix(bytes: Buffer): string {
   if (bytes.length <= prefixBytesMax && bytes[0] !== 0 && isUtf8(bytes)) return bytes.toString()
-  throw refusal(`the prefix of a bucket is text of up to ${prefixBytesMax} bytes that does not begin with a zero byte`)
+  throw refusal(
+    `the prefix of a bucket must be text of at most ${prefixBytesMax} bytes that does not begin with a zero byte`,
+  )
 }
 
 /**
@@ -70,8 +72,8 @@ export function changedSettings(bucket: KeyBucket, requested: BucketSettings): B
   const { r: newR = newN, w: newW = newN } = settings
   if (namedCount < 2 && areSmall({ n: newN, r: newR, w: newW }))
     throw refusal(
-      `n=${newN} r=${newR} w=${newW}: with r + w not more than n, reads may miss acknowledged writes: ` +
-        'raise r or w, or name both to accept that',
+      `n=${newN} r=${newR} w=${newW}: r + w is not more than n, so reads may miss acknowledged writes: ` +
+        'raise r or w, or give both to accept that',
     )
   return settings
 }
@@ -99,14 +101,14 @@ export function replicationOf(settings: BucketSettings, replicas: number): Bucke
     const name = Object.keys(replicationMembers).find((each) => each in settings)
     if (name === undefined) return undefined
     throw refusal(
-      `${name} is only for multi-master buckets: all strong buckets share the leaders and owners of the partitions, ` +
-        'and differ only in their expiry',
+      `${name} applies only to multi-master buckets: all strong buckets share the leaders and replicas of ` +
+        'the partitions, and differ only in their default TTL',
     )
   }
-  if (rule === 'lww' && siblingsMax !== undefined) throw refusal('siblingsMax is only for the rule siblings')
+  if (rule === 'lww' && siblingsMax !== undefined) throw refusal('siblingsMax applies only to the rule siblings')
   const quorumFor = (other = n) => Math.max(majority(n), n + 1 - other)
   const { r = quorumFor(settings.w), w = quorumFor(settings.r) } = settings
   if (n > replicas || r > n || w > n)
-    throw refusal(`n=${n} r=${r} w=${w}: n is at most ${replicas}, and r and w at most n`)
+    throw refusal(`n must be at most ${replicas}, and r and w at most n, got n=${n} r=${r} w=${w}`)
   return { n, r, w, resolution: rule === 'lww' ? { rule } : { rule, siblingsMax: siblingsMax ?? siblingsDefault } }
 }

@@ -48,8 +48,8 @@ describe('over HTTP', () => {
 
   test.for([
     ['x:', { kind: undefined }, 'needs a kind'],
-    ['x:', { kind: 'strong', n: 2 }, 'n is only for multi-master buckets'],
-    ['x:', { n: 4 }, 'n is at most 3'],
+    ['x:', { kind: 'strong', n: 2 }, 'n applies only to multi-master buckets'],
+    ['x:', { n: 4 }, 'must be at most 3'],
     ['x:', { r: 4, w: 1 }, 'r and w at most n'],
     ['x:', { rule: 'first' }, 'must be lww or siblings'],
     ['x:', { ttl: 1 }, 'may only have'],

@@ -241,7 +241,7 @@ export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void 
   if (bytes > bytesMax)
     throw new RequestError(
       'CASKADE_TOO_LARGE',
-      `a value in the ${bucketLabel(bucket)} has at most ${bytesMax} bytes, not ${bytes}`,
+      `a value in the ${bucketLabel(bucket)} must have at most ${bytesMax} bytes, got ${bytes}`,
     )
 }
 

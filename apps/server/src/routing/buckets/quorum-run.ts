@@ -63,12 +63,15 @@ const retryPauseMsMax = 100
 const quorum: ReadOptions = {}
 
 const failure = (code: ErrorResult['code'], message: string): ErrorResult => ({ status: 'error', code, message })
-const tooLong = failure('CASKADE_BAD_REQUEST', 'in a cluster, a command reads at most 12 MiB: split it')
+const tooLong = failure('CASKADE_BAD_REQUEST', 'in a cluster, a command may read at most 12 MiB: split it')
 const partialFailure = failure(
   'CASKADE_UNCERTAIN',
   'The command may have run for some of its keys, and not for others.',
 )
-const contended = failure('CASKADE_UNAVAILABLE', 'The command has not run: others keep writing the key.')
+const contended = failure(
+  'CASKADE_UNAVAILABLE',
+  'The command has not run: other clients keep changing the key. Try again.',
+)
 const hasSiblings = failure(
   'CASKADE_BAD_REQUEST',
   'the key has siblings, and a new expiry would keep only one of them: merge them first, or replace them with SET',

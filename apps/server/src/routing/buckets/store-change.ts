@@ -63,7 +63,8 @@ export class StoreChange {
     if (index === undefined) return
     throw new RequestError(
       'CASKADE_WRONG_BUCKET_KIND',
-      `the index ${index.name} is for keys of this prefix, and a multi-master bucket cannot have one: drop the index first`,
+      `the index ${index.name} covers keys of this prefix, and a multi-master bucket cannot have an index: ` +
+        'drop the index first',
     )
   }
 
@@ -92,7 +93,8 @@ export class StoreChange {
     if (unreachable !== undefined)
       throw new RequestError(
         'CASKADE_UNAVAILABLE',
-        `node ${unreachable} is away, and may have keys of the ${bucketLabel(source)}: start it or remove it first`,
+        `node ${unreachable} is unreachable, and may have keys of the ${bucketLabel(source)}: ` +
+          'start it or remove it first',
       )
     return bucketKeys.find(
       source,
@@ -110,9 +112,10 @@ export class StoreChange {
     const deletion = prefix === '' ? 'FLUSHDB' : `"caskade del${flag}"`
     return new RequestError(
       'CASKADE_BUCKET_NOT_EMPTY',
-      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, stop their writers, save them ` +
-        `with "caskade export${flag} FILE", delete them with ${deletion}, repeat this request, and run "caskade import FILE". ` +
-        'A multi-master bucket takes no collections, and a strong one no siblings',
+      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, ` +
+        `stop their writers, save them with "caskade export${flag} FILE", delete them with ${deletion}, repeat ` +
+        'this request, and run "caskade import FILE". A multi-master bucket cannot store collections, and a ' +
+        'strong one cannot store siblings',
     )
   }
 }

@@ -60,5 +60,5 @@ export const rangeInBucket = (keys: KeySelection, bucket: Uint8Array): KeyRange 
 /** Reports `count` more processed keys to the watcher. Throws if the watcher has cancelled the work. */
 export function reportTo({ isWanted, onProgress }: RangeWatcher, count: number): void {
   onProgress?.(count)
-  if (isWanted?.() === false) throw new RequestError('CASKADE_UNAVAILABLE', 'the work was stopped: try again')
+  if (isWanted?.() === false) throw new RequestError('CASKADE_UNAVAILABLE', 'the operation was interrupted: try again')
 }

@@ -30,7 +30,7 @@ export const backwardReads: Checker = (history) => {
         if (lost === undefined) continue
         violations.push({
           checker: 'backward-reads',
-          message: `${describeOperation(later)} does not know ${lost} of ${describeOperation(earlier)}`,
+          message: `${describeOperation(later)} misses ${lost}, which ${describeOperation(earlier)} had returned`,
           operations: [earlier.id, later.id],
         })
       }

@@ -17,9 +17,9 @@ export const inventedValues: Checker = (history) => {
         if (write !== undefined && write.outcome !== 'failed' && write.beganAtMs <= read.endedAtMs) continue
         const reason =
           write === undefined
-            ? 'which nobody wrote there'
+            ? 'which nobody wrote to this key'
             : write.outcome === 'failed'
-              ? `of a write that was said to have failed: ${describeOperation(write)}`
+              ? `from a write that was reported as failed: ${describeOperation(write)}`
               : `before it was written: ${describeOperation(write)}`
         violations.push({
           checker: 'invented-values',

@@ -17,7 +17,7 @@ export const sessionReads: Checker = (history) => {
         if (key.accountsFor(read, write)) continue
         violations.push({
           checker: 'session-reads',
-          message: `${describeOperation(read)} does not know the write of its own session ${describeOperation(write)}`,
+          message: `${describeOperation(read)} misses the write of its own session ${describeOperation(write)}`,
           operations: [write.id, read.id],
         })
       }

@@ -22,7 +22,7 @@ export const staleReads: Checker = (history) => {
         if (write.w <= disksWithLoss(history) || key.accountsFor(read, write)) continue
         violations.push({
           checker: 'stale-reads',
-          message: `${describeOperation(read)} does not know ${describeOperation(write)}`,
+          message: `${describeOperation(read)} misses ${describeOperation(write)}`,
           operations: [write.id, read.id],
         })
       }

@@ -1,3 +1,4 @@
+import { checkInteger } from '@caskade/engine/internal'
 import type { Actor, MemberNumber } from '../../port/identity.js'
 
 const epochs = 2 ** 32
@@ -11,10 +12,8 @@ export const mintingEpochMax = epochs - 1
  * member's `MintingEpoch`, which rises when the member may have lost records.
  */
 export function actorOf(member: MemberNumber, epoch: number): Actor {
-  if (!(Number.isInteger(member) && member >= 1 && member <= memberNumberMax))
-    throw new RangeError(`a member number must be an integer from 1 to ${memberNumberMax}, not ${member}`)
-  if (!(Number.isInteger(epoch) && epoch >= 0 && epoch <= mintingEpochMax))
-    throw new RangeError(`a minting epoch must be an integer from 0 to ${mintingEpochMax}, not ${epoch}`)
+  checkInteger('a member number', member, 1, memberNumberMax)
+  checkInteger('a minting epoch', epoch, 0, mintingEpochMax)
   return member * epochs + epoch
 }
 

@@ -72,7 +72,7 @@ export function findVectorProblem(bytes: Uint8Array, at: number, entries: number
   for (let i = 0, entry = at; i < entries; i++, entry += vectorEntryBytes) {
     const actor = readActor(bytes, entry)
     if (actor < 0x1_0000_0000 || actor > Number.MAX_SAFE_INTEGER) return 'an actor without a member'
-    if (actor <= before) return 'actors that do not ascend'
+    if (actor <= before) return 'actors out of order'
     if (readCounter(bytes, entry) === 0) return 'a counter of 0'
     before = actor
   }

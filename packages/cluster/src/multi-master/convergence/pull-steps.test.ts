@@ -396,7 +396,7 @@ describe('the pull scheduler', () => {
   test('refuses a malformed record', () => {
     const rig = new Rig().pull('repair')
     rig.run()
-    expect(() => rig.respond({ [a]: 'A1 | A2=x@1' })).toThrow('a dot outside the history')
+    expect(() => rig.respond({ [a]: 'A1 | A2=x@1' })).toThrow('a dot outside the vector clock')
   })
 
   const target = { self: 4, moves: [{ partition: 0, to: [2, 3, 4], phase: 'readOld' }] } as const

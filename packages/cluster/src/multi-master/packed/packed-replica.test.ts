@@ -180,11 +180,11 @@ describe('malformed blocks', () => {
   const times = (count: number) => Array.from({ length: count }, () => valid)
 
   test.each<[string, Entry[]]>([
-    ['an entry with a key of 0 bytes', [{ key: '', record: one }]],
-    ['an entry with a key of 32001 bytes', [{ key: 'k'.repeat(keyBytesMax + 1), record: one }]],
+    ['an entry has the invalid key length of 0 bytes', [{ key: '', record: one }]],
+    ['an entry has the invalid key length of 32001 bytes', [{ key: 'k'.repeat(keyBytesMax + 1), record: one }]],
     ['not a valid record', [{ key: 'k' }]],
-    ['a dot outside the history', [{ key: 'k', record: 'B1 | B2=x@10' }]],
-    ['a block of more than 1024 entries', times(1024)],
+    ['a dot outside the vector clock', [{ key: 'k', record: 'B1 | B2=x@10' }]],
+    ['a block has more than 1024 entries', times(1024)],
   ])('no entry is served: %s', (reason, entries) => {
     const rig = rigWith()
     expect([serve(rig, writeBlock, valid, ...entries), rig.stored('new')]).toEqual([[], undefined])

@@ -58,7 +58,10 @@ export class PackedReplica {
       const entry = readEntry(reader, requester, entries.length)
       const keyBytes = entry.key.length - keyHeadBytes
       if (keyBytes < 1 || keyBytes > keyBytesMax)
-        throw new MalformedFrameError(reader.position, `an entry with a key of ${Math.max(keyBytes, 0)} bytes`)
+        throw new MalformedFrameError(
+          reader.position,
+          `an entry has the invalid key length of ${Math.max(keyBytes, 0)} bytes`,
+        )
       if (requester === requesterKind.minter) checkRecord(entry.record ?? new Uint8Array(0))
       entries.push(entry)
     }

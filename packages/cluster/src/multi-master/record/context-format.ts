@@ -93,7 +93,7 @@ export function hasSeenRecord(context: Uint8Array, record: Uint8Array): boolean 
 export function decodeContext(bytes: Uint8Array): Context {
   const entries = ((bytes[entriesAt] ?? 0) << 8) | (bytes[entriesAt + 1] ?? 0)
   if (bytes[0] !== contextMagic || bytes.length !== vectorAt + entries * vectorEntryBytes)
-    throw badContext(`${bytes.length} bytes of another format`)
+    throw badContext(`its ${bytes.length} bytes have an unknown format`)
   const problem = findVectorProblem(bytes, vectorAt, entries)
   if (problem !== undefined) throw badContext(`it has ${problem}`)
   return {
@@ -171,12 +171,12 @@ export function decodeSession(bytes: Uint8Array): Context[] {
     contexts.push(decodeContext(bytes.subarray(at, end)))
     at = end
   }
-  if (at !== bytes.length || contexts.length < 2) throw badContext(`${bytes.length} bytes of another format`)
+  if (at !== bytes.length || contexts.length < 2) throw badContext(`its ${bytes.length} bytes have an unknown format`)
   return contexts
 }
 
 const badContext = (reason: string) =>
   new RecordError(
     'CASKADE_BAD_CONTEXT',
-    `the context is not valid (${reason}): pass that of an earlier answer for this key, unchanged`,
+    `the context is not valid (${reason}): pass the context of an earlier response for this key, unchanged`,
   )

@@ -114,7 +114,8 @@ export function writeRecordHeader(bytes: Uint8Array, historyEntries: number, sib
   if (historyEntries > historyEntriesMax)
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
-      `the history of this key has ${historyEntries} entries, too many: it was written with a forged context`,
+      `the vector clock of this key has too many entries (${historyEntries}): ` +
+        'it was written with a forged context',
     )
   bytes[0] = recordMagic
   bytes[historyCountAt] = historyEntries >>> 8
@@ -198,16 +199,16 @@ function findRecordProblem(bytes: Uint8Array): string | undefined {
   const siblings = siblingCountOf(bytes)
   const first = siblingsAt(bytes)
   if (siblings === 0) return 'no sibling'
-  if (first > bytes.length) return 'the history is cut short'
+  if (first > bytes.length) return 'the vector clock is truncated'
   const problem = findVectorProblem(bytes, historyAt, historyEntriesOf(bytes))
-  if (problem !== undefined) return `a history with ${problem}`
+  if (problem !== undefined) return `a vector clock with ${problem}`
   let at = first
   let actorBefore = 0
   let counterBefore = 0
   for (let i = 0; i < siblings; i++) {
     const flags = bytes[at + flagsAt] ?? 0
     if (at + siblingHeaderBytes(flags) > bytes.length || readSiblingEnd(bytes, at) > bytes.length)
-      return 'a sibling is cut short'
+      return 'a sibling is truncated'
     if (flags > 7) return `unknown flags ${flags}`
     if (flags & expiresFlag && readExpiresAt(bytes, at) === 0) return 'an expiry of 0'
     if (hasRequestId(bytes, at, 0, 0)) return 'a request id of 0'
@@ -216,7 +217,7 @@ function findRecordProblem(bytes: Uint8Array): string | undefined {
     const actor = readActor(bytes, at)
     const counter = readCounter(bytes, at)
     if (counter === 0 || findCounter(bytes, historyAt, historyEntriesOf(bytes), actor) < counter)
-      return 'a dot outside the history'
+      return 'a dot outside the vector clock'
     if ((actor - actorBefore || counter - counterBefore) <= 0) return 'siblings out of order'
     actorBefore = actor
     counterBefore = counter
@@ -233,6 +234,6 @@ export function checkMintable(counter: number, historyEntries: number): void {
   if (counter > counterMax || historyEntries > mintedEntriesMax)
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
-      'the history of this key is too long: it was written with a forged context',
+      'the vector clock of this key is too long: it was written with a forged context',
     )
 }

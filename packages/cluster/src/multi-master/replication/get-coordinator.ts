@@ -485,7 +485,7 @@ export class GetCoordinator {
   }
 
   #fail(request: PendingRead): void {
-    const message = `too few owners of partition ${request.partition} answered: retry, or lower the level or r`
+    const message = `too few replicas of partition ${request.partition} answered: retry, or lower the consistency level or r`
     this.#finish(request, errorResult('CASKADE_UNAVAILABLE', message))
   }
 

@@ -44,7 +44,7 @@ test('a key without a record is not found, and has an empty context', () => {
 })
 
 test.each<[StatusName, string, RegExp]>([
-  ['uncertain', 'UNCERTAIN', /^too few owners of partition 7 confirmed.*may have happened/],
+  ['uncertain', 'UNCERTAIN', /^too few replicas of partition 7 confirmed.*may or may not have been applied/],
   ['condition', 'CONDITION', /^the condition.*nothing was written: read the key/],
   ['badContext', 'BAD_REQUEST', /^the context.*nothing was written: read the key/],
   ['tooLarge', 'BAD_REQUEST', /at most 15728640 bytes; nothing was written: write less/],

@@ -95,25 +95,29 @@ function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: MergeFunct
 export const errorResult = (code: ResultCode, message: string): ErrorResult => ({ status: 'error', code, message })
 
 export function writeError(status: number, partition: number): ErrorResult {
-  const replicasText = `owners of partition ${partition}`
+  const replicasText = `replicas of partition ${partition}`
   const refused = (code: ResultCode, reason: string, advice: string) =>
     errorResult(code, `${reason}; nothing was written: ${advice}`)
   switch (status) {
     case replyStatus.uncertain:
       return errorResult(
         'CASKADE_UNCERTAIN',
-        `too few ${replicasText} confirmed the write; it may have happened: read the key`,
+        `too few ${replicasText} confirmed the write, so it may or may not have been applied: read the key`,
       )
     case replyStatus.condition:
-      return refused('CASKADE_CONDITION', 'the condition does not hold', 'read the key again')
+      return refused('CASKADE_CONDITION', 'the condition is not met', 'read the key again')
     case replyStatus.badContext:
       return refused(
         'CASKADE_BAD_REQUEST',
-        'the context has unknown writes or a time in the future',
+        'the context covers unknown writes, or has a time in the future',
         'read the key again',
       )
     case replyStatus.tooLarge:
-      return refused('CASKADE_BAD_REQUEST', `the values of a key have at most ${recordBytesMax} bytes`, 'write less')
+      return refused(
+        'CASKADE_BAD_REQUEST',
+        `the values of a key must have at most ${recordBytesMax} bytes together`,
+        'write less',
+      )
     case replyStatus.tooManySiblings:
       return refused(
         'CASKADE_TOO_MANY_SIBLINGS',
@@ -127,8 +131,12 @@ export function writeError(status: number, partition: number): ErrorResult {
     case replyStatus.readOnly:
       return refused('CASKADE_READ_ONLY', `the ${replicasText} are read-only after a failed sync`, 'restart them')
     case replyStatus.overloaded:
-      return refused('CASKADE_OVERLOADED', 'too many requests are open', 'retry later')
+      return refused('CASKADE_OVERLOADED', 'too many requests are in progress', 'retry later')
     default:
-      return refused('CASKADE_UNAVAILABLE', `too few ${replicasText} can be reached`, 'retry, or lower the level or w')
+      return refused(
+        'CASKADE_UNAVAILABLE',
+        `too few ${replicasText} can be reached`,
+        'retry, or lower the consistency level or w',
+      )
   }
 }

@@ -123,7 +123,10 @@ export class RequestBlocks<Item> {
     if (block?.member !== from) return undefined
     const last: BlockException | undefined = exceptions.at(-1)
     if (last !== undefined && last.index >= block.items.length)
-      throw new MalformedFrameError(0, `an answer to entry ${last.index} of a block of ${block.items.length}`)
+      throw new MalformedFrameError(
+        0,
+        `a reply refers to entry ${last.index}, but its block has only ${block.items.length} entries`,
+      )
     this.#sent.delete(id)
     return block
   }

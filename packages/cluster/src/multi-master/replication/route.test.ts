@@ -84,7 +84,7 @@ test('only members that are up are fallbacks, in the order of their numbers', ()
 test('a route has at most 30 members', () => {
   const routes = routesOf({ claim: [Array.from({ length: 31 }, (_, i) => i + 1)] })
   expect(routes.route(0, 30).membersMask).toBe(2 ** 30 - 1)
-  expect(() => routes.route(0, 31)).toThrow('partition 0 has 31 owners, at most 30 are possible')
+  expect(() => routes.route(0, 31)).toThrow('partition 0 has 31 replicas, but at most 30 are supported')
 })
 
 test('members, their bits and buckets are looked up', () => {

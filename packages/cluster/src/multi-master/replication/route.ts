@@ -168,7 +168,9 @@ function routeOf(topology: Topology, partition: number, n: number, change?: Buck
   const next = move?.to.slice(0, n)
   const members = [...new Set([...current, ...(next ?? [])])]
   if (members.length > membersMax)
-    throw new RangeError(`partition ${partition} has ${members.length} owners, at most ${membersMax} are possible`)
+    throw new RangeError(
+      `partition ${partition} has ${members.length} replicas, but at most ${membersMax} are supported`,
+    )
   const mask = (replicas: readonly MemberNumber[]) =>
     replicas.reduce((set, each) => set | (1 << members.indexOf(each)), 0)
   const writeSets = next === undefined ? [mask(current)] : [mask(current), mask(next)]

@@ -22,7 +22,8 @@ function certificate({ directory, host }: EtcdProcess, name: string) {
 test('a message that is cut off is refused', () => {
   const bytes = encodeMessage({ 1: { 20: 2n ** 64n - 1n, 2: 'x'.repeat(200) } })
   expect(new Message(bytes).message(1).number(20)).toBe(2n ** 64n - 1n)
-  for (let end = 1; end < bytes.length; end++) expect(() => new Message(bytes.subarray(0, end))).toThrow('no message')
+  for (let end = 1; end < bytes.length; end++)
+    expect(() => new Message(bytes.subarray(0, end))).toThrow('not a valid etcd message')
 })
 
 describe.runIf(hasEtcd())('with etcd (needs etcd, etcdctl and openssl)', () => {

@@ -137,7 +137,7 @@ export class EtcdClient {
   }
 
   async #connect(endpoint: string): Promise<GrpcConnection> {
-    if (this.#isClosed) throw new Error('this node stops')
+    if (this.#isClosed) throw new Error('this node is shutting down')
     const { user, caFile, certFile, keyFile, readPem = readFileSync, renewedPassword } = this.#options
     const password = renewedPassword?.() ?? this.#options.password ?? ''
     const [ca, cert, key] = [caFile, certFile, keyFile].map((path) => path && readPem(path))

@@ -43,12 +43,19 @@ export class GrpcConnection {
       stream.on('data', (chunk: Buffer) => {
         pushChunk(chunks, chunk)
         length += chunk.length
-        if (length > responseBytesMax) stream.destroy(new Error('its answer is too long'))
+        if (length > responseBytesMax) stream.destroy(new Error('its response is too long'))
       })
       stream.on('error', (error) => reject(error.cause ?? error))
       stream.on('close', () => {
         if (headers['grpc-status'] === '0') resolve(Buffer.concat(chunks))
-        else reject(new Error(percentDecoded(String(headers['grpc-message'] ?? 'no gRPC answer; check http or https'))))
+        else
+          reject(
+            new Error(
+              percentDecoded(
+                String(headers['grpc-message'] ?? 'no gRPC response; check whether the URL needs http or https'),
+              ),
+            ),
+          )
       })
       const bytes = Buffer.concat([Buffer.alloc(headerBytes), encodeMessage(request)])
       bytes.writeUInt32BE(bytes.length - headerBytes, 1)

@@ -59,4 +59,4 @@ export class Message {
   }
 }
 
-const malformed = () => new Error('its answer is no message of etcd')
+const malformed = () => new Error('its response is not a valid etcd message')

@@ -139,7 +139,7 @@ export function readResponse(reader: ByteReader, into: CommandResponse): Command
   into.id = reader.varint()
   into.partition = reader.varint()
   const status = statuses[reader.u8()]
-  if (status === undefined) throw new MalformedFrameError(reader.position, 'an unknown status of a command')
+  if (status === undefined) throw new MalformedFrameError(reader.position, 'a command has an unknown status')
   into.status = status
   into.version = reader.varint()
   const reply = into.reply.set(reader.source, reader.skip(reader.varint()), reader.position)

@@ -277,7 +277,9 @@ describe('the checkpoint of a last copy', () => {
     script.run(1)
     expect(script.receive(3, conflict(1))).toEqual(['records not saved'])
     script.run(2000)
-    expect(lastCopySaver.blockedReason).toBe('it must save its records before they are replaced, and cannot: no space')
+    expect(lastCopySaver.blockedReason).toBe(
+      'it cannot save its records, which it must do before they are replaced: no space',
+    )
     script.run(25)
     expect(lastCopySaver.blockedReason).toBeUndefined()
     script.store.keepFailure = undefined

@@ -155,8 +155,8 @@ test('the records of the whole node are replayed, and later ones replace earlier
 })
 
 test('a record of an unknown type, or another record in place of an entry, is malformed', () => {
-  expect(() => replayOf('09')).toThrow('an unknown record of the journal, of type 9')
-  expect(() => readEntry(readerOf(records.state))).toThrow('not an entry of the journal')
+  expect(() => replayOf('09')).toThrow('a journal record has the unknown type 9')
+  expect(() => readEntry(readerOf(records.state))).toThrow('the record is not a journal entry')
 })
 
 test('a block has a header and padded parts, of which an entry follows one of the same term', () => {

@@ -153,7 +153,7 @@ export function replayRecord(reader: ByteReader, offset: number, replay: Journal
   } else if (type === blockEntryType) {
     const { partition, term, number, commit } = readEntryHeader(reader)
     replay.entry(partition, { number: number - 1, term }, term, commit, offset)
-  } else throw new MalformedFrameError(reader.position, `an unknown record of the journal, of type ${type}`)
+  } else throw new MalformedFrameError(reader.position, `a journal record has the unknown type ${type}`)
 }
 
 function readState(reader: ByteReader): PartitionState {
@@ -176,7 +176,7 @@ function readState(reader: ByteReader): PartitionState {
 export function readEntry(reader: ByteReader): Entry {
   const type = reader.u8()
   if (type !== recordType.entry && type !== blockEntryType)
-    throw new MalformedFrameError(reader.position, 'not an entry of the journal')
+    throw new MalformedFrameError(reader.position, 'the record is not a journal entry')
   const { term, time } = type === blockEntryType ? readEntryHeader(reader) : readTermAndTime(reader)
   const writes = reader.bytes(reader.remaining)
   const { buffer, byteOffset } = entryMemory.copy(writes, 0, writes.length)

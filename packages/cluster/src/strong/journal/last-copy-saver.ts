@@ -35,7 +35,7 @@ export class LastCopySaver {
   get blockedReason(): string | undefined {
     const failure = this.#failure
     if (failure === undefined || this.#deps.now.monotonicMs > failure.retriesAtMs + this.#pauseMs) return undefined
-    return `it must save its records before they are replaced, and cannot: ${failure.reason}`
+    return `it cannot save its records, which it must do before they are replaced: ${failure.reason}`
   }
 
   get #pauseMs(): number {

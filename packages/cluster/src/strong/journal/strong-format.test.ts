@@ -178,11 +178,11 @@ test.each([
 })
 
 test.each([
-  ['17 01 03', 'an unknown message of strong partitions'],
-  ['00 01 03 05 06 00 00 00 00', 'a difference that is greater than its number'],
-  ['00 01 03 05 00 06 00 00 00', 'a difference that is greater than its number'],
-  ['00 01 03 05 00 00 04 00 00', 'a difference that is greater than its number'],
-  ['13 03 03 04', 'a list with more items than bytes'],
+  ['17 01 03', 'a replication message has an unknown type'],
+  ['00 01 03 05 06 00 00 00 00', 'a delta is greater than the number that it is subtracted from'],
+  ['00 01 03 05 00 06 00 00 00', 'a delta is greater than the number that it is subtracted from'],
+  ['00 01 03 05 00 00 04 00 00', 'a delta is greater than the number that it is subtracted from'],
+  ['13 03 03 04', 'a list claims more items than it has bytes'],
 ])('the bytes %s are malformed: %s', (hex, reason) => {
   expect(() => read(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(reason)
 })

@@ -227,7 +227,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
 /** Decodes a message. Its entries reference the frame's buffer. */
 export function readStrong(reader: ByteReader): StrongMessage {
   const kind = kinds[reader.u8()]
-  if (kind === undefined) throw new MalformedFrameError(reader.position, 'an unknown message of strong partitions')
+  if (kind === undefined) throw new MalformedFrameError(reader.position, 'a replication message has an unknown type')
   if (kind === 'block') return readBlock(reader)
   if (kind === 'blockAck')
     return {
@@ -322,7 +322,8 @@ function readBlock(reader: ByteReader): Block {
 
 function readCount(reader: ByteReader): number {
   const count = reader.varint()
-  if (count > reader.remaining) throw new MalformedFrameError(reader.position, 'a list with more items than bytes')
+  if (count > reader.remaining)
+    throw new MalformedFrameError(reader.position, 'a list claims more items than it has bytes')
   return count
 }
 
@@ -339,7 +340,7 @@ function readAppend(reader: ByteReader, partition: number, term: number): Append
   const prevTerm = term - reader.varint()
   const followerBoot = reader.varint()
   if (prevIndex < 0 || commit < 0 || prevTerm < 0)
-    throw new MalformedFrameError(reader.position, 'a difference that is greater than its number')
+    throw new MalformedFrameError(reader.position, 'a delta is greater than the number that it is subtracted from')
   return {
     kind: 'append',
     partition,

@@ -73,7 +73,7 @@ test.each<[format.TransactionStep, string]>([
 
 test('a step of an unknown kind is malformed', () => {
   expect(() => format.readStep(bytes('00 0c 0100aa 05 00 0000 00'))).toThrow(
-    new MalformedFrameError(0, 'an unknown step of a transaction'),
+    new MalformedFrameError(0, 'a transaction step has an unknown type'),
   )
 })
 

@@ -286,7 +286,7 @@ function readFields(reader: ByteReader): TransactionStep {
   if (kind === 'forget' || kind === 'reset') return { kind }
   if (kind === 'read') return { kind, keys: readKeys(reader) }
   if (kind === 'pages') return { kind, pagesMax: reader.varint(), key: reader.shortBytes() }
-  if (kind === undefined) throw new MalformedFrameError(0, 'an unknown step of a transaction')
+  if (kind === undefined) throw new MalformedFrameError(0, 'a transaction step has an unknown type')
   const id = reader.shortBytes()
   if (kind === 'publish') return { kind, id }
   if (kind === 'unlock') return { kind, id, writes: reader.bytes(reader.remaining), ...time }

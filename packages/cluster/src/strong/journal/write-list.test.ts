@@ -85,7 +85,9 @@ test.each([
   ['a key beyond the end', '01020061'],
   ['a value beyond the end', '000100020000006162'],
 ])('a write with %s is malformed', (_, hex) => {
-  expect(() => new WriteCursor().begin(Buffer.from(hex, 'hex')).next()).toThrow('a write beyond the end')
+  expect(() => new WriteCursor().begin(Buffer.from(hex, 'hex')).next()).toThrow(
+    'a write extends beyond the end of its entry',
+  )
 })
 
 test('only the wanted writes of an entry are added', () => {

@@ -220,7 +220,8 @@ export class WriteCursor {
     this.valueStart = this.keyEnd
     this.valueEnd = this.keyEnd + valueLength
     this.#next = this.valueEnd
-    if (!(keyLength > 0 && this.valueEnd <= this.#end)) throw new MalformedFrameError(at, 'a write beyond the end')
+    if (!(keyLength > 0 && this.valueEnd <= this.#end))
+      throw new MalformedFrameError(at, 'a write extends beyond the end of its entry')
     return true
   }
 }

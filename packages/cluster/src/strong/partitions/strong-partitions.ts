@@ -108,7 +108,7 @@ export interface StrongPartitionsOptions extends StrongOptions, ReconcilerOption
 
 const lossReasons = {
   overwritten: 'the leader lacks writes that this node had applied: a node was started from an old copy of its data',
-  damaged: 'the records of all owners are damaged',
+  damaged: 'the records of all replicas are damaged',
 }
 
 /** The corruption status of a node. */

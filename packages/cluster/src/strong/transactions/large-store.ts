@@ -140,7 +140,7 @@ class LargeStore implements PartitionStore {
 
   #need(name: string, key: Uint8Array, isWrite: boolean): void {
     const fetched = this.#fetched
-    if (this.isTooLong) throw new LimitError('the command reads or writes too much')
+    if (this.isTooLong) throw new LimitError('the command reads or writes too much data: split it')
     if (fetched.has(name)) return
     if (isPageKey(key)) {
       if (!isWrite) fetched.fetchPage(key)

@@ -200,7 +200,7 @@ export class SpanningStore implements PartitionStore {
     const fetched = this.#find(keyText(source, start, end), source, start, end, false)
     if (fetched === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = fetched
-    if (!isRead && !isWritten) throw new Error('a transaction reads a key that it only announced to write')
+    if (!isRead && !isWritten) throw new Error('a transaction read a key that it declared as write-only')
     // Check expiry only for the command's own writes. A fetched record was already checked against its own partition's
     // clock.
     const hasExpired = isWritten && record !== undefined && record.expiresAt !== 0 && record.expiresAt <= this.nowMs

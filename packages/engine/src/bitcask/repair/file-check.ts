@@ -102,7 +102,11 @@ function saltOf(
   try {
     const header = readSegmentHeader(view, bytes, path, number)
     if (header !== undefined && listedSalt !== undefined && header.salt !== listedSalt)
-      throw new CorruptionError(path, 12, `it is data file ${number} of another store, or of another time`)
+      throw new CorruptionError(
+        path,
+        12,
+        `it is data file ${number} of another store, or of another copy of this store`,
+      )
     if (header === undefined && listed?.end !== undefined)
       throw new CorruptionError(path, 0, `it is blank, but records up to ${listed.end} were synced`)
     return { salt: listedSalt ?? header?.salt ?? hintedSalt(storage, hint, number), damage: undefined }

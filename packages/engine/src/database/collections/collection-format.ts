@@ -255,7 +255,9 @@ export const headParts = { attributesStart: 0, attributesEnd: 0, nextPage: 0, id
 
 export function readHeadStart(bytes: Uint8Array, start: number, end: number): number {
   if (start === end || bytes[start] !== format)
-    throw damagedCollection(`its head has the format ${bytes[start]}, and this release knows ${format}`)
+    throw damagedCollection(
+      `its head record has format version ${bytes[start]}, but this release supports only ${format}`,
+    )
   headParts.attributesStart = skipBytes(readVarint(bytes, start + 1), end)
   headParts.attributesEnd = varintEnd
   headParts.nextPage = readVarint(bytes, varintEnd)
@@ -317,7 +319,7 @@ export function decodeHead(bytes: Uint8Array, start = 0, end = bytes.length): He
  */
 function skipBytes(length: number, end: number): number {
   varintEnd += length
-  if (varintEnd > end) throw damagedCollection('its head is too short')
+  if (varintEnd > end) throw damagedCollection('its head record is too short')
   return varintEnd - length
 }
 

@@ -118,14 +118,15 @@ export class Collection {
     if (headParts.nextPage !== 0) pages.open(headParts.nextPage, bytes, headParts.idStart, versionOf(record))
     for (let i = 0; i < this.#roots.length; i++) {
       const root = this.#roots[i]!
-      if (at === valueEnd) throw damagedCollection('its head lacks a tree')
+      if (at === valueEnd) throw damagedCollection('its head record lacks a tree')
       at = readTree(bytes, at, valueEnd, root)
       if (root.root === 0) {
         root.root = leafInHead(i)
         pages.openLeaf(root.root, bytes, headParts.leafStart, at)
-      } else if (pages.nextPage === 0) throw damagedCollection('its head has pages and no id')
+      } else if (pages.nextPage === 0)
+        throw damagedCollection('its head record refers to pages, but has no collection id')
     }
-    if (at !== valueEnd) throw damagedCollection('its head has too many trees')
+    if (at !== valueEnd) throw damagedCollection('its head record has too many trees')
   }
 
   /** Releases the collection's memory to the cache and discards unsaved changes. The object is empty afterwards. */
@@ -357,6 +358,7 @@ export class Collection {
    */
   check(): void {
     for (const tree of this.trees) tree.check()
-    if (this.type === 'zset' && this.trees[1]!.count !== this.size) throw damagedCollection('its trees differ')
+    if (this.type === 'zset' && this.trees[1]!.count !== this.size)
+      throw damagedCollection('its member tree and its score tree disagree')
   }
 }

@@ -91,7 +91,8 @@ export class SortedMembers {
 
   #deleteScored(score: number, member: Uint8Array, start: number, end: number): void {
     const keyEnd = writeScored(score, member, start, end)
-    if (!this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd)) throw damagedCollection('its trees differ')
+    if (!this.byScore.cursor.seek(scoreKey.bytes, 0, keyEnd))
+      throw damagedCollection('its member tree and its score tree disagree')
     this.byScore.cursor.remove()
   }
 

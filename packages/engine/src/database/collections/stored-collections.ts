@@ -12,7 +12,7 @@ import { damagedCollection, decodeHead, inSpace, pagesPrefix } from './collectio
  */
 
 const refuse = (): never => {
-  throw new TypeError('this collection is only for reading')
+  throw new TypeError('this collection is read-only')
 }
 
 /**

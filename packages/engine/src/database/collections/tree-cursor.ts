@@ -310,7 +310,7 @@ export class TreeCursor {
     this.keyStart = entryParts.keyStart
     this.keyEnd = entryParts.keyEnd
     // Never read past the end of the leaf: the memory there belongs to other pages, possibly of other collections.
-    if (!(this.end <= this.stop)) throw damagedCollection('it has fewer members than it counts')
+    if (!(this.end <= this.stop)) throw damagedCollection('it has fewer members than its stored count')
   }
 
   /** Reads the entry at the position, and advances past it. Returns `false` at the end of the tree. */
@@ -342,7 +342,8 @@ export class TreeCursor {
    * none.
    */
   advance(isReverse: boolean): void {
-    if (!(isReverse ? this.previous() : this.next())) throw damagedCollection('it has fewer members than it counts')
+    if (!(isReverse ? this.previous() : this.next()))
+      throw damagedCollection('it has fewer members than its stored count')
   }
 
   /**

@@ -137,7 +137,7 @@ export class TreeEditor extends TreeCursor {
     let removed = 0
     let end = at
     for (; end < stop && removed < count; removed++) end = readEntry(bytes, end)
-    if (removed === 0 || end > stop) throw damagedCollection('it has fewer members than it counts')
+    if (removed === 0 || end > stop) throw damagedCollection('it has fewer members than its stored count')
     if (removed < count && at === start && this.root.height > 0) return this.#dropSubtrees(count)
     this.#addToCounts(1, -removed)
     this.pages.splice(this.pathPages[0]!, at - start, end - start, 0)
@@ -159,7 +159,7 @@ export class TreeEditor extends TreeCursor {
     const page = pages.at(pathPages[level]!)
     let removed = this.#countAt(level)
     let end = page + linkEnds[level]!
-    if (removed === 0 || removed > count) throw damagedCollection(`page ${pathPages[level]} has a wrong count`)
+    if (removed === 0 || removed > count) throw damagedCollection(`page ${pathPages[level]} has a wrong member count`)
     for (const stop = page + memory.lengthOf(page); end < stop; ) {
       const next = readEntry(memory.bytes, end)
       if (removed + countBefore(memory.bytes, next) > count) break

@@ -254,17 +254,17 @@ export class Tree {
       const bytes = this.#pages.copyOf(page)
       const ends = boundsOf(bytes, 0, bytes.length).slice(1)
       if (page > 0 && (ends.length === 0 || ends.at(-1) !== bytes.length))
-        throw damagedCollection(`page ${page} has no whole entries`)
+        throw damagedCollection(`page ${page} has truncated entries`)
       if (level === 0) return ends.length
       return ends.reduce((sum, end, i) => {
         const pending = [i === 0 ? first : 0, i === ends.length - 1 ? last : 0] as const
         const below = members(childBefore(bytes, end), level - 1, ...pending)
         if (this.cursor.isCounted && below !== countBefore(bytes, end) + pending[0] + pending[1])
-          throw damagedCollection(`page ${page} has a wrong count`)
+          throw damagedCollection(`page ${page} has a wrong member count`)
         return sum + below
       }, 0)
     }
     if (members(root, height, lackingFirst, lackingLast) !== count)
-      throw damagedCollection('its head has a wrong count')
+      throw damagedCollection('its head record has a wrong member count')
   }
 }

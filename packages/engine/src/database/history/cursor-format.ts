@@ -97,7 +97,8 @@ export function positionOf(id: string, since: string | number): HistoryPosition 
   if (parsed === undefined)
     throw new CaskadeError(
       'CASKADE_BAD_CURSOR',
-      `${JSON.stringify(String(since).slice(0, 60))} is no cursor: pass the cursor of a change as it came, such as 1798761600000-33554432417`,
+      `${JSON.stringify(String(since).slice(0, 60))} is not a cursor: ` +
+        'pass the unchanged cursor of a change, such as 1798761600000-33554432417',
     )
   if (parsed.isTime) return positionBefore(parsed.position)
   if (parsed.check !== checkDigitsOf(id)) throw foreignCursorError(String(since))
@@ -107,7 +108,8 @@ export function positionOf(id: string, since: string | number): HistoryPosition 
 export const foreignCursorError = (cursor: string): CaskadeError =>
   new CaskadeError(
     'CASKADE_BAD_CURSOR',
-    `the cursor ${cursor} is of another database, or of this one before it was restored: connect to that one, or ${readAgainAdvice}`,
+    `the cursor ${cursor} belongs to another database, or to this one before it was restored: ` +
+      `connect to that database, or ${readAgainAdvice}`,
   )
 
 /**

@@ -132,7 +132,8 @@ export class DerivedWrites {
     if (this.#length + bytes <= this.#bytes.length) return
     if (historyHeaderBytes + bytes > valueBytesMax)
       throw new RangeError(
-        `while history is on, a key and its value have at most ${valueBytesMax - historyHeaderBytes - writeHeaderBytesMax} bytes together`,
+        'while history is on, a key and its value must have at most ' +
+          `${valueBytesMax - historyHeaderBytes - writeHeaderBytesMax} bytes together`,
       )
     const larger = new Uint8Array(Math.max(this.#length + bytes, 2 * this.#length))
     larger.set(this.#bytes.subarray(0, this.#length))
@@ -181,7 +182,7 @@ export class DerivedWrites {
       for (; end < this.#length && endOfWrite(bytes, end) - start <= recordBytesMax; last++)
         end = endOfWrite(bytes, end)
       if (last >= commitWritesMax - 1)
-        throw new RangeError(`while history is on, a commit has fewer than ${commitWritesMax} writes: split it`)
+        throw new RangeError(`while history is on, a commit must have fewer than ${commitWritesMax} writes: split it`)
       this.#write(time, mark, start, end, first, end === this.#length ? -1 : last)
       start = end
       first = last + 1

@@ -5,7 +5,8 @@ import type { StoreHistory } from '../../store-history.js'
 async function refuse(): Promise<never> {
   throw new CaskadeError(
     'CASKADE_WRONG_STORE',
-    'a bitcask store has no history, which needs its keys in order: turn it into an lsm store with "caskade convert"',
+    'a bitcask store does not support history, which needs ordered keys: ' +
+      'turn it into an lsm store with "caskade convert"',
   )
 }
 

@@ -1,4 +1,4 @@
-import { checkOptionsObject } from '../../argument-types.js'
+import { checkOptionsObject, describeValue, unknownOption } from '../../argument-types.js'
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
 import type { Catalog, CatalogHistory, HistorySettings } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
@@ -18,11 +18,11 @@ export function checkHistorySettings(settings: Partial<HistorySettings> | false)
   if (settings === false) return
   checkOptionsObject('history', settings)
   for (const [name, value] of Object.entries(settings)) {
-    if (!Object.hasOwn(minimums, name)) throw new TypeError(`history has no option ${name}: it takes keepMs, bytesMax`)
+    if (!Object.hasOwn(minimums, name)) throw unknownOption('history', name, Object.keys(minimums))
     const min = minimums[name as keyof HistorySettings]
     if (value === undefined || (Number.isSafeInteger(value) && value >= min)) continue
     const error = typeof value === 'number' ? RangeError : TypeError
-    throw new error(`${name} of the history is a whole number from ${min} up, not ${String(value)}`)
+    throw new error(`history.${name} must be an integer of at least ${min}, got ${describeValue(value)}`)
   }
 }
 

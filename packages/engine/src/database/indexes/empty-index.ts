@@ -45,7 +45,7 @@ export async function diagnoseEmptyIndex(
     if (reason === undefined) return undefined
     counts.set(reason, (counts.get(reason) ?? 0) + 1)
   }
-  const reasons = [...counts].map(([reason, count]) => `${reason} (${count} of ${records.length} records looked at)`)
+  const reasons = [...counts].map(([reason, count]) => `${reason} (${count} of ${records.length} sampled records)`)
   return { unmatched: records.length, hint: `the index has no entries: ${reasons.join('; ')}` }
 }
 
@@ -73,14 +73,14 @@ const isObject = (value: unknown): value is Record<string, unknown> => typeof va
 function reasonOf({ key, value, tag }: Entry, paths: readonly string[]): string | undefined {
   if (key.length > indexedKeyBytesMax) return `the key has more than ${indexedKeyBytesMax} bytes`
   if (tag === valueTag.text) return 'the value is stored as a string, not as a JSON object'
-  if (value.length > parsedBytesMax) return 'the value is too long to look for the reason'
+  if (value.length > parsedBytesMax) return 'the value is too long to analyse'
   const parsed = tag === valueTag.json || tag === valueTag.raw ? parse(value) : undefined
-  if (!isObject(parsed) || Array.isArray(parsed)) return 'the value is no JSON object'
+  if (!isObject(parsed) || Array.isArray(parsed)) return 'the value is not a JSON object'
   let arrays = 0
   for (const path of paths) {
     let found: unknown = parsed
     for (const name of path.split('.')) {
-      if (Array.isArray(found)) return `${path} leads through an array, and a path can only end at one`
+      if (Array.isArray(found)) return `${path} passes through an array, but a path may only end at one`
       if (!isObject(found) || !Object.hasOwn(found, name)) return `${path} is missing`
       found = found[name]
     }
@@ -89,7 +89,7 @@ function reasonOf({ key, value, tag }: Entry, paths: readonly string[]): string 
     if (found.every(isObject)) return `${path} is an array without a string, number, boolean or null`
     arrays++
   }
-  return arrays > 1 ? 'there are arrays at two paths' : undefined
+  return arrays > 1 ? 'two paths have arrays, but at most one may' : undefined
 }
 
 function parse(value: Uint8Array): unknown {

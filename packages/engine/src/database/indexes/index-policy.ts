@@ -1,4 +1,4 @@
-import { checkOptionsObject, kindOf } from '../../argument-types.js'
+import { checkOptionsObject, typeError, unknownOption } from '../../argument-types.js'
 import { compareBytes } from '../../bytes/bytes.js'
 import type { Catalog, CatalogIndex } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
@@ -23,10 +23,11 @@ export const numbersPerCount = 2 ** 24
  * @throws `TypeError` or `RangeError` if the name is invalid.
  */
 export function checkIndexName(name: string): void {
-  if (typeof name !== 'string') throw new TypeError(`the name of an index is a string, not ${kindOf(name)}`)
+  if (typeof name !== 'string') throw typeError('the index name', 'a string', name)
   if (!/^[\w-][\w.-]{0,63}$/.test(name))
     throw new RangeError(
-      `the name of an index has 1 to 64 letters, digits, "_", "-" and ".", and no "." first, unlike ${JSON.stringify(name.slice(0, 80))}`,
+      'the index name must have 1 to 64 letters, digits, "_", "-" or ".", and must not begin with ".", got ' +
+        `${JSON.stringify(name.slice(0, 80))}`,
     )
 }
 
@@ -40,30 +41,32 @@ export function checkIndexDefinition(name: string, definition: IndexDefinition):
   checkOptionsObject('an index', definition ?? null)
   const { prefix = '', paths, ...others } = definition
   const [other] = Object.keys(others)
-  if (other !== undefined) throw new TypeError(`an index has no option ${other}: it takes prefix, paths`)
-  if (typeof prefix !== 'string') throw new TypeError(`the prefix of an index is a string, not ${kindOf(prefix)}`)
+  if (other !== undefined) throw unknownOption('an index', other, ['prefix', 'paths'])
+  if (typeof prefix !== 'string') throw typeError('the prefix of an index', 'a string', prefix)
   if (loneSurrogate.test(prefix) || Buffer.byteLength(prefix) > prefixBytesMax)
-    throw new RangeError(`the prefix of an index is text of at most ${prefixBytesMax} bytes`)
-  if (!Array.isArray(paths)) throw new TypeError(`the paths of an index are an array, not ${kindOf(paths)}`)
+    throw new RangeError(`the prefix of an index must be valid Unicode text of at most ${prefixBytesMax} bytes`)
+  if (!Array.isArray(paths)) throw typeError('the paths of an index', 'an array', paths)
   if (paths.length < 1 || paths.length > pathsMax)
-    throw new RangeError(`an index has 1 to ${pathsMax} paths, not ${paths.length}`)
+    throw new RangeError(`an index must have 1 to ${pathsMax} paths, got ${paths.length}`)
   for (const path of paths) checkPath(path)
   for (const [i, path] of paths.entries()) {
     const other = paths.find((each, j) => j !== i && `${each}.`.startsWith(`${path}.`))
     if (other !== undefined)
       throw new RangeError(
-        `the paths of an index name different values, but ${JSON.stringify(path)} contains ${JSON.stringify(other)}`,
+        `the paths of an index must not overlap, but ${JSON.stringify(path)} contains ${JSON.stringify(other)}`,
       )
   }
 }
 
 function checkPath(path: string): void {
-  if (typeof path !== 'string') throw new TypeError(`a path is a string such as "customer.id", not ${kindOf(path)}`)
-  if (path.length > pathLengthMax) throw new RangeError(`a path has at most ${pathLengthMax} characters`)
+  if (typeof path !== 'string') throw typeError('each path', 'a string such as "customer.id"', path)
+  if (path.length > pathLengthMax)
+    throw new RangeError(`a path must have at most ${pathLengthMax} characters, got ${path.length}`)
   const names = path.split('.')
   if (names.includes('') || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
     throw new RangeError(
-      `${JSON.stringify(path)} is no path: give names of members with dots between them, as in "customer.id". A path may end at an array, without brackets, but cannot lead through one`,
+      `${JSON.stringify(path)} is not a valid path: use field names separated by dots, as in "customer.id". ` +
+        'A path may end at an array, without brackets, but cannot pass through one',
     )
 }
 
@@ -78,7 +81,7 @@ export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = 
   const existing = indexNamed(catalog, name)
   if (existing === undefined) {
     if ((catalog?.indexes?.length ?? 0) < indexesMax) return false
-    throw new RangeError(`a database has at most ${indexesMax} indexes: drop one first`)
+    throw new RangeError(`a database can have at most ${indexesMax} indexes: drop one first`)
   }
   if (existing.prefix === prefix && JSON.stringify(existing.paths) === JSON.stringify(paths)) return true
   throw new CaskadeError(

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { checkBoolean, checkOptionsObject, kindOf } from '../../argument-types.js'
+import { checkBoolean, checkOptionsObject, kindOf, typeError, unknownOption } from '../../argument-types.js'
 import type { CatalogIndex } from '../../catalog.js'
 import { CaskadeError } from '../../errors.js'
 import type { Entry } from '../../store.js'
@@ -28,26 +28,24 @@ const optionNames: readonly string[] = ['eq', ...boundNames, 'startsWith', 'reve
  */
 export function checkIndexQuery(query: IndexQuery): void {
   checkOptionsObject('query', query)
-  for (const name in query)
-    if (!optionNames.includes(name))
-      throw new TypeError(`query has no option ${name}: it takes ${optionNames.join(', ')}`)
+  for (const name in query) if (!optionNames.includes(name)) throw unknownOption('query', name, optionNames)
   const { eq = [], startsWith = '', reverse, limit = 0, cursor = '' } = query
-  if (!Array.isArray(eq))
-    throw new TypeError(`eq is an array with a value for each of the first paths, not ${kindOf(eq)}`)
+  if (!Array.isArray(eq)) throw typeError('eq', 'an array with a value for each of the first paths', eq)
   for (const value of eq) checkValue('an element of eq', value)
   for (const name of boundNames) if (query[name] !== undefined) checkValue(name, query[name])
-  if (typeof startsWith !== 'string') throw new TypeError(`startsWith is a string, not ${kindOf(startsWith)}`)
+  if (typeof startsWith !== 'string') throw typeError('startsWith', 'a string', startsWith)
   checkBoolean('reverse', reverse)
-  if (typeof limit !== 'number') throw new TypeError(`limit is a number of records, not ${kindOf(limit)}`)
-  if (limit < 0 || Math.floor(limit) !== limit) throw new RangeError(`limit is a whole number from 0 up, not ${limit}`)
-  if (typeof cursor !== 'string')
-    throw new TypeError(`cursor is the string that a page has given, not ${kindOf(cursor)}`)
+  if (typeof limit !== 'number') throw typeError('limit', 'a number', limit)
+  if (limit < 0 || Math.floor(limit) !== limit)
+    throw new RangeError(`limit must be an integer of at least 0, got ${limit}`)
+  if (typeof cursor !== 'string') throw typeError('cursor', 'the string from the previous page', cursor)
 }
 
 function checkValue(what: string, value: unknown): void {
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) return
   throw new TypeError(
-    `${what} is a string, a finite number, a boolean or null, not ${typeof value === 'number' ? value : kindOf(value)}`,
+    `${what} must be a string, a finite number, a boolean or null, got ` +
+      `${typeof value === 'number' ? value : kindOf(value)}`,
   )
 }
 
@@ -105,8 +103,8 @@ export class IndexRange {
     const conditionCount = eq.length + Number(bounds.some((bound) => bound !== undefined))
     if (conditionCount > index.paths.length)
       throw new RangeError(
-        `the query has conditions for ${conditionCount} paths, and the index ${index.name} has only ${index.paths.join(', ')}: ` +
-          'eq is for the first paths, and the bounds are for the one after them',
+        `the query has conditions for ${conditionCount} paths, but the index ${index.name} has only ` +
+          `${index.paths.join(', ')}: eq applies to the first paths, and the bounds to the next one`,
       )
     this.#shape = IndexShape.of(index)
     this.#query = query
@@ -165,6 +163,7 @@ export function decodeCursor(shape: IndexShape, purpose: string, cursor: string)
   if (encodeCursor(shape, purpose, position) === cursor) return position
   throw new CaskadeError(
     'CASKADE_BAD_CURSOR',
-    'this cursor is of another query: pass it with the index, the values and the direction of the page that has given it',
+    'this cursor belongs to another query: use it with the same index, values and direction as the page that ' +
+      'returned it',
   )
 }

@@ -125,7 +125,7 @@ export class Indexes implements StoreIndexes {
       const names = catalog?.indexes?.map((each) => each.name).join(', ')
       throw new CaskadeError(
         'CASKADE_UNKNOWN_INDEX',
-        `there is no index ${name}: ${names ? `there are ${names}` : 'create it first'}`,
+        `there is no index ${name}: ${names ? `the indexes are ${names}` : 'create it first'}`,
       )
     }
     if (index.building === undefined) return index
@@ -138,7 +138,7 @@ export class Indexes implements StoreIndexes {
   /** Throws if the index was dropped or rebuilt during a read, because the entries that were read may be incomplete. */
   #checkNotRebuilt({ name, number }: CatalogIndex): void {
     if (this.#requireReady(name).number !== number)
-      throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} was built again meanwhile: try again`)
+      throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} was rebuilt during the query: try again`)
   }
 
   async query(name: string, query: IndexQuery = {}): Promise<IndexPage> {
@@ -210,7 +210,8 @@ export class Indexes implements StoreIndexes {
 async function refuse(): Promise<never> {
   throw new CaskadeError(
     'CASKADE_WRONG_STORE',
-    'a bitcask store has no indexes, which need its keys in order: turn it into an lsm store with "caskade convert"',
+    'a bitcask store does not support indexes, which need ordered keys: ' +
+      'turn it into an lsm store with "caskade convert"',
   )
 }
 

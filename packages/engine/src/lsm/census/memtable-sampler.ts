@@ -41,7 +41,7 @@ export class MemtableSampler {
       const previous = view.getUint32(offset + previousAt, true)
       const next = recordEnd(view, offset)
       if (previous >= offset || next <= offset || next > this.#frameEnd || this.#frameEnd > memtable.committedEnd)
-        throw new CorruptionError(memtable.file.path, offset, 'a record reaches beyond its frame')
+        throw new CorruptionError(memtable.file.path, offset, 'a record extends beyond its frame')
       if (previous !== 0 && this.samples.size > 0) {
         readRecord(memtable, previous, record)
         sampleFor(this.samples, record, scope)?.remove(record)

@@ -81,7 +81,7 @@ function verifiedOffsets(segment: SegmentBytes, job: FlushJob, steps: FlushSteps
   const header = readSegmentHeader(segment.view, segment.bytes, job.segment, job.segmentNumber)
   if (header === undefined) throw new CorruptionError(job.segment, 0, 'the segment header is blank')
   if (align8(segment.bytes.length) < job.end)
-    throw new CorruptionError(job.segment, segment.bytes.length, 'it was cut off')
+    throw new CorruptionError(job.segment, segment.bytes.length, 'it is truncated')
   const offsets = new OffsetSet(job.end)
   offsets.addNewest(job.cells)
   if (job.snapshots.length > 0) addOlderVersions(segment, job.segment, offsets)

@@ -186,7 +186,7 @@ test('header and watermark are read as they were written, and damage to them is 
   const { memtable, file } = create(8192)
   const view = viewOf(file.bytes)
   expect(readSegmentHeader(view, file.bytes, 'x', 1)).toEqual({ fileNumber: 1, salt })
-  expect(() => readSegmentHeader(view, file.bytes, 'x', 2)).toThrow('this is segment 1')
+  expect(() => readSegmentHeader(view, file.bytes, 'x', 2)).toThrow('its header says that it is segment 1')
   expect(readSegmentHeader(viewOf(new Uint8Array(8192)), new Uint8Array(8192), 'x', 1)).toBeUndefined()
   for (let i = 1; i <= 5; i++) {
     put(memtable, bytes('key'), `${i}`, i)

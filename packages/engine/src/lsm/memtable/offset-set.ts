@@ -17,7 +17,7 @@ export class OffsetSet {
    * and so cannot be record offsets.
    */
   add(offset: number): void {
-    if (offset >= this.#end) throw new RangeError(`a record at ${offset} lies behind the end of its segment`)
+    if (offset >= this.#end) throw new RangeError(`the record at ${offset} lies beyond the end of its segment`)
     this.#bits[offset >>> 7]! |= 1 << (offset >>> 2)
   }
 

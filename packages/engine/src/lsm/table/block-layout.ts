@@ -179,8 +179,8 @@ export function checkBlock(bytes: Uint8Array, start: number, length: number): st
   if (length < blockHeaderBytes) return `a block of ${length} bytes has no room for its header`
   const count = bytes[start]! | (bytes[start + 1]! << 8)
   const offsetBytes = bytes[start + 2]!
-  if (count === 0) return 'a block without records'
-  if ((offsetBytes !== 2 && offsetBytes !== 4) || bytes[start + 3] !== 0) return 'a block header of unknown shape'
+  if (count === 0) return 'a block has no records'
+  if ((offsetBytes !== 2 && offsetBytes !== 4) || bytes[start + 3] !== 0) return 'a block header has unknown flags'
   const end = start + length
   let at = start + blockHeaderBytes + count * (1 + offsetBytes)
   const offsets = start + blockHeaderBytes + count
@@ -188,7 +188,7 @@ export function checkBlock(bytes: Uint8Array, start: number, length: number): st
     if (at >= end || start + offsetAt(bytes, offsets, offsetBytes, i) !== at)
       return `record ${i} is not where its offset says`
     at = recordEnd(bytes, at, end)
-    if (at < 0) return `record ${i} reaches beyond its block`
+    if (at < 0) return `record ${i} extends beyond its block`
   }
   return at === end ? undefined : 'bytes follow the last record of a block'
 }

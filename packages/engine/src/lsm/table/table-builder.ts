@@ -180,7 +180,7 @@ export class TableBuilder {
   finish(rangeTombstones: RangeTombstones = noRangeTombstones): TableSummary {
     const properties = this.#properties
     if (this.#finished || this.#entries === 0) {
-      throw new Error(this.#finished ? 'this table is finished' : 'a table holds at least one record')
+      throw new Error(this.#finished ? 'this table is finished' : 'a table must have at least one record')
     }
     if (this.#sample !== undefined) this.#endSample()
     properties.largestKey = this.#block.count > 0 ? new Uint8Array(this.#block.lastKey) : new Uint8Array(this.#lastKey)
@@ -245,18 +245,18 @@ function checkLimits(fields: RecordFields): void {
   const keyLength = fields.keyEnd - fields.keyStart
   const valueLength = fields.valueEnd - fields.valueStart
   if (keyLength < 1 || keyLength > keyBytesMax) {
-    throw new RangeError(`a key has 1 to ${keyBytesMax} bytes, this one has ${keyLength}`)
+    throw new RangeError(`key must have 1 to ${keyBytesMax} bytes, got ${keyLength}`)
   }
   if (valueLength < 0 || valueLength > valueBytesMax) {
-    throw new RangeError(`a value has at most ${valueBytesMax} bytes, this one has ${valueLength}`)
+    throw new RangeError(`value must have at most ${valueBytesMax} bytes, got ${valueLength}`)
   }
   if (!(fields.sequence >= 0 && fields.sequence <= sequenceMax)) {
-    throw new RangeError(`a sequence lies between 0 and 2^48 - 1, this one is ${fields.sequence}`)
+    throw new RangeError(`sequence must be from 0 to 2^48 - 1, got ${fields.sequence}`)
   }
   if (!(fields.expiresAt >= 0 && fields.expiresAt <= Number.MAX_SAFE_INTEGER)) {
-    throw new RangeError(`expiresAt lies between 0 and 2^53 - 1, this one is ${fields.expiresAt}`)
+    throw new RangeError(`expiresAt must be from 0 to 2^53 - 1, got ${fields.expiresAt}`)
   }
   if (!(fields.stamp >= 0 && fields.stamp <= versionMax)) {
-    throw new RangeError(`a stamp lies between 0 and 2^53 - 1, this one is ${fields.stamp}`)
+    throw new RangeError(`stamp must be from 0 to 2^53 - 1, got ${fields.stamp}`)
   }
 }

@@ -117,7 +117,7 @@ test('a newer format is reported as newer, an impossible version as damage', () 
   expect(() => openTable(newer, true)).toThrow(NewerFormatError)
   newer[16] = 0
   reseal(newer, partHeader, 0, headerBytes - checksumBytes)
-  expect(() => openTable(newer, true)).toThrow('no format version 0')
+  expect(() => openTable(newer, true)).toThrow('it has the invalid format version 0')
 })
 
 /** Builds a single-block table, applies `change` to the block, recomputes its checksum, and opens the table. */

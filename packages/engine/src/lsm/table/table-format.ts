@@ -93,7 +93,7 @@ export function checkHeader(bytes: Uint8Array, fileNumber: number, file: string)
   }
   const version = view.getUint32(16, true)
   if (version > tableVersion) throw new NewerFormatError(file, version, tableVersion)
-  if (version !== tableVersion) throw new CorruptionError(file, 16, `there is no format version ${version}`)
+  if (version !== tableVersion) throw new CorruptionError(file, 16, `it has the invalid format version ${version}`)
   if (storedNumber !== fileNumber) {
     throw new CorruptionError(
       file,
@@ -121,7 +121,7 @@ export function decodeFooter(bytes: Uint8Array, fileNumber: number, fileBytes: n
   const fail = (reason: string): never => {
     throw new CorruptionError(file, offset, reason)
   }
-  if (!hasMagic(bytes, 56)) fail('it does not end with the magic bytes of a table: was it cut off?')
+  if (!hasMagic(bytes, 56)) fail('it does not end with the magic bytes of a table: was it truncated?')
   if (view.getUint32(52, true) !== new PartChecksum(fileNumber).of(partFooter, offset, bytes.subarray(0, 52))) {
     fail('the footer does not match its checksum')
   }
@@ -134,7 +134,7 @@ export function decodeFooter(bytes: Uint8Array, fileNumber: number, fileBytes: n
     sectionsEnd(footer.index) !== footer.properties.offset ||
     sectionsEnd(footer.properties) !== offset
   ) {
-    fail('the sections that the footer names do not follow each other')
+    fail('the sections in the footer are not contiguous')
   }
   return footer
 }

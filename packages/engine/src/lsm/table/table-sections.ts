@@ -42,7 +42,7 @@ export interface TableSections {
 /** Reads and verifies all sections. Checks each length against the file's size before it allocates memory. */
 export function readSections(file: ReadFile, fileNumber: number): TableSections {
   if (file.size < headerBytes + footerBytes) {
-    throw new CorruptionError(file.path, 0, `${file.size} bytes are too few for a table: was it cut off?`)
+    throw new CorruptionError(file.path, 0, `${file.size} bytes are too few for a table: was it truncated?`)
   }
   checkHeader(readPart(file, 0, headerBytes), fileNumber, file.path)
   const footerPart = readPart(file, file.size - footerBytes, footerBytes)
@@ -83,7 +83,7 @@ export function indexColumns(
     padding < 0 ||
     padding >= filterAlignment
   )
-    throw new CorruptionError(path, indexOffset, 'the index does not fit the data blocks')
+    throw new CorruptionError(path, indexOffset, 'the index does not match the data blocks')
   return columns
 }
 

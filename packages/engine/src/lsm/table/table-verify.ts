@@ -88,7 +88,7 @@ export function verifyTable(
         fail(`the filter excludes the key of record ${entry}`)
       }
       if (order !== 0 && index.locate(bytes, keyStart, keyEnd) !== block)
-        fail(`the index names another block for record ${entry}`)
+        fail(`the index points to the wrong block for record ${entry}`)
       if (order === 0 && entry === 0 && !index.continuesWith(block, bytes, keyStart, keyEnd)) {
         fail('the index does not say that the block continues the one before')
       }
@@ -108,7 +108,7 @@ export function verifyTable(
         computed.entries === 1 &&
         compareSlices(properties.smallestKey, 0, properties.smallestKey.length, bytes, keyStart, keyEnd) !== 0
       ) {
-        fail('the properties name another smallest key')
+        fail('the smallest key in the properties does not match the blocks')
       }
     }
   }
@@ -121,9 +121,10 @@ export function verifyTable(
   addToDigest(filterEnd + checksumBytes + columns.bytes.length)
   for (const name of Object.keys(computed) as (keyof typeof computed)[]) {
     if (properties[name] !== computed[name])
-      fail(`the properties say ${name} ${properties[name]}, the blocks ${computed[name]}`)
+      fail(`${name} is ${properties[name]} in the properties, but ${computed[name]} in the blocks`)
   }
-  if (Buffer.compare(lastKey, properties.largestKey) !== 0) fail('the properties name another largest key')
+  if (Buffer.compare(lastKey, properties.largestKey) !== 0)
+    fail('the largest key in the properties does not match the blocks')
   if (readPart(file, blocksEnd, filterOffset - blocksEnd).some((byte) => byte !== 0)) fail('the padding is not zero')
   return { records: computed.entries, bytes: file.size }
 }

@@ -146,11 +146,11 @@ export function ingestSuite(fixture: SuiteStore): void {
         ],
         /"a" came after "b"/,
       ],
-      ['a key that is not bytes', [{ key: 'a' as never, value: bytes('1') }], /a key is a Uint8Array/],
-      ['a value that is not bytes', [{ key: bytes('a'), value: 1 as never }], /a value is a Uint8Array/],
-      ['an empty key', [{ key: bytes(''), value: bytes('1') }], /a key has 1 to/],
-      ['a tag too large', [{ key: bytes('a'), value: bytes('1'), tag: 16 }], /a tag is/],
-      ['a version too small', [{ key: bytes('a'), value: bytes('1'), version: 1 }], /a version is/],
+      ['a key that is not bytes', [{ key: 'a' as never, value: bytes('1') }], /key must be a Uint8Array/],
+      ['a value that is not bytes', [{ key: bytes('a'), value: 1 as never }], /value must be a Uint8Array/],
+      ['an empty key', [{ key: bytes(''), value: bytes('1') }], /a key must have 1 to/],
+      ['a tag too large', [{ key: bytes('a'), value: bytes('1'), tag: 16 }], /tag must be an integer/],
+      ['a version too small', [{ key: bytes('a'), value: bytes('1'), version: 1 }], /version must be an integer/],
     ])('writes nothing if the stream has %s', async (name, bad, message) => {
       if (name === 'keys that descend' && !fixture.store.capabilities.ordered) return
       fixture.put('kept', 'value')

@@ -74,7 +74,7 @@ export class ChangeCollector {
       // Check the topology first: a node that hands off a partition deletes its records, and these deletions must not
       // be reported as changes.
       if (session.closed || partitions?.node.topology?.epoch !== this.#epoch) this.#check()
-      if (session.pendingBytes > collectedBytesMax) this.#end('the changes are read too slowly')
+      if (session.pendingBytes > collectedBytesMax) this.#end('the client reads the changes too slowly')
       if (this.endReason !== undefined) return
       const version = this.#versionOf(change, beginsBatch)
       beginsBatch = change.batchEnd
@@ -129,7 +129,7 @@ export class ChangeCollector {
 
   #check(): void {
     if (this.#session.closed) this.#end('the connection is closed')
-    else if (this.#sumOfTerms() !== this.#terms) this.#end('a partition has got another leader or other owners')
+    else if (this.#sumOfTerms() !== this.#terms) this.#end('the leader or the replicas of a partition have changed')
     this.#wakeSoon()
   }
 

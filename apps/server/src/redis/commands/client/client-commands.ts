@@ -63,7 +63,7 @@ const indexedKeys = (at: number) => (args: CommandArguments, session: Session) =
  */
 export const clientCommands: readonly CommandSpec[] = [
   {
-    ...baseSpec('hello', 2, 'stale', 'Get the limits, the nodes and the owners of all partitions'),
+    ...baseSpec('hello', 2, 'stale', 'Get the limits, the nodes and the replicas of all partitions'),
     complexity: 'O(N) where N is the number of partitions.',
     isForAllUsers: true,
     run: hello,
@@ -125,7 +125,7 @@ export const clientCommands: readonly CommandSpec[] = [
     pollsChanges: true,
   },
   containerCommand('history', 'Read the history of all writes, or switch it on or off', history, [
-    subcommand('status', 2, 'readonly', 'Tell what the history keeps'),
+    subcommand('status', 2, 'readonly', 'Show what the history retains'),
     {
       ...subcommand('on', -2, 'admin', 'Switch the history on, or change its settings'),
       sessionAclChecks: historyOnAclChecks,

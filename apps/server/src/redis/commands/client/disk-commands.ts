@@ -22,7 +22,7 @@ const jsonCommand =
 
 /** CASKADE.DISKUSAGE [node] */
 export const diskUsage = jsonCommand('caskade.diskusage', ({ usage }, args) => {
-  if (args.count > 2) throw new RangeError('CASKADE.DISKUSAGE takes at most the number of a node')
+  if (args.count > 2) throw new RangeError('syntax error, expected CASKADE.DISKUSAGE [node]')
   return usage.measure(args.count === 2 ? nodeAt(args, 1) : undefined)
 })
 

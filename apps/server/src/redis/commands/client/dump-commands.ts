@@ -58,21 +58,21 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     return bucketPage(partitions, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
-    'after its key, CASKADE.DUMP takes FRACTION, or in a cluster PARTITIONS digits, BUCKET prefix partition (from protocol 9 on), ' +
-      'KEYS prefix or SIBLINGS keys',
+    'syntax error, after its key CASKADE.DUMP expects FRACTION, or in a cluster PARTITIONS digits, BUCKET ' +
+      'prefix partition (from protocol 9 on), KEYS prefix or SIBLINGS keys',
   )
 }
 
 function partitionsIn(digits: Buffer, count: number): Set<number> {
   if (digits.length !== count || !/^0*1[01]*$/.test(digits.toString('latin1')))
-    throw new RangeError(`PARTITIONS takes a 0 or 1 for each of the ${count} partitions, and at least one 1`)
+    throw new RangeError(`PARTITIONS must have a 0 or 1 for each of the ${count} partitions, and at least one 1`)
   return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
 }
 
 /** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition | KEYS prefix | SIBLINGS keys] */
 export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
-  if (after.length > keyBytesMax) throw new RangeError('no page ends at this key')
+  if (after.length > keyBytesMax) throw new RangeError('invalid start key: pass the last key of the previous page')
   const { router } = node
   if (args.count === 3 && args.is(2, 'fraction')) {
     const fraction = await listedFraction(router.store, router.runtime, after)
@@ -98,7 +98,8 @@ export function mayLoad({ node, user, authenticated }: Session, args: CommandArg
 
 /** CASKADE.LOAD key value tag expires-at [key value tag expires-at ...] */
 export const load = withFailureReply('caskade.load', async ({ node }, args) => {
-  if (args.count % 4 !== 1) throw new RangeError('CASKADE.LOAD takes key, value, tag and expires-at for each record')
+  if (args.count % 4 !== 1)
+    throw new RangeError('syntax error, CASKADE.LOAD expects key, value, tag and expires-at for each record')
   const puts: Operation[] = []
   // Copy the arguments, because the connection reuses their buffer.
   const offset = args.start(1)
@@ -134,11 +135,12 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     await putBucket(node.router, checkPrefix(copyOf(args, 2)), copyOf(args, 3).toString())
   } else if (is('report', 4) || is('report', 5)) {
     const health = args.count === 4 ? {} : tryParseJson(copyOf(args, 4).toString())
-    if (typeof health !== 'object') throw new RangeError('the last argument of REPORT is a JSON object')
+    if (typeof health !== 'object') throw new RangeError('the last argument of REPORT must be a JSON object')
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
     throw new RangeError(
-      'CASKADE.BACKUP takes SETTINGS [NESTED], BUCKET prefix json or REPORT restorable-at proven-at [json]',
+      'syntax error, CASKADE.BACKUP expects SETTINGS [NESTED], BUCKET prefix json or REPORT restorable-at ' +
+        'proven-at [json]',
     )
   return ok
 })
@@ -158,6 +160,6 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
     )
   const settings = tryParseJson(json)
   const { Check } = await loadSchemaChecks()
-  if (!Check(BucketSettings, settings)) throw new RangeError('these are not the settings of a bucket')
+  if (!Check(BucketSettings, settings)) throw new RangeError('the JSON of BUCKET must be the settings of a bucket')
   await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
 }

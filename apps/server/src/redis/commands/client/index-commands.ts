@@ -44,7 +44,8 @@ async function runIndex({ node, database }: Session, args: CommandArguments): Pr
     hasChanged = await indexes.create(utf8At(args, 2), { prefix: utf8At(args, 3), paths })
   } else
     throw new RangeError(
-      'CASKADE.INDEX takes CREATE name prefix path [path ...], DROP name, LIST or CHECK name [cursor]',
+      'syntax error, CASKADE.INDEX expects CREATE name prefix path [path ...], DROP name, LIST or CHECK name ' +
+        '[cursor]',
     )
   return (out) => out.integer(Number(hasChanged))
 }
@@ -86,7 +87,8 @@ function queryOf(args: CommandArguments): IndexQuery & { explain?: true } {
     else if (hasValue && args.is(at, 'cursor')) query.cursor = args.text(++at)
     else
       throw new RangeError(
-        'after the name, CASKADE.QUERY takes REV, EXPLAIN, and EQ, GT, GTE, LT, LTE, STARTSWITH, LIMIT and CURSOR with a value each',
+        'syntax error, after the name CASKADE.QUERY expects REV, EXPLAIN, and EQ, GT, GTE, LT, LTE, ' +
+          'STARTSWITH, LIMIT and CURSOR with a value each',
       )
   }
   return query

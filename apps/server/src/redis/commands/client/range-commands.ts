@@ -44,7 +44,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   checkDatabase(database)
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
   const atMajority = args.count === 8 && args.is(7, 'majority')
-  if (args.count > 7 && !atMajority) throw new RangeError('after keys or values, CASKADE.SCAN takes only MAJORITY')
+  if (args.count > 7 && !atMajority)
+    throw new RangeError('syntax error, after keys or values CASKADE.SCAN expects only MAJORITY')
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), atMajority }
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
@@ -54,7 +55,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const after = args.view(3)
   const first =
     after.length === 0 || isUnordered ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
-  if (first < 0 || after.length > keyBytesMax) throw new RangeError('no page of this range ends at this key')
+  if (first < 0 || after.length > keyBytesMax)
+    throw new RangeError('invalid start key: pass the last key of the previous page of this range')
   const entries: Entry[] = []
   let last: Uint8Array | undefined
   for (let i = first; i < ranges.length && last === undefined; i++) {

@@ -23,7 +23,7 @@ export function wholeNumber(
 ): number {
   const number = readInteger(args.bytes, args.start(index), args.end(index))
   if (number >= 0 && number <= max) return number
-  throw new RangeError(`${what} is a whole number from 0 to ${max}, not '${args.printable(index, 32)}'`)
+  throw new RangeError(`${what} must be an integer from 0 to ${max}, got '${args.printable(index, 32)}'`)
 }
 
 export function checkDatabase(database: number): void {
@@ -38,7 +38,8 @@ export class WriteArguments implements OperationReader {
   /** Points the reader at another command's arguments. */
   reset(args: CommandArguments): this {
     const count = args.count - 1 - writeTail
-    if (count % argumentsPerOperation !== 0) throw new RangeError(`an operation has ${argumentsPerOperation} arguments`)
+    if (count % argumentsPerOperation !== 0)
+      throw new RangeError(`each operation must have ${argumentsPerOperation} arguments`)
     this.#args = args
     this.keyCount = count / argumentsPerOperation
     return this
@@ -86,7 +87,7 @@ export class WriteArguments implements OperationReader {
     const tag = wholeNumber(this.#args, at(index, field.action), 'a tag', valueTag.binary)
     // Validate JSON values, because HTTP responses embed them verbatim.
     if (tag === valueTag.json && !isJson(this.#args.view(at(index, field.value))))
-      throw new RangeError(`a value with the tag ${tag} is JSON`)
+      throw new RangeError(`a value with the tag ${tag} must be valid JSON`)
     return tag
   }
 

@@ -93,7 +93,7 @@ function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBuck
   if (args.length(index) === 0 || args.is(index, 'session')) return undefined
   if (args.is(index, 'strong')) throw wrongKind('a transaction, or the consistency strong,', bucket)
   const level = levels.find((each) => args.is(index, each))
-  return level === undefined ? { r: wholeNumber(args, index, 'a number of owners', bucket.replication.n) } : { level }
+  return level === undefined ? { r: wholeNumber(args, index, 'a number of replicas', bucket.replication.n) } : { level }
 }
 
 /** Without a causal context, CASKADE.WRITE replaces all siblings, so it behaves as in a strong bucket. */
@@ -103,7 +103,11 @@ function writeInBucket(
 ): QuorumOptions | Omit<ConditionalWrite, 'key'> {
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
-    throw new RequestError('CASKADE_UNCERTAIN', 'the write may have been made, and a multi-master bucket cannot tell')
+    throw new RequestError(
+      'CASKADE_UNCERTAIN',
+      'an earlier attempt of the write may have been applied, and a multi-master bucket cannot detect that: ' +
+        'read the key',
+    )
   const operations = scratchOperations.reset(args)
   const type = operations.typeOf(0)
   if (type === 'check') throw wrongKind('a transaction', bucket)

@@ -28,10 +28,12 @@ export function runOnce(
   const latest = store.borrow(key, 0, keyEnd)
   if (latest !== undefined) {
     const { bytes, valueStart, valueEnd } = latest
-    if (valueEnd - valueStart !== value.length) throw new RangeError('this lane is the token of an HTTP request')
+    if (valueEnd - valueStart !== value.length)
+      throw new RangeError('this idempotency token is already used by an HTTP request')
     copyBytes(bytes, valueStart, valueEnd, value, 0)
     if (value.readDoubleLE(0) === serial) return value.readDoubleLE(8)
-    if (value.readDoubleLE(0) > serial) throw new RangeError('this lane has had a later write')
+    if (value.readDoubleLE(0) > serial)
+      throw new RangeError('this idempotency token was already used for a later write')
   }
   return store.atomic(() => {
     const result = run()
@@ -51,7 +53,8 @@ export function runOnce(
 function writeTokenKey(args: CommandArguments, partitions: number): number {
   const end = args.count - writeTail
   const lane = end + tail.lane
-  if (args.length(lane) > laneBytesMax) throw new RangeError(`a lane has at most ${laneBytesMax} bytes`)
+  if (args.length(lane) > laneBytesMax)
+    throw new RangeError(`an idempotency token must have at most ${laneBytesMax} bytes`)
   let slot = 0
   for (let at = 1; at < end; at += argumentsPerOperation)
     slot = Math.max(slot, slotOfKey(args.bytes, args.start(at), args.end(at)))

@@ -116,7 +116,7 @@ describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
   test('keys that are too long with a prefix, or that begin with one, are refused', async () => {
     const { raw, all, last } = await emptyNode()
     const long = 'x'.repeat(65_522)
-    const tooLong = '-ERR invalid key: a key has 1 to 65521 bytes, not 65522'
+    const tooLong = '-ERR invalid key: a key must have 1 to 65521 bytes, got 65522'
     await all(`SET ${long} 1`, 'MSET a 1 b 1')
     expect(await all(`MOVE ${long} 1`, `COPY a ${long} DB 1`, `COPY b ${long} DB 1`)).toEqual(Array(3).fill(tooLong))
     expect(await raw.call('GET', storedKey(1, Buffer.from('a')))).toMatch(/^-ERR invalid key/)

@@ -25,7 +25,7 @@ import { randomKey } from './random-key.js'
 import { localPosition, nextCursor, positionInCluster, sendCursorToLeader } from './scan-positions.js'
 
 const sameKey = 'ERR source and destination objects are the same'
-const unknownCursor = 'ERR invalid cursor: it is too old, or its node has stopped. Start again from 0'
+const unknownCursor = 'ERR invalid cursor: it has expired, or its node has stopped. Start again from 0'
 /** Time limit of one SCAN call, after which it may return fewer than COUNT keys. */
 const scanMs = 5
 /**

@@ -40,7 +40,9 @@ const canBeSent = (names: readonly string[]) =>
   names.reduce((bytes, { length }) => bytes + length, 0) <= relayedBytesMax &&
   Buffer.byteLength(JSON.stringify(names)) <= relayedBytesMax
 
-const namesTooLong = `in a cluster, the names that PUBSUB sends between two nodes have at most ${relayedBytesMax} bytes`
+const namesTooLong =
+  `in a cluster, the channel names that PUBSUB sends between two nodes must have at most ${relayedBytesMax} ` +
+  'bytes together'
 
 /** Answers a peer's PUBSUB query. Returns `null` if the response would be too long. */
 export function handleChannelRequest(channels: Channels, request: ChannelRequest): Counts | null {

@@ -25,11 +25,13 @@ export function messageRefusal(
   args: CommandArguments,
   retryCode: string,
 ): string | undefined {
-  if (args.length(1) > channelBytesMax) return `ERR the name of a channel has at most ${channelBytesMax} bytes`
+  if (args.length(1) > channelBytesMax) return `ERR the name of a channel must have at most ${channelBytesMax} bytes`
   const { messageBytesMax } = router.route
-  if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message has at most ${messageBytesMax} bytes`
+  if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message must have at most ${messageBytesMax} bytes`
   if (partitions?.isStartingMember) return `${retryCode} ${becomingMemberError().message}`
-  return pubsub.isFull ? `${retryCode} Too many messages wait for another node. This one was not published.` : undefined
+  return pubsub.isFull
+    ? `${retryCode} Too many messages are queued for another node. This one was not published.`
+    : undefined
 }
 
 /**

@@ -31,7 +31,8 @@ function subscriptionProblem(
     const glob = kind === 'pattern' ? Glob.compile(Buffer.from(name, 'latin1')) : undefined
     if (glob !== undefined && !(glob instanceof Glob)) return glob.reason
     bytes += subscriptionBytes(kind, name)
-    if (bytes > bytesMax) return `the subscriptions of a connection take at most ${bytesMax} bytes: end some first`
+    if (bytes > bytesMax)
+      return `the subscriptions of a connection must fit in ${bytesMax} bytes: unsubscribe from some first`
   }
   return undefined
 }

@@ -371,7 +371,7 @@ const configSubcommands: readonly CommandSpec[] = [
     flags: adminNoScript,
     since: '2.0.0',
     complexity: 'O(1)',
-    summary: 'Reset the figures of INFO',
+    summary: 'Reset the statistics of INFO',
     run: configResetstat,
     isAudited: true,
   },
@@ -522,7 +522,7 @@ export const serverCommands: readonly CommandSpec[] = [
     tips: 'nondeterministic_output request_policy:all_shards response_policy:special',
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Show figures of the server',
+    summary: 'Show statistics of the server',
     differs:
       '`keyspace` estimates `keys`, `expires` and `avg_ttl` for databases with 1,000 keys or more. If you do not ' +
       'request that section by name and only database 0 has keys, it also uses estimates after thousands of new ' +

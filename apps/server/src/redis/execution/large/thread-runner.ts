@@ -38,7 +38,7 @@ export class ThreadRunner implements LargeRunner {
   }
 
   close(): void {
-    this.#thread.fail(new Error('the node stops'))
+    this.#thread.fail(new Error('the node is shutting down'))
   }
 }
 

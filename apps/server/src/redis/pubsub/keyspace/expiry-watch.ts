@@ -39,7 +39,8 @@ export class ExpiryWatch {
     this.#node = node
     this.#expired = expired
     this.#schedule = new ExpirySchedule(node.limits.expiriesBytesMax)
-    const onError = (error: Error) => node.onEvent('warn', 'expired keys may be missed', { reason: String(error) })
+    const onError = (error: Error) =>
+      node.onEvent('warn', 'expiry notifications may be missed', { reason: String(error) })
     this.#tasks = [
       {
         name: 'expiry-scan',
@@ -101,7 +102,8 @@ export class ExpiryWatch {
     })
     await round.through(steps)
     this.#scannedAt = clock()
-    if (clock() > completeUntil) onEvent('warn', 'expired keys may be missed', { reason: 'too many expire together' })
+    if (clock() > completeUntil)
+      onEvent('warn', 'expiry notifications may be missed', { reason: 'too many keys expire at the same time' })
   }
 
   async #notifyDue(round: TaskRound): Promise<void> {

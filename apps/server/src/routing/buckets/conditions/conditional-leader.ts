@@ -31,15 +31,18 @@ interface Execution {
 const retryPauseMsMax = 50
 /** The first byte of a Redis error reply. */
 const errorPrefix = 0x2d
-const tooFewReplicas = 'too few replicas of the key answer'
+const tooFewReplicas = 'too few replicas of the key responded'
 const tooBusy = "the key's leader was too busy"
 const contended = 'plain writes kept changing the key'
 
 export const notRunError = (reason: string): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `the conditional write has not run, because ${reason}: try again`)
+  new RequestError('CASKADE_UNAVAILABLE', `the conditional write was not run, because ${reason}: try again`)
 
 export const uncertainError = (reason: string): RequestError =>
-  new RequestError('CASKADE_UNCERTAIN', `${reason}, so the conditional write may have been made: read the key`)
+  new RequestError(
+    'CASKADE_UNCERTAIN',
+    `${reason}, so the conditional write may or may not have been applied: read the key`,
+  )
 
 /** Converts an error. A refusal gets `reason`, because its own message advises a smaller quorum. */
 const failureOf = (result: ErrorResult, reason: string): RequestError =>
@@ -134,7 +137,7 @@ export class ConditionalLeader {
       if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
       await this.#partitions.runtime.sleep(retryPauseMsMax)
     })
-    await this.#await(renewal, request, "the key's leader has no majority")
+    await this.#await(renewal, request, "the key's leader cannot reach a majority")
   }
 
   #read({ bucket, write, mintByMs }: LeaderWrite, timeoutReason: string): Promise<SuccessResult> {

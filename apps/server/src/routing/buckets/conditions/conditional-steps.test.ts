@@ -216,7 +216,10 @@ describe('at the leader', () => {
 
   test.each([
     [['uncertain', 'unavailable'], 'reserve, reserve, read'],
-    [Array(30).fill('unavailable'), /reserve, CASKADE_UNAVAILABLE: the key's leader (has no majority|was too busy)$/],
+    [
+      Array(30).fill('unavailable'),
+      /reserve, CASKADE_UNAVAILABLE: the key's leader (cannot reach a majority|was too busy)$/,
+    ],
   ])('a reservation that fails is retried until the deadline (%#)', async (faults, steps) => {
     const rig = new Rig()
     rig.journalFaults.push(...faults)
@@ -270,7 +273,7 @@ describe('at the leader', () => {
 
   test.each([
     ['CONDITION', 'plain writes kept changing the key'],
-    ['UNAVAILABLE', 'too few replicas of the key answer'],
+    ['UNAVAILABLE', 'too few replicas of the key responded'],
   ])(
     'a write that the minter refuses with %s starts again until the deadline, without effects',
     async (code, reason) => {
@@ -293,13 +296,13 @@ describe('at the leader', () => {
     await rig.start(writeOf('set', { w }))
     await rig.answer(absent)
     expect([await rig.answer(failure('UNAVAILABLE')), rig.writes[0]!.w]).toEqual([
-      'CASKADE_UNAVAILABLE: too few replicas of the key answer',
+      'CASKADE_UNAVAILABLE: too few replicas of the key responded',
       w || undefined,
     ])
   })
 
   test.each([
-    [failure('UNAVAILABLE'), 'CASKADE_UNAVAILABLE: too few replicas of the key answer'],
+    [failure('UNAVAILABLE'), 'CASKADE_UNAVAILABLE: too few replicas of the key responded'],
     [failure('OVERLOADED'), 'CASKADE_OVERLOADED'],
     [found(2), 'CASKADE_BAD_REQUEST'],
     [found(1), 'write'],

@@ -1,3 +1,6 @@
+/** Longer names get no suggestion, since the edit distance takes time and names may come from a client. */
+const nameLengthMax = 64
+
 /** The Damerau-Levenshtein distance: how many letters to insert, remove, replace or swap with their neighbour. */
 function distance(a: string, b: string): number {
   let beforeLast: number[] = []
@@ -23,14 +26,21 @@ export function nearestName(
   known: Iterable<string>,
   editsMax: number = Math.max(2, Math.floor(name.length / 3)),
 ): string | undefined {
+  if (name.length > nameLengthMax) return undefined
   let best: string | undefined
   let bestDistance = editsMax + 1
   for (const candidate of known) {
-    const found = distance(name.toLowerCase(), candidate)
+    const found = distance(name.toLowerCase(), candidate.toLowerCase())
     if (found < bestDistance) {
       best = candidate
       bestDistance = found
     }
   }
   return best
+}
+
+/** Returns a suffix for a message about an unknown name: `. Did you mean "x"?`, or `otherwise` if no name is similar. */
+export function didYouMean(name: string, known: Iterable<string>, otherwise = ''): string {
+  const nearest = nearestName(name, known)
+  return nearest === undefined ? otherwise : `. Did you mean "${nearest}"?`
 }
