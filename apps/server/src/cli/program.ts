@@ -1,12 +1,12 @@
-import { Command, type CommanderError, Option } from 'commander'
+import { Command, type CommanderError } from 'commander'
 import { loadConfig } from '../config/load-config.js'
-import { describeType } from '../config/setting-type.js'
 import { type Setting, settings, variableOf } from '../config/settings.js'
 import { version } from '../version.js'
 import { checkEncoding } from './argument-encoding.js'
 import type { CommandContext } from './command-context.js'
 import { type CommandDefinition, commandDefinitions } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
+import { flagGroups, flagsOf } from './flag-help.js'
 import { helpSections } from './help-sections.js'
 import { escapingOutput } from './terminal-text.js'
 
@@ -14,24 +14,19 @@ export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'par
 
 const camelCase = (name: string) => name.replace(/-(.)/g, (_match, letter: string) => letter.toUpperCase())
 
-function addSetting(command: Command, setting: Setting): void {
-  const short = setting.short === undefined ? '' : `-${setting.short}, `
-  const choices = typeof setting.type === 'object' ? ` (${describeType(setting.type)})` : ''
-  const fallback = setting.default ?? setting.unset ?? false
-  const help = `${setting.help}${choices}${fallback === false ? '' : ` [${fallback}]`}`
-  if (setting.type !== 'boolean') {
-    const placeholder = typeof setting.type === 'object' ? 'form' : setting.type
-    command.addOption(new Option(`${short}--${setting.name} <${placeholder}>`, help))
-    return
-  }
-  // Add both `--x` and `--no-x`, so that a flag can override the environment or config file either way. The help text
-  // shows only the form that changes a fixed default.
-  command.addOption(new Option(`${short}--${setting.name}`, help).hideHelp(setting.default === true))
-  command.addOption(
-    new Option(`--no-${setting.name}`, `not: ${setting.help}`).hideHelp(
-      setting.default !== true && setting.unset === undefined,
-    ),
+/** Adds the flags of a command's settings. Those of the server, which has the most, are grouped by topic. */
+function addFlags(command: Command, { name }: CommandDefinition): void {
+  const own = (settings as readonly Setting[]).filter(
+    ({ commands }) => commands.includes(name) || name === 'config print',
   )
+  const groups = name === 'server' || name === 'config print' ? Object.entries(flagGroups) : []
+  const ungrouped = new Map(own.map((setting) => [setting.name, setting]))
+  for (const [heading, names] of groups)
+    for (const each of names) {
+      for (const flag of flagsOf(ungrouped.get(each)!)) command.addOption(flag.helpGroup(heading))
+      ungrouped.delete(each)
+    }
+  for (const flag of [...ungrouped.values()].flatMap(flagsOf)) command.addOption(flag)
 }
 
 function typedFlags(command: Command): Record<string, unknown> {
@@ -81,8 +76,7 @@ export function createProgram(
     const command = (subcommand === undefined ? topLevel : topLevel.command(subcommand)).description(definition.help)
     if (definition.alias !== undefined) command.alias(definition.alias)
     for (const [name, help] of definition.arguments) command.argument(name, help)
-    for (const setting of settings as readonly Setting[])
-      if (setting.commands.includes(definition.name) || definition.name === 'config print') addSetting(command, setting)
+    addFlags(command, definition)
     command
       .option('--config <path>', 'config file, YAML or JSON (variable CASKADE_CONFIG)')
       .addHelpText(

@@ -18,6 +18,8 @@ export interface Setting {
   /** Description of the default, for a setting that has no fixed default value. */
   unset?: string
   help: string
+  /** Description of `--no-NAME`, for a boolean setting whose default is not `false`. */
+  negatedHelp?: string
   /** Whether the value must be hidden in output and error messages. */
   secret?: boolean
   /** The subcommands that have this setting. */
@@ -551,6 +553,7 @@ export const settings = [
     type: 'boolean',
     default: true,
     help: 'open the plaintext Redis, HTTP and cluster client ports',
+    negatedHelp: 'accept clients only on the TLS ports',
     commands: server,
   },
   { name: 'resp-tls-port', type: 'port', default: 9379, help: 'Redis port with TLS', commands: server },
@@ -944,6 +947,7 @@ export const settings = [
     type: 'boolean',
     default: true,
     help: 'encrypt backup objects; for convert, encrypt the copy if keys are given',
+    negatedHelp: 'write the backup or the copy without encryption',
     commands: ['backup run', 'convert'],
   },
   {
@@ -997,6 +1001,7 @@ export const settings = [
     type: 'boolean',
     default: true,
     help: 'also restore buckets; for continuous backups this requires --url',
+    negatedHelp: 'leave out the settings of buckets, and the keys of multi-master buckets',
     commands: ['restore'],
   },
   {
@@ -1155,6 +1160,7 @@ export const settings = [
     type: 'boolean',
     default: true,
     help: 'show progress',
+    negatedHelp: 'do not show progress',
     commands: ['import', 'export', 'compare', 'check', 'compact', 'backup run', 'backup verify', 'restore'],
   },
   {
@@ -1193,6 +1199,7 @@ export const settings = [
     type: 'boolean',
     unset: 'verify: true, with at least three nodes; watch: only for a prefix without strong keys',
     help: 'include multi-master buckets',
+    negatedHelp: 'leave out multi-master buckets',
     commands: ['watch', 'verify'],
   },
   {
