@@ -51,10 +51,12 @@ test.for(Object.keys(faults))(
       await vi.waitFor(() => expect(kept.map((key) => cluster.leaderOf(key).number)).toContain(2), 90_000)
       await cluster.ready()
       const { server, url } = cluster.node(2)
-      const original = server.partitions![method].bind(server.partitions) as (...args: unknown[]) => Promise<never>
+      const owner = method === 'page' ? server.partitions!.scans : server.partitions!
+      const spied = owner as unknown as Record<typeof method, (...args: unknown[]) => Promise<never>>
+      const original = spied[method].bind(owner)
       let requests = 0
       let repair: Promise<() => Promise<unknown>> | undefined
-      vi.spyOn(server.partitions!, method).mockImplementation(async (...args: unknown[]) => {
+      vi.spyOn(spied, method).mockImplementation(async (...args: unknown[]) => {
         if (method === 'submit' && (args[3] as Uint8Array)[0] === fenceKind) return original(...args)
         if (++requests === 2) repair = faults[fault]!(cluster)
         else await repair

@@ -37,10 +37,10 @@ test.for(Object.keys(faults))(
       await vi.waitFor(() => expect(names.map((name) => cluster.leaderOf(name).number)).toContain(2), 90_000)
       await cluster.ready()
       const partitions = cluster.node(listingNode).server.partitions!
-      const list = partitions.list.bind(partitions)
+      const list = partitions.scans.list.bind(partitions.scans)
       let pages = 0
       let repair: Promise<() => Promise<unknown>> | undefined
-      const spy = vi.spyOn(partitions, 'list').mockImplementation(async (range) => {
+      const spy = vi.spyOn(partitions.scans, 'list').mockImplementation(async (range) => {
         const page = await list({ ...range, limit: 20 })
         if (page.records.length > 0 && ++pages === 2) repair = faults[fault]!(cluster)
         await repair

@@ -83,7 +83,7 @@ test('the clear of a client lists no key, and goes on at another node if its own
   const pages = vi.spyOn(client, 'pages')
   let restarted: Promise<void> | undefined
   for (const node of cluster.nodes)
-    vi.spyOn(node.server.partitions!, 'callMember').mockImplementationOnce(async () => {
+    vi.spyOn(node.server.partitions!.peers, 'callMember').mockImplementationOnce(async () => {
       restarted ??= cluster.kill(node).then(() => cluster.restart(node))
     })
   await client.clear({ prefix: Buffer.from('b:') }, call)
@@ -105,7 +105,7 @@ test('many clears at once all end', async () => {
 test('a clear that is aborted while the leaders work is uncertain', async () => {
   const aborting = new AbortController()
   for (const { server } of cluster.nodes)
-    vi.spyOn(server.partitions!, 'callMember').mockImplementationOnce(async () => aborting.abort())
+    vi.spyOn(server.partitions!.peers, 'callMember').mockImplementationOnce(async () => aborting.abort())
   const clearing = client.clear({ prefix: Buffer.from('d:') }, { ...call, signal: aborting.signal })
   await expect(clearing).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
 })

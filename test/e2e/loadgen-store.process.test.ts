@@ -49,7 +49,7 @@ test('the message says why a node does not start', async () => {
 })
 
 test.each([
-  [['--store', 'rocksdb'], '--store takes lsm, bitcask'],
+  [['--store', 'rocksdb'], '--store must be one of lsm, bitcask'],
   [['--store', 'lsm,lsm'], 'each backend only once'],
   [['--store', 'lsm', '--target', '127.0.0.1:1'], 'give only one of them'],
   [['--store', 'lsm', '--phase', 'run'], 'starts empty nodes'],

@@ -49,7 +49,7 @@ describe('the cost of a blocking pop', () => {
     const pop = async (key: string, job: number) => expect(await run(`BLPOP ${keys.join(' ')} 0`)).toBe(`${key} ${job}`)
     await run(`RPUSH ${keys[1]} ${jobs.join(' ')}`, 1)
     await pop(keys[1], 0)
-    const { requestHandlers } = routers[0]!.partitions!
+    const requestHandlers = routers[0]!.partitions!.peers.handlers
     const notified = vi.spyOn(routers[0]!.partitions!.node.runtime, 'soon')
     const heard = vi.fn(requestHandlers.get('written')!)
     requestHandlers.set('written', heard)
@@ -115,7 +115,7 @@ describe('races', () => {
     const keys = [...newKeys(), ...newKeys()].filter((key) => leadingNode(key) !== 0)
     const waiting = send(`BLPOP ${keys.join(' ')} 0`)
     await advance(promptMs)
-    const { requestHandlers } = routers[0]!.partitions!
+    const requestHandlers = routers[0]!.partitions!.peers.handlers
     const heard = requestHandlers.get('written')!
     requestHandlers.set('written', () => true)
     await run(`RPUSH ${keys[0]} early`, 1)

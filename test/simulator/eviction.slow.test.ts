@@ -138,7 +138,7 @@ test('the others evict while one leader gives no answers, and the task says so',
   await put(deployment, names(0, 30))
   deployment.routers
     .find(({ env }) => env.leads(Buffer.from('{100}')))!
-    .partitions!.requestHandlers.set('eviction-walk', () => {})
+    .partitions!.peers.handlers.set('eviction-walk', () => {})
   await limit(deployment, 1)
   await deployment.advance(15_000)
   expect(keysIn(deployment)).toContain('{100}')

@@ -123,7 +123,7 @@ test('without notifications, the periodic check finds each write', async () => {
   const { a, block, run, advance, routers } = await startStreams()
   const list = `${a}list`
   const calls = await block([...consumers(3, [a]), ...Array(3).fill(`BLPOP ${list} 0`)])
-  routers[0]!.partitions!.requestHandlers.set('written', () => true)
+  routers[0]!.partitions!.peers.handlers.set('written', () => true)
   for (const count of [1, 2, 3]) {
     for (const write of [`XADD ${a} * job 1`, `RPUSH ${list} job`]) await run(write, 1)
     await advance(1000 + promptMs)

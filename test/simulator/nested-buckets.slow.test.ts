@@ -215,8 +215,8 @@ test('a page that ends at a deleted key of another bucket does not derail the li
   vi.spyOn(partitions!.bucketPages, 'next')
     .mockResolvedValueOnce({ found: [], last: Buffer.from(first) })
     .mockImplementationOnce(async (...all) => ({ ...(await next(...all)), last: Buffer.from(first) }))
-  const list = partitions!.list.bind(partitions!)
-  vi.spyOn(partitions!, 'list')
+  const list = partitions!.scans.list.bind(partitions!.scans)
+  vi.spyOn(partitions!.scans, 'list')
     .mockResolvedValueOnce({ records: new Uint8Array(), last: Buffer.from('{a-0}') })
     .mockImplementation(async (range) => {
       const page = await list(range)

@@ -41,7 +41,7 @@ describe('a listing at ten nodes', () => {
       const { node } = partitions!
       node.list = Object.getPrototypeOf(node).list
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-        const page: Awaited<ReturnType<Router['list']>> = await partitions!.page({ limit: 500, after, ...range })
+        const page: Awaited<ReturnType<Router['list']>> = await partitions!.scans.page({ limit: 500, after, ...range })
         sizes.push(page.entries.length)
         after = page.last
       }
@@ -77,8 +77,8 @@ describe('a listing at ten nodes', () => {
 function atPage({ routers, world }: Deployment, nth: number, strike: () => void) {
   let pages = 0
   for (const [index, { partitions, runtime }] of routers.entries()) {
-    const list = partitions!.list.bind(partitions)
-    partitions!.list = async (range) => {
+    const list = partitions!.scans.list.bind(partitions!.scans)
+    partitions!.scans.list = async (range) => {
       const page = await list({ ...range, limit: 10 })
       if (index === 2 && ++pages === nth) world.after(0, strike)
       await runtime.sleep(30)
@@ -137,7 +137,7 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
   const ask = partitions!.execute.bind(partitions)
   vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
     // The asking node loses track of this subtask, and begins another one at the same leader.
-    vi.spyOn(partitions!.requestHandlers, 'get').mockReturnValueOnce(() => null)
+    vi.spyOn(partitions!.peers.handlers, 'get').mockReturnValueOnce(() => null)
     await runtime.sleep(heldMs)
     return ask(...command)
   })
@@ -152,17 +152,17 @@ test('a deletion whose lease has expired does not run after the clear has given 
   const deployment = await filled(1, 3, keys)
   const { partitions, runtime } = deployment.routers[2]!
   const ask = partitions!.execute.bind(partitions)
-  const poll = partitions!.requestHandlers.get('range-poll')!
+  const poll = partitions!.peers.handlers.get('range-poll')!
   let isHeld = true
   vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
-    partitions!.requestHandlers.set('range-poll', () => null)
+    partitions!.peers.handlers.set('range-poll', () => null)
     while (isHeld) await runtime.sleep(100)
     return ask(...command)
   })
   await expect(clear(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   await write(deployment, keys)
   isHeld = false
-  partitions!.requestHandlers.set('range-poll', poll)
+  partitions!.peers.handlers.set('range-poll', poll)
   await deployment.advance(1000)
   expect(await count(deployment)).toBe(keys.length)
 })
@@ -196,7 +196,7 @@ describe('while a leader sorts its memtable for longer than the request timeout'
   async function sorting(leader: number) {
     const deployment = await filled(1, 3, keysOf(100))
     const { runtime, partitions } = deployment.routers[leader]!
-    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
+    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.deadline.requestTimeoutMs
     const { records } = deployment.world.nodes[leader]!.strongDisk.store
     const { borrowRange } = records
     records.borrowRange = (range) => ({
@@ -223,7 +223,7 @@ describe('while a leader sorts its memtable for longer than the request timeout'
     await write(deployment, keysOf(20))
     await deployment.advance(10_000)
     const { runtime, partitions } = deployment.routers[2]!
-    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.requestTimeoutMs
+    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.deadline.requestTimeoutMs
     deployment.world.nodes[2]!.strongDisk.store.records.prepareScan = () => runtime.nowMs() >= sortedAtMs
     const { changes } = await deployment.use(({ history }) => history.read({ since }))
     expect([changes.length, runtime.nowMs() >= sortedAtMs]).toEqual([20, true])
@@ -232,8 +232,9 @@ describe('while a leader sorts its memtable for longer than the request timeout'
   test('a listing still times out if the majority is lost', async () => {
     const { deployment } = await sorting(2)
     const { world, routers } = deployment
-    for (const node of world.nodes.slice(1)) world.after(routers[0]!.partitions!.requestTimeoutMs, () => node.kill())
-    await expect(deployment.use(({ partitions }) => partitions!.list({ limit: 10 }))).rejects.toMatchObject({
+    for (const node of world.nodes.slice(1))
+      world.after(routers[0]!.partitions!.deadline.requestTimeoutMs, () => node.kill())
+    await expect(deployment.use(({ partitions }) => partitions!.scans.list({ limit: 10 }))).rejects.toMatchObject({
       code: 'CASKADE_UNAVAILABLE',
     })
   })

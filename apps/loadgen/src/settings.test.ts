@@ -16,11 +16,11 @@ async function usage(...argv: string[]): Promise<{ code: number; notes: string }
 }
 
 test.each([
-  [['--workload', 'z'], "--workload takes a, b, c, d, e, f, mix-70-30, not 'z'"],
+  [['--workload', 'z'], "--workload must be one of a, b, c, d, e, f, mix-70-30, got 'z'"],
   [['--workload', 'e'], "which RESP's SCAN cannot do: use --protocol http"],
-  [['--phase', 'walk'], "--phase takes both, load, run, not 'walk'"],
+  [['--phase', 'walk'], "--phase must be one of both, load, run, got 'walk'"],
   [['--records', '0'], '--records must be a whole number from 1 to'],
-  [['--records', 'many'], "not 'many'"],
+  [['--records', 'many'], "got 'many'"],
   [['--duration', '1', '--operations', '5'], 'give only one of them'],
   [['--duration', 'soon'], "--duration must be a time such as 10s, 500ms or 2m, got 'soon'"],
   [['--target', 'localhost'], "--target must be HOST:PORT, got 'localhost'"],
@@ -31,7 +31,7 @@ test.each([
   [['--fail-if', 'p99>10'], 'needs a unit'],
   [['--key-prefix', 'a/b'], '--key-prefix must have at most'],
   [['--hotspot-records', '2'], 'a fraction from 0 to 1'],
-  [['--connections', '10K', '--pipeline', '1000'], 'may be 1000000 at most'],
+  [['--connections', '10K', '--pipeline', '1000'], 'must be at most 1000000'],
   [['--nonsense'], "unknown option '--nonsense'"],
   [['extra'], 'too many arguments'],
 ])('%j is refused, and the message says why', async (argv, message) => {

@@ -45,7 +45,7 @@ test('a value has a smallest length to be verifiable', () => {
   const bytes = Buffer.alloc(verifiableBytesMin)
   new ValueWriter(verifiableBytesMin, true, 1).write(bytes, 0, 7, 1)
   expect(readValueOrigin(bytes, 0, verifiableBytesMin, { record: 0, sequence: 0 })).toBe(true)
-  expect(() => new ValueWriter(verifiableBytesMin - 1, true, 1)).toThrow(/at least 41 bytes, not 40/)
+  expect(() => new ValueWriter(verifiableBytesMin - 1, true, 1)).toThrow(/at least 41 bytes, got 40/)
 })
 
 test('filler compresses to about half, also next to other values', () => {

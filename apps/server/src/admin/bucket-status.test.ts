@@ -45,7 +45,7 @@ test.each<[Partial<BucketStatus>[], string[]]>([
   ],
   [
     [{ r: 4, w: 4, change }],
-    ['In the bucket "a:", n=5 r=4 w=4 apply until the change to n=5 r=3 w=3, which waits for dead node 2.'],
+    ['In the bucket "a:", n=5 r=4 w=4 apply until the change to n=5 r=3 w=3 has finished; it waits for dead node 2.'],
   ],
 ])('status describes the buckets %j', (buckets, expected) => {
   const messages = [missingQuorumMessages, quorumChangeMessages, fewerCopiesMessages]

@@ -53,7 +53,7 @@ export const quorumChangeMessages = (report: Report): string[] =>
   grouped(report, (bucket) => {
     const { change } = bucket
     if (change === undefined) return undefined
-    const waiting = change.waitsFor.length > 0 ? `, which waits for dead ${nodeNames(change.waitsFor)}` : ''
+    const waiting = change.waitsFor.length > 0 ? `; it waits for dead ${nodeNames(change.waitsFor)}` : ''
     return `${quorumsText(bucket)} apply until the change to ${quorumsText(change.to)} has finished${waiting}`
   })
 

@@ -49,7 +49,7 @@ export class ClusterView {
   constructor(options: ClusterViewOptions) {
     this.#options = options
     for (const about of ['node', 'behind', 'sample', 'record'])
-      options.partitions?.requestHandlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
+      options.partitions?.peers.handlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
   }
 
   /** Membership and replication status, or `undefined` if the node has not joined its cluster yet. */
@@ -202,7 +202,7 @@ export class ClusterView {
 
   async #callNode<Result>(node: number, self: number, request: ViewRequest): Promise<Result | undefined> {
     if (node === self) return this.#handleRequest(request) as Result
-    return this.#options.partitions!.callNode(node, request)
+    return this.#options.partitions!.peers.callNode(node, request)
   }
 
   #handleRequest(request: ViewRequest): unknown {

@@ -91,8 +91,8 @@ test('a backup switches off only a history that nobody else has asked for', asyn
   }
   expect(await isOnAfterBackup()).toBe(false)
 
-  const callOthers = partitions.callOthers.bind(partitions)
-  const spy = vi.spyOn(partitions, 'callOthers').mockImplementation(async (request, ...rest) => {
+  const callOthers = partitions.peers.callOthers.bind(partitions.peers)
+  const spy = vi.spyOn(partitions.peers, 'callOthers').mockImplementation(async (request, ...rest) => {
     if (request.about === 'backup-needs-history') await history.set({})
     return callOthers(request, ...rest)
   })

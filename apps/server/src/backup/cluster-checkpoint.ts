@@ -56,7 +56,7 @@ export class ClusterCheckpoint {
     this.#encryption = encryption
     this.#router = router
     this.#partitions = partitions
-    partitions.requestHandlers.set('backup-needs-history', () => this.#needsHistory)
+    partitions.peers.handlers.set('backup-needs-history', () => this.#needsHistory)
   }
 
   /** Writes a checkpoint to `path`, like `Store.checkpoint`, to which it delegates if this is the only node. */
@@ -104,7 +104,8 @@ export class ClusterCheckpoint {
       })
     } finally {
       this.#needsHistory = false
-      const isNeeded = async () => (await this.#partitions.callOthers({ about: 'backup-needs-history' })).includes(true)
+      const isNeeded = async () =>
+        (await this.#partitions.peers.callOthers({ about: 'backup-needs-history' })).includes(true)
       // Disable the change history that was enabled for backups. Errors are ignored, because the next backup tries
       // again.
       if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})

@@ -26,7 +26,7 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
  */
 export async function catchUpWithLeaders(router: Router, { signal }: AbortOptions): Promise<void> {
   checkHoldsAllPartitions(router)
-  const behindCount = await waitForLocalReplicas(router, router.partitions!.requestTimeoutMs, signal)
+  const behindCount = await waitForLocalReplicas(router, router.partitions!.deadline.requestTimeoutMs, signal)
   if (behindCount > 0)
     throw new RequestError(
       'CASKADE_UNAVAILABLE',

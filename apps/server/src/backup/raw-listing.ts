@@ -36,7 +36,7 @@ export async function rawPage(router: Router, after: Uint8Array, withMultiMaster
     limit: 5000,
     bytesMax: 1 << 20,
   }
-  const { entries, last } = await (withMultiMaster ? router.list(range) : partitions!.strongPage(range))
+  const { entries, last } = await (withMultiMaster ? router.list(range) : partitions!.scans.strongPage(range))
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
@@ -66,7 +66,7 @@ export async function partitionsPage(
   after: Uint8Array,
   selected: ReadonlySet<number>,
 ): Promise<DumpPage> {
-  const page = await partitions.list({
+  const page = await partitions.scans.list({
     after,
     partitions: selected,
     keysOnly: false,

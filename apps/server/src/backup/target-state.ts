@@ -23,7 +23,7 @@ export class TargetState {
 
   constructor(partitions?: Partitions) {
     this.#partitions = partitions
-    partitions?.requestHandlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
+    partitions?.peers.handlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
   }
 
   /** Stores a client's report and forwards it to the other nodes. Throws a `RangeError` if the report is malformed. */
@@ -43,7 +43,7 @@ export class TargetState {
       [failures, unreachableNodes].every((count) => Number.isSafeInteger(count) && count >= 0)
     if (!isValid) throw new RangeError('the backup status report is malformed')
     this.#adopt(report)
-    await this.#partitions?.callOthers({ about: 'backup-target', ...this.reported })
+    await this.#partitions?.peers.callOthers({ about: 'backup-target', ...this.reported })
   }
 
   #adopt(report: TargetReport): true {

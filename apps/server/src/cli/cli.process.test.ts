@@ -285,7 +285,7 @@ describe('exit codes', () => {
     expect(damaged.out + damaged.err).toContain(table)
 
     const repaired = await caskade(['repair', data])
-    expect(repaired).toMatchObject({ code: 0, out: expect.stringContaining('opens again; 1 records') })
+    expect(repaired).toMatchObject({ code: 0, out: expect.stringContaining('can be opened again; 1 records') })
     expect(await readdir(join(data, 'lost'))).toEqual([table])
     expect(await caskade(['check', data])).toMatchObject({ code: 0, out: expect.stringContaining('1 records') })
     expect((await caskade(['repair', data])).out).toContain('nothing was changed')

@@ -53,13 +53,13 @@ describe('precedence', () => {
 
 describe('mistakes', () => {
   test.each([
-    [{ 'http-port': '70000' }, {}, undefined, '--http-port takes a port from 0 (any free one) to 65535, not "70000"'],
-    [{}, { CASKADE_DURABILITY: 'fsync' }, undefined, 'CASKADE_DURABILITY takes os or interval or sync, not "fsync"'],
+    [{ 'http-port': '70000' }, {}, undefined, '--http-port must be a port from 0 (any free one) to 65535, got "70000"'],
+    [{}, { CASKADE_DURABILITY: 'fsync' }, undefined, 'CASKADE_DURABILITY must be os or interval or sync, got "fsync"'],
     [
       {},
       {},
       { 'cache-bytes': 'lots' },
-      'c.yaml: cache-bytes takes a number of bytes, such as 1048576, 64MiB or 512k, not "lots"',
+      'c.yaml: cache-bytes must be a number of bytes, such as 1048576, 64MiB or 512k, got "lots"',
     ],
     [{}, {}, { 'http-prot': 1 }, 'c.yaml: there is no setting "http-prot". Did you mean "http-port"?'],
     [{}, {}, { zzzzzzzz: 1 }, 'c.yaml: there is no setting "zzzzzzzz"'],
@@ -72,7 +72,7 @@ describe('mistakes', () => {
     ],
     [{ 'value-bytes-max': '10' }, {}, undefined, '--value-bytes-max must be from 65536 to 268435456, got 10'],
     [{ 'max-clients': '0' }, {}, undefined, '--max-clients must be at least 1, got 0'],
-    [{}, {}, { password: ['secret'] }, 'c.yaml: password takes text, not (hidden)'],
+    [{}, {}, { password: ['secret'] }, 'c.yaml: password must be text, got (hidden)'],
   ])('%j %j %j', (flags, environment, content, message) => {
     expect(() => resolve(flags, environment as Record<string, string>, content)).toThrow(message)
   })

@@ -19,7 +19,7 @@ test.each([
   [{ etcd: 'unix://a' }, 'must be URLs'],
   [{ etcd: 'a:70000' }, 'must be URLs'],
   [{ etcd: 'http://me:secret@a' }, 'must not have a user'],
-  [{ etcd: 'a', 'etcd-user': 'me' }, 'give both'],
-  [{ etcd: 'a', 'etcd-key': 'key' }, 'give both'],
+  [{ etcd: 'a', 'etcd-user': 'me' }, 'must be given together'],
+  [{ etcd: 'a', 'etcd-key': 'key' }, 'must be given together'],
   [{ etcd: 'http://a', 'etcd-cacert': 'ca' }, 'would not use the certificates'],
 ])('%j is refused', (flags, message) => expect(read(flags)).rejects.toThrow(message))

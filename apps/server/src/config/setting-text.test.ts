@@ -87,7 +87,7 @@ describe('a config file', () => {
     ['password: *s3cret', 'begins with *, & or !'],
     ['password: &s3cret a', 'begins with *, & or !'],
     ['password: !s3cret a', 'begins with *, & or !'],
-    ['password: {s3cret}', 'password takes text, not (hidden)'],
+    ['password: {s3cret}', 'password must be text, got (hidden)'],
     ['password: s3cret\n  zone', 'continues on the next line'],
     ['password:s3cret', 'must contain named settings'],
     ['{password:s3cret}', 'there is no setting "password:…"'],

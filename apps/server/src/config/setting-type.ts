@@ -22,7 +22,7 @@ export function describeType(type: SettingType, min = 0): string {
     case 'path':
       return 'a path'
     case 'integer':
-      return `a whole number of at least ${min}`
+      return `a whole number from ${min}`
     case 'count':
       return 'a whole number or auto'
     case 'number':

@@ -49,9 +49,9 @@ test.each([
 })
 
 test.each([
-  ['0', '--garbage-ratio is at least 0.1, not 0'],
-  ['-1', '--garbage-ratio takes a number or unlimited, not "-1"'],
-  ['off', '--garbage-ratio takes a number or unlimited, not "off"'],
+  ['0', '--garbage-ratio must be at least 0.1, got 0'],
+  ['-1', '--garbage-ratio must be a number or unlimited, got "-1"'],
+  ['off', '--garbage-ratio must be a number or unlimited, got "off"'],
 ])('garbage-ratio %s is rejected', (given, message) => {
   expect(() => ratioOf(given)).toThrow(message)
 })

@@ -282,7 +282,7 @@ async function* snapshotRecords(
     const page = { ...range, ...(after && { after }) }
     const { partitions } = router
     const skipsBuckets = !multiMaster && partitions?.buckets !== undefined
-    const { entries, last }: EntryPage = await (skipsBuckets ? partitions.strongPage(page) : router.list(page))
+    const { entries, last }: EntryPage = await (skipsBuckets ? partitions.scans.strongPage(page) : router.list(page))
     yield entries.map(listedRecordOf)
     after = last
   } while (after !== undefined)

@@ -43,7 +43,7 @@ describe('an operation', () => {
     ['{"key":"k"}', 'needs "value"'],
     ['{"value":1}', 'needs "key"'],
     ['{"key":"","value":1}', 'a key must have 1 to 65535 bytes, got 0'],
-    [`{"key":"${'k'.repeat(65_536)}","value":1}`, 'not 65536'],
+    [`{"key":"${'k'.repeat(65_536)}","value":1}`, 'got 65536'],
     ['{"key":7,"value":1}', 'a key: a string'],
     ['{"key":{},"value":1}', 'a key is a string, or {"base64"'],
     ['{"key":{"base64":"!"},"value":1}', 'not base64'],

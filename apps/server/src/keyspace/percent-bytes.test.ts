@@ -57,7 +57,7 @@ describe('queries', () => {
   })
 
   test('a repeated name is refused, __proto__ is a normal name', () => {
-    expect(() => parseQuery('a=1&a=2')).toThrow('has "a" twice')
+    expect(() => parseQuery('a=1&a=2')).toThrow('"a" must not be given twice')
     expect(Object.keys(parseQuery('__proto__=1'))).toEqual(['__proto__'])
   })
 })

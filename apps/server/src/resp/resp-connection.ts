@@ -220,7 +220,7 @@ export class RespConnection implements SessionLink {
     this.session.lastSeenAt = now
     this.#redirects?.recordChunk(length, !this.#waiting && this.#received.end === 0)
     const { partitions } = this.#node
-    const arrivedAt = partitions?.isClustered === true ? now - partitions.queuedMs(now) : now
+    const arrivedAt = partitions?.isClustered === true ? now - partitions.deadline.queuedMs(now) : now
     if (this.#waiting && this.#received.end > 0) {
       this.#arrivals.add(length, arrivedAt)
       this.#meter.reads.append(length, now)
@@ -280,7 +280,7 @@ export class RespConnection implements SessionLink {
       this.#meter.failUnwritten()
       this.kill()
     }
-    if (partitions !== undefined) partitions.waitedMs = undefined
+    partitions?.deadline.endSubmitting()
     this.#meter.copyArguments(bytes)
     if (capacity !== 0) batch.release()
   }
@@ -364,8 +364,8 @@ export class RespConnection implements SessionLink {
     const out = this.#out
     const partitions = this.#node.partitions!
     const { now } = partitions
-    partitions.waitedMs = Math.floor(this.#node.lastMonotonicMs - arrivals.oldestAtMs)
-    partitions.hasTimedOutAgain = arrivals.hasTimedOutAgain
+    const waitedMs = Math.floor(this.#node.lastMonotonicMs - arrivals.oldestAtMs)
+    partitions.deadline.beginSubmitting(waitedMs, arrivals.hasTimedOutAgain)
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, out, this.#onComplete)
@@ -585,7 +585,7 @@ export class RespConnection implements SessionLink {
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
     // Commands that are in flight together wait for each other. Allow only as many as would finish within an eighth of
     // the request timeout at the measured rate, so that they do not time out in a busy cluster.
-    const inTime = Math.floor((replies.count * this.#node.partitions!.requestTimeoutMs) / 8 / elapsedMs)
+    const inTime = Math.floor((replies.count * this.#node.partitions!.deadline.requestTimeoutMs) / 8 / elapsedMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
     replies.writeAll(() => {
@@ -631,8 +631,8 @@ export class RespConnection implements SessionLink {
     // never be served again.
     if (partitions === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
-    const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.requestTimeoutMs)
-    arrivals.hasTimedOutAgain = nowMs - overdueSinceMs > partitions.timeoutMsMin / 2
+    const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.deadline.requestTimeoutMs)
+    arrivals.hasTimedOutAgain = nowMs - overdueSinceMs > partitions.deadline.timeoutMsMin / 2
     if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 

@@ -251,7 +251,7 @@ export class RespServer {
 
   #servePeers(partitions: Partitions): void {
     const { pubsub, notifications, scripts } = this.#node
-    partitions.requestHandlers
+    partitions.peers.handlers
       .set('scripts', (request: ScriptPeerRequest) => handleScriptRequest(scripts, request))
       .set('garbage', () => this.#node.router.garbage.wake())
       .set('clients', (request: ClientListRequest) => handleClientListRequest(this.#node, request))

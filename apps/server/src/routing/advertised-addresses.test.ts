@@ -22,6 +22,6 @@ test('a node that listens on all addresses tells other nodes one of them', () =>
 
 test.each(['0.0.0.0', '[::]:1', 'a:0', 'a:65536', 'a b', 'http://a', ''])('"%s" cannot be advertised', async (text) => {
   await expect(nodeConfigFrom(await loadConfig({ 'advertise-resp': text }, {}), '')).rejects.toThrow(
-    '--advertise-resp takes',
+    '--advertise-resp must be',
   )
 })

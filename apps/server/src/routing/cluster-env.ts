@@ -112,7 +112,7 @@ export class ClusterEnv implements DatabaseEnv {
       limit,
       keysOnly: withRecords !== true && withValues !== true,
     }
-    const { records, last } = await this.#partitions.list(range)
+    const { records, last } = await this.#partitions.scans.list(range)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
     return { entries, last }

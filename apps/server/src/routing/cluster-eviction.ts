@@ -87,8 +87,8 @@ export class ClusterEviction implements EvictionTarget {
     this.#partitions = partitions
     this.#node = node
     this.#steps = new WriteSteps(env.runtime)
-    partitions.runEvictionStep = (store, command) => this.#runStep(store, command)
-    partitions.requestHandlers
+    partitions.leader.runEvictionStep = (store, command) => this.#runStep(store, command)
+    partitions.peers.handlers
       .set('eviction-walk', (request: RemoteWalkRequest) => this.#handleWalkRequest(request))
       .set('eviction-writes', ({ bytes }: WritesRequest) => {
         node.bytes = bytes
@@ -120,7 +120,7 @@ export class ClusterEviction implements EvictionTarget {
     const replicaCount = node.topology!.rows[0]!.at(-1)!.owners.length
     const add = async (member: number) => {
       const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
-      const total = await this.#partitions.callMember<number>(member, request)
+      const total = await this.#partitions.peers.callMember<number>(member, request)
       if (total === undefined) return
       // `total` counts the bytes that the member has written since its startup, so a decrease means that it has
       // restarted. How much it wrote between the previous poll and the restart is unknown, so conservatively count
@@ -142,7 +142,7 @@ export class ClusterEviction implements EvictionTarget {
       const request: RemoteWalkRequest = { about: 'eviction-walk', asker: node.member, id, order, partitions }
       const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
       for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax; ) {
-        const response = await this.#partitions.callMember<WalkResponse>(leader, request)
+        const response = await this.#partitions.peers.callMember<WalkResponse>(leader, request)
         if (response !== undefined) respondedAtMs = runtime.nowMs()
         const { census, error } = response ?? {}
         const results = [census ?? [], error === undefined ? [] : unavailable(`node ${leader}: ${error}`)].flat()

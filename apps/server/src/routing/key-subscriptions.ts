@@ -51,7 +51,7 @@ export class KeySubscriptions {
 
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
-    partitions?.requestHandlers
+    partitions?.peers.handlers
       .set('waits-for', ({ node, keys }: KeysMessage) => this.#addSubscriber(node, keys))
       .set('written', ({ keys }: KeysMessage) => this.#onNotification(keys))
   }
@@ -86,7 +86,7 @@ export class KeySubscriptions {
     for (const [leader, keys] of byLeader) {
       const message: KeysMessage = { about: 'waits-for', node: member, keys }
       if (leader === member) this.#addSubscriber(member, keys)
-      else void partitions.callNode(leader, message)
+      else void partitions.peers.callNode(leader, message)
       this.#sweepLater()
     }
   }
@@ -145,7 +145,7 @@ export class KeySubscriptions {
     for (const [node, keys] of partitions.isClosed ? [] : this.#writtenKeys) {
       const message: KeysMessage = { about: 'written', node: member, keys: [...keys] }
       if (node === member) this.#onNotification(message.keys)
-      else void partitions.callNode(node, message)
+      else void partitions.peers.callNode(node, message)
     }
     this.#writtenKeys.clear()
   }

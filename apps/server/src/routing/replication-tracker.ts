@@ -26,8 +26,8 @@ interface SyncResponse {
 }
 
 /** Registers the handlers for the peer requests that `ReplicationTracker` sends. */
-export function registerReplicationHandlers({ node, requestHandlers }: Partitions): void {
-  requestHandlers
+export function registerReplicationHandlers({ node, peers }: Partitions): void {
+  peers.handlers
     .set(
       'copies',
       ({ entries }: ReplicasRequest): ReplicasResponse =>
@@ -138,7 +138,7 @@ export class ReplicationTracker {
 
   async #call<Result>(node: number, about: string, request: object): Promise<Result | undefined> {
     const partitions = this.#partitions
-    if (node === partitions.node.strong?.self) return partitions.requestHandlers.get(about)!(request as never) as Result
-    return partitions.callNode<Result>(node, { about, ...request })
+    if (node === partitions.node.strong?.self) return partitions.peers.handlers.get(about)!(request as never) as Result
+    return partitions.peers.callNode<Result>(node, { about, ...request })
   }
 }

@@ -2,7 +2,7 @@ import type { Entry } from '@caskade/engine'
 import type { KeyRange } from '../keyspace/keys.js'
 import type { Observe, OperationsOutcome, RecordOperation } from '../keyspace/operations.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
-import type { ListedRange } from './partitions.js'
+import type { ListedRange } from './cluster-scans.js'
 import type { CountedKeys, KeySelection, RangeWatcher } from './ranges/key-selection.js'
 import type { OperationsRequest } from './request.js'
 

@@ -18,7 +18,9 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
 import { conditionsOf } from './buckets/conditions/conditional-operations.js'
 import type { BucketEntry } from './buckets/multi-master.js'
+import type { ListedRange } from './cluster-scans.js'
 import { contextFrom } from './context-text.js'
+import type { CommandServices } from './leader-executor.js'
 import {
   checkedWrites,
   type KeyOperations,
@@ -31,7 +33,7 @@ import { NodeEnv } from './node-env.js'
 import { NodeEviction } from './node-eviction.js'
 import { NodeHistory } from './node-history.js'
 import { NodeIndexes } from './node-indexes.js'
-import type { CommandServices, ListedRange, Partitions } from './partitions.js'
+import type { Partitions } from './partitions.js'
 import { requireGate } from './protocol-gate.js'
 import type { CountedKeys, RangeWatcher } from './ranges/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request.js'
@@ -109,7 +111,7 @@ export class Router {
       onError: (error) => onWarning?.('keys-not-evicted', error),
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
-    this.effects = partitions?.effects ?? new Effects()
+    this.effects = partitions?.leader.effects ?? new Effects()
     this.history = new NodeHistory(this.env, partitions)
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(this.env, partitions, (error) => onWarning?.('index-not-built', error))
@@ -122,7 +124,7 @@ export class Router {
   /** Installs the Redis command layer. Call it once, before the first request. */
   serve(services: CommandServices): void {
     this.#observer = services.observer
-    this.partitions?.serve(services)
+    this.partitions?.leader.serve(services)
   }
 
   /**

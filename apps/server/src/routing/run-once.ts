@@ -58,7 +58,7 @@ export async function runOnce(
   // does nothing if it arrives late.
   while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !partitions.isClosed) {
     if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
-    else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.requestTimeoutMs) break
+    else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.deadline.requestTimeoutMs) break
     const response = await partitions
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {

@@ -31,7 +31,7 @@ export class SpaceCheck {
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
-    partitions.requestHandlers.set('space', ({ canWait = false }: SpaceRequest) => partitions.node.spaceReport(canWait))
+    partitions.peers.handlers.set('space', ({ canWait = false }: SpaceRequest) => partitions.node.spaceReport(canWait))
   }
 
   /**
@@ -64,7 +64,7 @@ export class SpaceCheck {
     const ask = async (member: number): Promise<void> => {
       const report =
         (await retryUntilSorted(runtime, (canWait) =>
-          partitions.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
+          partitions.peers.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
         )) ?? (await this.#sampledReport(member, own.disk?.headroomBytes ?? 0))
       if (report !== undefined) reports.set(member, report)
     }
@@ -80,7 +80,7 @@ export class SpaceCheck {
       runtime.nowMs() < untilMs;
       await runtime.sleep(sampleRetryMs)
     ) {
-      const sample = await this.#partitions.callNode<DiskSample>(member, { about: 'sample' })
+      const sample = await this.#partitions.peers.callNode<DiskSample>(member, { about: 'sample' })
       if (sample === undefined) continue
       const { disk } = sample.storage
       if (!disk?.totalBytes) return {}

@@ -30,7 +30,7 @@ import {
   withoutValue,
 } from '../keyspace/operations.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
-import type { ListedRange } from './partitions.js'
+import type { ListedRange } from './cluster-scans.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './ranges/key-selection.js'
 import { OperationsRequest } from './request.js'
 import { pageBytesMax, responseBytesMax } from './response-limits.js'

@@ -14,8 +14,9 @@ import { type KeyList, keyName, rangeUnder } from '../keyspace/keys.js'
 import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import type { EntryPage } from './buckets/bucket-listing.js'
+import type { ListedRange } from './cluster-scans.js'
 import { throwPartialClear } from './partition-error.js'
-import { type LeaderResponse, type ListedRange, type Partitions, responseTo, transactionKeysMax } from './partitions.js'
+import { type LeaderResponse, type Partitions, responseTo, transactionKeysMax } from './partitions.js'
 import { relayedBytesMax } from './published-message-format.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './ranges/key-selection.js'
 import { LeasedWork } from './ranges/leased-work.js'
@@ -323,7 +324,7 @@ export class StrongRoute implements Route {
   }
 
   list(range: ListedRange): Promise<EntryPage> {
-    return this.#partitions.page(range)
+    return this.#partitions.scans.page(range)
   }
 
   async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
@@ -342,7 +343,7 @@ export class StrongRoute implements Route {
   /** Throws if a partition has no leader, so that a bulk deletion is refused before it has deleted anything. */
   async checkLeaders(): Promise<void> {
     // List an empty range (no key sorts below a zero byte), only to contact every leader.
-    await this.#partitions.list({ lt: Uint8Array.of(0) })
+    await this.#partitions.scans.list({ lt: Uint8Array.of(0) })
   }
 
   async deleteKeys(keys: KeySelection, { isWanted, confirm, onProgress }: RangeWatcher): Promise<void> {

@@ -130,7 +130,7 @@ export class SimulatedServer {
     const waiters = new Waiters(() => node, new KeySubscriptions(partitions))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })
     const observer = { isOn: false, observe: unobserved, flushed() {} }
-    partitions.serve({
+    partitions.leader.serve({
       ...leaderServices(node),
       readSharing: readSharing(node),
       observer,
@@ -171,7 +171,7 @@ export class SimulatedServer {
    */
   get strong() {
     const { history, progress } = this.member
-    const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions
+    const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions.leader
     return {
       run,
       runInPlace,

@@ -51,7 +51,7 @@ test.each<[string, ListTransaction[], RegExp]>([
   [
     'a read of what never was',
     [first, transaction(11, 20, 'a=1 a+2 b=1 b+2'), transaction(11, 20, 'a=2')],
-    /beginning/,
+    /not a prefix/,
   ],
 ])('%s is an anomaly', (_, transactions, message) => {
   expect(findAnomaly(transactions, lists)).toMatch(message)

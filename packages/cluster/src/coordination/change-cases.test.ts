@@ -88,7 +88,7 @@ describe('moves', () => {
       moves('start', [0]),
       { moves: [first, second], changedAt: [6, 1] },
     ],
-    ['too many', { ...limited(1), moves: [second] }, moves('start', [0]), refused('TOO_MANY', '2 moves')],
+    ['too many', { ...limited(1), moves: [second] }, moves('start', [0]), refused('TOO_MANY', 'got 2')],
     [
       'the limit is only for starts',
       { ...limited(1), moves: [first, second] },

@@ -101,7 +101,7 @@ test('each of a series of topologies has the same bytes and the same value as wi
 test('what was valid in the topology before is refused if its member is missing now', () => {
   decodeTopology(encodeTopology(small))
   expect(() => decodeTopology(encodeTopology({ ...small, members: small.members.slice(0, 1) }))).toThrow(
-    'unknown member',
+    'unknown or duplicate member',
   )
 })
 

@@ -39,5 +39,5 @@ test('truncated and too long messages and unknown verdicts are refused', () => {
   expect(() => decodeMembership(verdict)).toThrow(MalformedFrameError)
   const many = Buffer.from(bytes)
   many.writeUInt16LE(65535, 12)
-  expect(() => decodeMembership(many)).toThrow(/65535 rumours/)
+  expect(() => decodeMembership(many)).toThrow(/rumours, got 65535/)
 })

@@ -40,7 +40,7 @@ test.each([
 })
 
 test.each([
-  [manifest.subarray(0, 15), 'CASKADE_CORRUPTION', 'M is damaged at offset 0: only 15 bytes long'],
+  [manifest.subarray(0, 15), 'CASKADE_CORRUPTION', 'M is damaged at offset 0: it is only 15 bytes long'],
   [flipped(7), 'CASKADE_CORRUPTION', 'M is damaged at offset 0: not a manifest (bad magic)'],
   [flipped(8), 'CASKADE_CORRUPTION', 'M is damaged at offset 0: manifest header checksum mismatch'],
   [encodeManifestHeader(256), 'CASKADE_WRONG_KEY', 'M is encrypted, and no key was given'],

@@ -50,7 +50,7 @@ describe.each(backends)('$name', (backend) => {
     async (version) => {
       const disk = new PowerCutStorage({ mapped: true })
       const store = await backend.open(disk, options)
-      await expect(store.raiseFormat(7 as 6)).rejects.toThrow('up to 6, not 7')
+      await expect(store.raiseFormat(7 as 6)).rejects.toThrow('at most 6 in this release, got 7')
       await store.raiseFormat(version)
       await store.raiseFormat()
       const cut = disk.crashClone(0, 1)

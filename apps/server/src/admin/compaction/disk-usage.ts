@@ -41,7 +41,7 @@ export class DiskUsage {
     this.#directory = directory
     this.#store = store
     this.#partitions = partitions
-    partitions?.requestHandlers.set('disk-usage', (request: DiskUsagePeerRequest) => this.#handleRequest(request))
+    partitions?.peers.handlers.set('disk-usage', (request: DiskUsagePeerRequest) => this.#handleRequest(request))
   }
 
   /** Measures one node, or all. It fails if a node gives no figures, because a partial sum would look like the total. */

@@ -30,7 +30,7 @@ export class ManualCompaction {
 
   constructor(router: Router) {
     this.#router = router
-    router.partitions?.requestHandlers.set('compaction', (request: CompactionPeerRequest) =>
+    router.partitions?.peers.handlers.set('compaction', (request: CompactionPeerRequest) =>
       this.#handleRequest(request),
     )
   }
@@ -57,7 +57,7 @@ export class ManualCompaction {
     const cluster = this.#router.partitions
     checkNodeNumber(cluster, node)
     if (node === ownNumber(cluster)) return this.#handleRequest(request)
-    return cluster!.livingOthers.includes(node) ? cluster!.callNode(node, request, peerTimeoutMs) : undefined
+    return cluster!.livingOthers.includes(node) ? cluster!.peers.callNode(node, request, peerTimeoutMs) : undefined
   }
 
   #handleRequest({ begins }: CompactionPeerRequest): CompactionPeerResponse {

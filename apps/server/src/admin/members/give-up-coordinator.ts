@@ -53,7 +53,7 @@ export class GiveUpCoordinator {
   constructor(partitions: Partitions, onGivenUp: (report: GiveUpReport) => void) {
     this.#partitions = partitions
     this.#onGivenUp = onGivenUp
-    partitions.requestHandlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
+    partitions.peers.handlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
   }
 
   /**
@@ -128,7 +128,7 @@ export class GiveUpCoordinator {
     const partitions = this.#partitions
     return member === partitions.node.strong?.self
       ? this.#handleRequest(request)
-      : partitions.callNode(member, request, stepTimeoutMs)
+      : partitions.peers.callNode(member, request, stepTimeoutMs)
   }
 
   #handleRequest({ refuse }: GiveUpRequest): SurvivorStatus {

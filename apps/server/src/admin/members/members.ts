@@ -66,8 +66,8 @@ export class Members {
     this.#optionalPartitions = partitions
     this.#location = location
     this.upgrade = new Upgrade(partitions)
-    partitions?.requestHandlers.set('copying', () => partitions.copying)
-    partitions?.requestHandlers.set('size', (request: SizeRequest) => estimatedBytes(partitions.node.records, request))
+    partitions?.peers.handlers.set('copying', () => partitions.copying)
+    partitions?.peers.handlers.set('size', (request: SizeRequest) => estimatedBytes(partitions.node.records, request))
   }
 
   get #partitions(): Partitions {
@@ -210,7 +210,7 @@ export class Members {
     const partitions = this.#partitions
     return retryUntilSorted(partitions.runtime, async (canWait) => {
       const request: SizeRequest = { about: 'size', canWait }
-      const others = await partitions.callOthers<number | null>(request)
+      const others = await partitions.peers.callOthers<number | null>(request)
       const all = [estimatedBytes(partitions.node.records, request), ...others]
       return all.every((bytes) => bytes !== null) ? sum(all) : null
     })
@@ -221,7 +221,7 @@ export class Members {
     if (partitions?.node.topology === undefined)
       return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
     const { bucketMovesLeft, copiesLeft, hasWantedOwners, moveBlockers } = await loadChanges()
-    const leaders = [partitions.copying, ...(await partitions.callOthers<Copying>({ about: 'copying' }))]
+    const leaders = [partitions.copying, ...(await partitions.peers.callOthers<Copying>({ about: 'copying' }))]
     const { topology } = partitions.node
     const left = copiesLeft(topology, leaders)
     const pausedCopies = partitions.node.overview?.pausedCopies

@@ -56,7 +56,7 @@ export class Upgrade {
   /** `partitions` is `undefined` if the node cannot be part of a cluster. */
   constructor(partitions: Partitions | undefined) {
     this.#partitions = partitions
-    partitions?.requestHandlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
+    partitions?.peers.handlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
   }
 
   async status(): Promise<UpgradeReport> {
@@ -125,7 +125,7 @@ export class Upgrade {
     for (let tries = 0; tries < requestAttempts; tries++) {
       // A node sends an empty response to the protocol request if it runs an old release, but also if it is still
       // starting. So first confirm that it has started, with a request that all releases know.
-      if ((await partitions.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
+      if ((await partitions.peers.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
       const response = await partitions.node.ask(node, request, requestTimeoutMs)
       if (response?.length === 0) return lowestProtocol
       if (response !== undefined) return (JSON.parse(Buffer.from(response).toString()) as ProtocolStatus).highest
@@ -162,7 +162,7 @@ export class Upgrade {
       const isSelf = node === partitions.node.member
       const status = isSelf
         ? this.#handleRequest(request)
-        : await partitions.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
+        : await partitions.peers.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
       if (status !== undefined && isAwaited(status)) return status
     }
     return undefined

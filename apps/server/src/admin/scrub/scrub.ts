@@ -54,7 +54,7 @@ export class Scrub {
     this.#options = options
     this.#handlers = new ScrubHandlers(store, partitions, tasks, options.encryption)
     this.#schedule = new ScrubSchedule(scrubNotesPath(store.directory), intervalMs, options.encryption === undefined)
-    partitions?.requestHandlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
+    partitions?.peers.handlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
       this.#handleRequest(topic, params),
     )
     const onCompared = (upTo: string) => this.#schedule.markCompared(upTo)
@@ -157,7 +157,7 @@ export class Scrub {
     const cluster = this.#cluster
     if (cluster !== undefined && node !== cluster.node.member) {
       const request = { about: 'scrub', topic, question: params }
-      return cluster.livingOthers.includes(node) ? cluster.callNode(node, request, peerTimeoutMs) : undefined
+      return cluster.livingOthers.includes(node) ? cluster.peers.callNode(node, request, peerTimeoutMs) : undefined
     }
     // Yield to the event loop before a request to this node itself, so that clients are served between the scrub's
     // requests.

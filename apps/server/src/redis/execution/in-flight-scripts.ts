@@ -65,7 +65,7 @@ export class InFlightScripts implements Asker {
   submit(asker: Asker, slot: number, partition: number, command: Uint8Array): void {
     const partitions = this.#partitions
     const token = partitions.lanes.acquire(partition)
-    const deadlineMs = this.#partitions.runtime.nowMs() + partitions.timeoutMs
+    const deadlineMs = this.#partitions.runtime.nowMs() + partitions.deadline.timeoutMs
     const script: InFlightScript = {
       asker,
       slot,

@@ -84,7 +84,11 @@ test('EVALSHA carries no source, and a leader that lacks it gets it without a ch
   const pass = vi.spyOn(follower.partitions!, 'forward')
   const added = vi.spyOn(Scripts.prototype, 'add')
   onTestFinished(() => void vi.restoreAllMocks())
-  await follower.partitions!.callNode(leader.partitions!.node.member, { about: 'scripts', ...{ to: 'flush' } }, 30_000)
+  await follower.partitions!.peers.callNode(
+    leader.partitions!.node.member,
+    { about: 'scripts', ...{ to: 'flush' } },
+    30_000,
+  )
   const append = (text: string) => ['EVALSHA', sha, '1', 'text', text]
   const replies = await pipeline(append('a'), ['APPEND', 'text', 'b'], append('c'), ['GET', 'text'])
   expect(replies).toEqual([':1\r\n', ':2\r\n', ':3\r\n', '$3\r\nabc\r\n'])

@@ -198,7 +198,7 @@ function runAtLeader(
     node.leaderContext.enter(store, partition)
     runLoaded(node, command, database, args, out, node.lastMonotonicMs)
   } finally {
-    partitions.leaveCommand(store)
+    partitions.leader.leaveCommand(store)
   }
   const encoded = encodeArguments(protocol, database, args)
   const outcome = partitions.endHere(replies, replies.nextSlot, encoded, writes)

@@ -63,7 +63,7 @@ export function submitGroup(
   }
   if (!group.run(session, node.leaderContext.enter(store, partition), pipeline, first, countMax, out, accepts))
     store.postpone()
-  partitions.leaveCommand(store)
+  partitions.leader.leaveCommand(store)
   const { count, ends } = group
   const encoded = encodeCommands(session.protocol, session.database, pipeline.args, first, count)
   const asker = fanOutReplies(node, replies, group.commands.slice(0, count))

@@ -43,7 +43,8 @@ export function submitAsTransaction(
     session.node.router.strong!.submit(request, severalPartitions, bytes, asker, slot)
     return
   }
-  const { runtime, timeoutMs } = partitions
+  const { runtime } = partitions
+  const { timeoutMs } = partitions.deadline
   let deadlineMs: number | undefined
   // Start the timeout for recovering the reply at the first call, which happens only after a failure. If it started at
   // submission, a long script in a worker thread could have used it up before the failure.

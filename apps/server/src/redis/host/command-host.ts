@@ -31,7 +31,8 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
   readonly partitions:
-    | (Pick<Partitions, 'count' | 'of' | 'runningStore' | 'isStartingMember'> & {
+    | (Pick<Partitions, 'count' | 'of' | 'isStartingMember'> & {
+        readonly leader: Pick<Partitions['leader'], 'runningStore'>
         readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
       })
     | undefined

@@ -59,7 +59,7 @@ export class PubSub {
     let relay = this.#relays.get(node)
     if (relay === undefined) {
       const partitions = this.#partitions!
-      relay = new MessageRelay((batch) => partitions.node.ask(node, batch, partitions.requestTimeoutMs))
+      relay = new MessageRelay((batch) => partitions.node.ask(node, batch, partitions.deadline.requestTimeoutMs))
       this.#relays.set(node, relay)
     }
     return relay

@@ -51,7 +51,7 @@ export function handleScriptRequest(scripts: Scripts, request: ScriptPeerRequest
 export const broadcastRequest = async <Result>(
   { partitions }: ScriptNode,
   request: ScriptPeerRequest,
-): Promise<Result[]> => (await partitions?.callOthers<Result>({ about: 'scripts', ...request })) ?? []
+): Promise<Result[]> => (await partitions?.peers.callOthers<Result>({ about: 'scripts', ...request })) ?? []
 
 export const shareScript = (node: ScriptNode, script: Script, isLoaded: boolean): Promise<unknown> =>
   broadcastRequest(node, { to: 'add', source: base64Of(script), isLoaded })

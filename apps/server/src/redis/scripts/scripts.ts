@@ -73,7 +73,8 @@ export class Scripts implements ScriptRunner {
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
       offload() {
         const { limits, router, partitions, collections } = node()
-        const hasMoreTime = partitions?.runningStore !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
+        const hasMoreTime =
+          partitions?.leader.runningStore !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
         return hasMoreTime && collections.budget!.mayOffload ? collections.budget!.offload() : undefined
       },
     })

@@ -200,7 +200,7 @@ export class ClientTracking implements Reader {
       this.#willSend = false
       this.#send()
       if (this.#hasPending)
-        this.#cancelHeldTimer ??= runtime.after(partitions?.timeoutMsMin ?? heldMsMax, () => this.#sendHeld())
+        this.#cancelHeldTimer ??= runtime.after(partitions?.deadline.timeoutMsMin ?? heldMsMax, () => this.#sendHeld())
     })
   }
 

@@ -147,11 +147,11 @@ export class LeaderSubscribers {
     const partitions = this.#partitions
     this.#unsubscribe(node)
     if (this.#subscribers.size === 0) {
-      partitions.onExecuted = this.#onExecuted
+      partitions.leader.onExecuted = this.#onExecuted
       this.#stopTimer = every(partitions.runtime, subscriptionTtlMs / 4, () => this.#expire())
     }
     const hint: TrackingHint = { about: 'tracking-hint', leader: partitions.node.member }
-    const sendHint = () => void partitions.callMember(node, hint)
+    const sendHint = () => void partitions.peers.callMember(node, hint)
     this.#subscribers.set(node, new Subscriber(id, sendHint))
   }
 
@@ -161,7 +161,7 @@ export class LeaderSubscribers {
     sweepKeys(this.#partitions.runtime, subscriber.keys.keys(), (key) => this.#watch.remove(subscriber, key))
     this.#subscribers.delete(node)
     if (this.#subscribers.size > 0) return
-    this.#partitions.onExecuted = undefined
+    this.#partitions.leader.onExecuted = undefined
     this.#stopTimer!()
   }
 

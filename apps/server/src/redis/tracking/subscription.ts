@@ -74,13 +74,13 @@ export class Subscription {
   async #sendAll(): Promise<void> {
     const partitions = this.#partitions
     // A read may wait for this request, and must then still have most of its time.
-    const timeoutMs = partitions.requestTimeoutMs / 4
+    const timeoutMs = partitions.deadline.requestTimeoutMs / 4
     while (this.#unsent.length > 0) {
       const batch = this.#unsent.shift()!
       const { forget, watch } = batch
       const ids = { node: partitions.node.member, id: this.#id, sequence: this.#sequence++ }
       const request: TrackingRequest = { about: 'tracking', ...ids, forget, watch }
-      const response = await partitions.callMember<TrackingResponse>(this.#leader, request, timeoutMs)
+      const response = await partitions.peers.callMember<TrackingResponse>(this.#leader, request, timeoutMs)
       if (response === undefined) {
         this.#owner.failed()
         for (const each of [batch, ...this.#unsent.splice(0)]) each.end()

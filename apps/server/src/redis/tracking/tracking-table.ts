@@ -74,7 +74,7 @@ export class TrackingTable<Client extends Reader = Reader> {
     this.watch = new KeyWatch(store, runtime, limits)
     if (partitions === undefined) return
     const subscribers = new LeaderSubscribers(partitions, this.watch)
-    partitions.requestHandlers
+    partitions.peers.handlers
       .set('tracking', (request: TrackingRequest) => subscribers.respond(request))
       .set('tracking-hint', ({ leader }: TrackingHint) => this.#leaders.get(leader)?.subscription.poll())
   }

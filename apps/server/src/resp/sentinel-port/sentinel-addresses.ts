@@ -35,7 +35,7 @@ export class SentinelAddressExchange {
   constructor(partitions: Partitions, runtime: Runtime, own: SentinelAddresses) {
     this.#partitions = partitions
     this.#own = own
-    partitions.requestHandlers.set(topic, ({ from, addresses }: AddressRequest) => {
+    partitions.peers.handlers.set(topic, ({ from, addresses }: AddressRequest) => {
       this.#known.set(from, addresses)
       return own
     })
@@ -59,7 +59,7 @@ export class SentinelAddressExchange {
     const partitions = this.#partitions
     const before = this.#known.get(node)
     const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
-    const response = await partitions.callNode<SentinelAddresses>(node, request)
+    const response = await partitions.peers.callNode<SentinelAddresses>(node, request)
     if (response !== undefined) this.#known.set(node, response)
     // A live peer that returns no addresses has no Sentinel port, so forget its addresses, unless a request from that
     // peer has just updated them. Dead peers stay listed.

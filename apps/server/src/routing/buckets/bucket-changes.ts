@@ -67,8 +67,8 @@ export class BucketChanges {
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
-    partitions.requestHandlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
-    partitions.requestHandlers.set('bucket-finishing', ({ since }: FinishingRequest) => this.#finishing.has(since))
+    partitions.peers.handlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
+    partitions.peers.handlers.set('bucket-finishing', ({ since }: FinishingRequest) => this.#finishing.has(since))
   }
 
   /** Creates the bucket, or alters it if it exists. */
@@ -120,7 +120,8 @@ export class BucketChanges {
   /** Searching a large bucket takes minutes, and would take longer if every node did it. */
   async #resume({ prefix, since }: KeyBucket): Promise<void> {
     const request: FinishingRequest = { about: 'bucket-finishing', since }
-    if (!(await this.#partitions.callOthers<boolean>(request)).includes(true)) await this.#finishPendingChange(prefix)
+    if (!(await this.#partitions.peers.callOthers<boolean>(request)).includes(true))
+      await this.#finishPendingChange(prefix)
   }
 
   close(): void {
@@ -263,7 +264,7 @@ export class BucketChanges {
   }
 
   async #haveAllAdopted(others: readonly number[], request: AdoptionRequest): Promise<boolean> {
-    const responses = await Promise.all(others.map((other) => this.#partitions.callNode<boolean>(other, request)))
+    const responses = await Promise.all(others.map((other) => this.#partitions.peers.callNode<boolean>(other, request)))
     return this.#hasAdopted(request) && responses.every((response) => response === true)
   }
 
@@ -283,7 +284,8 @@ export class BucketChanges {
   }
 
   async #change(change: TopologyChange): Promise<void> {
-    const { node, requestTimeoutMs } = this.#partitions
+    const { node } = this.#partitions
+    const { requestTimeoutMs } = this.#partitions.deadline
     const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
       return this.#waitUntil('this node has not received the topology yet', () => node.topology!.epoch >= result.epoch)

@@ -43,7 +43,7 @@ export class BucketKeys {
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
-    partitions.requestHandlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
+    partitions.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
   /** Returns the next keys that have a value on any node of a read quorum, or an empty array at the end. */
@@ -126,7 +126,7 @@ export class BucketKeys {
       const others = partitions.livingOthers
       const remote = others.map((other) =>
         retryUntilSorted(partitions.runtime, (canWait) =>
-          partitions.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
+          partitions.peers.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
         ),
       )
       const local = retryUntilSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))

@@ -2,7 +2,8 @@ import type { PageRange } from '@caskade/cluster'
 import { compareBytes } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { ListedRange, Partitions } from '../partitions.js'
+import type { ListedRange } from '../cluster-scans.js'
+import type { Partitions } from '../partitions.js'
 import { boundsOf, type KeySelection, rangeInBucket } from '../ranges/key-selection.js'
 import { type BucketEntry, entryOf } from './multi-master.js'
 
@@ -19,7 +20,7 @@ const noBytes = new Uint8Array()
 const noEntries: EntryPage = { entries: [], last: undefined }
 
 /**
- * Merges strong and multi-master buckets into one paginated scan, for `Partitions.page`. A multi-master bucket appears
+ * Merges strong and multi-master buckets into one paginated scan, for `ClusterScans.page`. A multi-master bucket appears
  * at its prefix's position in key order, and so before the buckets nested in it. Its own keys are in hash order.
  */
 export class BucketListing {

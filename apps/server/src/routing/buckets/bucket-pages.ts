@@ -67,7 +67,7 @@ export class BucketPages {
   constructor(partitions: Partitions) {
     this.#partitions = partitions
     for (const about of ['bucket-scan', 'bucket-compare'])
-      partitions.requestHandlers.set(about, (request: BucketScanRequest) => this.#handleRequest(request))
+      partitions.peers.handlers.set(about, (request: BucketScanRequest) => this.#handleRequest(request))
   }
 
   async next(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
@@ -176,7 +176,7 @@ export class BucketPages {
   async #send({ member, request, onResponse }: ScanCall, timeoutMs: number): Promise<void> {
     const partitions = this.#partitions
     const response = await retryUntilSorted(partitions.runtime, (canWait) =>
-      partitions.callMember<Parameters<typeof onResponse>[0] | null>(
+      partitions.peers.callMember<Parameters<typeof onResponse>[0] | null>(
         member,
         { ...request, canWait } as BucketScanRequest,
         timeoutMs,

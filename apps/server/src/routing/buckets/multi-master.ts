@@ -96,7 +96,7 @@ export class MultiMaster {
 
   /** The monotonic deadline for a request that begins now. */
   get deadlineMs(): number {
-    return this.#partitions.runtime.nowMs() + this.#partitions.timeoutMs
+    return this.#partitions.runtime.nowMs() + this.#partitions.deadline.timeoutMs
   }
 
   /** Whether a put at the bucket's own quorum can replace the key's record without reading it. */

@@ -9,8 +9,8 @@ export abstract class OrderedRun {
 
   /** `key` is the request's first key. Its timeout counts from `nowMs`, on the monotonic clock. */
   constructor(partitions: Partitions, key: Uint8Array, nowMs: number = partitions.runtime.nowMs()) {
-    const isRefused = partitions.isOverdue && partitions.isDown(partitions.of(key, 0, key.length))
-    this.deadlineMs = isRefused ? nowMs : nowMs + partitions.timeoutMs
+    const isRefused = partitions.deadline.isOverdue && partitions.deadline.isDown(partitions.of(key, 0, key.length))
+    this.deadlineMs = isRefused ? nowMs : nowMs + partitions.deadline.timeoutMs
   }
 
   /**

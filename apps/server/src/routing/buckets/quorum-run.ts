@@ -204,7 +204,8 @@ export class QuorumRun extends OrderedRun {
   }
 
   #runBody(): void {
-    const { effects, node } = this.#partitions
+    const { node } = this.#partitions
+    const { effects } = this.#partitions.leader
     let writes = false
     this.#thrown = undefined
     effects.hold()

@@ -78,7 +78,7 @@ export class StoreChange {
         continue
       }
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-        const page = await partitions.list({ ...range, after })
+        const page = await partitions.scans.list({ ...range, after })
         const cursor = new WriteCursor().begin(page.records)
         if (cursor.next()) return page.records.subarray(cursor.keyStart, cursor.keyEnd)
         after = page.last

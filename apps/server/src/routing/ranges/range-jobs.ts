@@ -123,8 +123,8 @@ export class RangeJobs implements SubtaskHost {
     this.partitions = partitions
     this.#tasks = tasks
     this.#subtasks = new LeasedWork(partitions.runtime)
-    partitions.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
-    partitions.requestHandlers
+    partitions.leader.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
+    partitions.peers.handlers
       .set('range-subtask', (request: SubtaskRequest) => this.#accept(request))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
@@ -141,7 +141,7 @@ export class RangeJobs implements SubtaskHost {
    * another replica.
    */
   get lateDeletionMs(): number {
-    return this.partitions.requestTimeoutMs + lateWriteMs
+    return this.partitions.deadline.requestTimeoutMs + lateWriteMs
   }
 
   /** Runs a client's job to completion, shown as the task `name`. Resolves to the number of keys processed. */
@@ -165,7 +165,7 @@ export class RangeJobs implements SubtaskHost {
     const bucket = job.bucket && { prefix: keyName(job.bucket.bytes), epoch: node.topology!.epoch, ...job.quorum }
     const beganMs = runtime.nowMs()
     const failureTimeoutMs =
-      action.name === 'count' ? partitions.timeoutMs : writeTimeouts * partitions.requestTimeoutMs
+      action.name === 'count' ? partitions.deadline.timeoutMs : writeTimeouts * partitions.deadline.requestTimeoutMs
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
     const cursors = new RangeCursors(
       job.partitions ?? Array(partitions.count).keys(),
@@ -193,7 +193,11 @@ export class RangeJobs implements SubtaskHost {
       // The job gives up on a partition that has been failing for too long. If this piece of the job (subtask) has
       // failed, count at most one request timeout towards that limit, because a long subtask did useful work for most
       // of its duration.
-      const failedMs = cursors.end(request, result, Math.min(runtime.nowMs() - startMs, partitions.requestTimeoutMs))
+      const failedMs = cursors.end(
+        request,
+        result,
+        Math.min(runtime.nowMs() - startMs, partitions.deadline.requestTimeoutMs),
+      )
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
       if (error !== undefined && !(hasTime && isRetryable(request, error.code))) failure ??= errorOf(error)
@@ -238,7 +242,7 @@ export class RangeJobs implements SubtaskHost {
     const { runtime, node } = partitions
     const isLocal = leader === node.member
     const isAlive = () => isLocal || partitions.livingOthers.includes(leader)
-    const firstHandle = isAlive() ? await partitions.callMember<string>(leader, request) : undefined
+    const firstHandle = isAlive() ? await partitions.peers.callMember<string>(leader, request) : undefined
     if (firstHandle === undefined) return failedSubtask(unavailable())
     await state.confirm?.()
     let handle = firstHandle
@@ -249,7 +253,7 @@ export class RangeJobs implements SubtaskHost {
       const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
       const response = await (isLocal
         ? this.#subtasks.longPoll(handle, pollMsMax)
-        : partitions.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
+        : partitions.peers.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
       // Pause between polls, except when this node is polling itself and has received a new lease renewal token
@@ -298,7 +302,7 @@ export class RangeJobs implements SubtaskHost {
     const { id, command } = decodeLeased(bytes)
     const hasLedThroughout = this.#terms.get(id)?.get(partition) === this.partitions.node.strong!.leadsSince(partition)
     return hasLedThroughout && this.#subtasks.isValid(id)
-      ? this.partitions.runLocally(store, command, partition)
+      ? this.partitions.leader.runLocally(store, command, partition)
       : encodeFailure(unavailable())
   }
 }

@@ -130,7 +130,7 @@ export class SubtaskRun {
       if (lt !== undefined && lt <= this.#request.after) continue
       const range = { ...(gte && { gte: keyOf(gte) }), ...(lt && { lt: keyOf(lt) }), limit: keysPerPage }
       while (this.#activePartitions.size > 0) {
-        const { records, last }: ListedPage = await partitions.list({
+        const { records, last }: ListedPage = await partitions.scans.list({
           ...range,
           after,
           partitions: this.#activePartitions,
@@ -234,7 +234,7 @@ export class SubtaskRun {
     }
     // If a partition has failed and this piece of the job has already run for a whole request timeout, stop here. Each
     // further chunk of keys might wait for another timeout.
-    if (failures.length > 0 && this.#elapsedMs >= partitions.requestTimeoutMs) throw failures[0]
+    if (failures.length > 0 && this.#elapsedMs >= partitions.deadline.requestTimeoutMs) throw failures[0]
   }
 }
 

@@ -148,7 +148,7 @@ export function ingestSuite(fixture: SuiteStore): void {
       ],
       ['a key that is not bytes', [{ key: 'a' as never, value: bytes('1') }], /key must be a Uint8Array/],
       ['a value that is not bytes', [{ key: bytes('a'), value: 1 as never }], /value must be a Uint8Array/],
-      ['an empty key', [{ key: bytes(''), value: bytes('1') }], /a key must have 1 to/],
+      ['an empty key', [{ key: bytes(''), value: bytes('1') }], /key must have 1 to/],
       ['a tag too large', [{ key: bytes('a'), value: bytes('1'), tag: 16 }], /tag must be an integer/],
       ['a version too small', [{ key: bytes('a'), value: bytes('1'), version: 1 }], /version must be an integer/],
     ])('writes nothing if the stream has %s', async (name, bad, message) => {

@@ -109,7 +109,7 @@ function requestPosition(node: RespNode, cursor: string): Promise<string | undef
   const request: CursorRequest = { about: 'scan-cursor', cursor }
   return new Promise((resolve, reject) => {
     const requests = partitions.livingOthers.map(async (other) => {
-      const position = await partitions.callNode<string>(other, request, partitions.requestTimeoutMs)
+      const position = await partitions.peers.callNode<string>(other, request, partitions.deadline.requestTimeoutMs)
       if (position !== undefined) resolve(position)
     })
     Promise.all(requests).then(() => resolve(undefined), reject)
@@ -126,5 +126,5 @@ export async function sendCursorToLeader({ partitions, cursors }: RespNode, curs
   const place = cursors.find(cursor)
   if (place === undefined || leader === partitions.node.member) return
   const request: CursorRequest = { about: 'scan-cursor', cursor, place }
-  await partitions.callNode(leader, request, partitions.requestTimeoutMs)
+  await partitions.peers.callNode(leader, request, partitions.deadline.requestTimeoutMs)
 }

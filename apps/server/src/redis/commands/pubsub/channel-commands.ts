@@ -58,7 +58,9 @@ async function countInCluster(node: RespNode, request: ChannelRequest, write: Wr
   const others = partitions.livingOthers
   const message = { about: 'channels', ...request }
   const responses = await Promise.all(
-    others.map((other) => partitions.callNode<Counts | null>(other, message, partitions.requestTimeoutMs)),
+    others.map((other) =>
+      partitions.peers.callNode<Counts | null>(other, message, partitions.deadline.requestTimeoutMs),
+    ),
   )
   if (responses.includes(null)) throw new RangeError(namesTooLong)
   const unresponsive = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))

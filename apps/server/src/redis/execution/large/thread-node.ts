@@ -159,7 +159,7 @@ export class ThreadNode {
         count: partitionCount,
         of: this.partitionOf,
         node: { topology },
-        runningStore,
+        leader: { runningStore },
         isStartingMember: false,
       },
       store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(runningStore, range) },

@@ -140,7 +140,7 @@ class ThreadRun implements LargeRun, ThreadListener {
     if (last === undefined) this.#stop({ kind: 'too long' })
     else if (last.kind === 'done' && (last.leavesGarbage || last.staged.length > 0)) {
       this.#node.router.garbage.wake()
-      void this.#node.partitions!.callOthers({ about: 'garbage' })
+      void this.#node.partitions!.peers.callOthers({ about: 'garbage' })
     }
   }
 }

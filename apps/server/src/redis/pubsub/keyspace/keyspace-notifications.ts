@@ -58,7 +58,7 @@ export class KeyspaceNotifications extends KeyEventPublisher {
   async broadcast(): Promise<void> {
     const { partitions } = this.#node()
     const request = { about: 'notifications', ...this.setting }
-    if (request.setAt !== 0) await partitions?.callOthers(request, partitions.requestTimeoutMs)
+    if (request.setAt !== 0) await partitions?.peers.callOthers(request, partitions.deadline.requestTimeoutMs)
   }
 
   stopExpiries(): void {

@@ -153,7 +153,7 @@ export class ConditionalLeader {
   }
 
   #execute({ bucket, write }: LeaderWrite, read: SuccessResult): Execution {
-    const { effects } = this.#partitions
+    const { effects } = this.#partitions.leader
     const fetched = new FetchedKey(bucket, write.key)
     fetched.reset(read)
     if (write.modifies && read.status === 'ok' && read.values.length > 1)
@@ -165,7 +165,7 @@ export class ConditionalLeader {
     let effect: (() => void) | undefined
     effects.hold()
     try {
-      reply = this.#partitions.runOnFetched(new FetchedStore(fetched, true), write.command)
+      reply = this.#partitions.leader.runOnFetched(new FetchedStore(fetched, true), write.command)
     } finally {
       effect = effects.release()
     }

@@ -51,7 +51,10 @@ export class ConditionalWrites {
   seemAvailable(bucket: MultiMasterBucket, key: Uint8Array): boolean {
     const partitions = this.#partitions
     const partition = partitions.of(key, 0, key.length)
-    if (protocolOf(partitions.node.topology!) < gates.bucketConditions.protocol || partitions.isDown(partition))
+    if (
+      protocolOf(partitions.node.topology!) < gates.bucketConditions.protocol ||
+      partitions.deadline.isDown(partition)
+    )
       return false
     const dead = partitions.node.strong?.dead ?? []
     const replicas = partitions.bucketKeys.localRecords(bucket).readers(partition)

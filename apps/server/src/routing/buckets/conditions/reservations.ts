@@ -46,7 +46,7 @@ export class Reservations {
 
   async #commit(partition: number, stamps: ReservedStamps): Promise<void> {
     const wanted = stamps.wanted(this.clockMs)
-    const [previous, current] = await this.#submit(partition, wanted, this.#partitions.requestTimeoutMs)
+    const [previous, current] = await this.#submit(partition, wanted, this.#partitions.deadline.requestTimeoutMs)
     if (current !== undefined) stamps.onReserved(previous!, current)
   }
 
