@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { createTestCluster } from '@caskade/server/testing'
 import { expect, test } from 'vitest'
-import { TemporaryDirectory } from '../temporary-directory.js'
+import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const modules = fileURLToPath(new URL('../../node_modules', import.meta.url))
 
