@@ -372,7 +372,12 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
       giveUpCoordinator:
         partitions && new GiveUpCoordinator(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
-      onFailure: (error, code, request) => httpLog('error', { ...request, err: error }, `request failed: ${code}`),
+      onFailure: (error, code, request) =>
+        httpLog(
+          code === 'CASKADE_UNAVAILABLE' ? 'warn' : 'error',
+          { ...request, err: error },
+          `request failed: ${code}`,
+        ),
     })
     listening.push({ server: http })
 

@@ -77,9 +77,23 @@ describe('JsonScanner', () => {
   test('refuses deep nesting without recursion', () => {
     const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth)
     expect(scan(nested(jsonDepthMax)).end).toBe(2 * jsonDepthMax)
-    expect(() => scan(nested(jsonDepthMax + 1))).toThrow(`nested deeper than ${jsonDepthMax} at byte ${jsonDepthMax}`)
+    expect(() => scan(nested(jsonDepthMax + 1))).toThrow(
+      `nested deeper than ${jsonDepthMax} levels at byte ${jsonDepthMax}`,
+    )
     expect(() => scan('['.repeat(200_000))).toThrow('nested deeper')
     expect(() => scan('{"a":'.repeat(200_000))).toThrow('nested deeper')
+  })
+
+  test.each([
+    [' "5"', 'x must be a number, got a string (byte 1)'],
+    ['{"a": 1}', 'x must be a number, got an object (byte 0)'],
+    ['[1]', 'x must be a number, got an array (byte 0)'],
+    ['false', 'x must be a number, got a boolean (byte 0)'],
+    ['null', 'x must be a number, got null (byte 0)'],
+    ['tea', 'expected true, found "t" at byte 0'],
+    ['', 'expected a number, found the end at byte 0'],
+  ])('names the subject if %j is a value of the wrong type', (text, message) => {
+    expect(() => new JsonScanner(Buffer.from(text)).number('x')).toThrow(message)
   })
 
   test('expected names change no result', () => {

@@ -10,8 +10,13 @@ export class JsonSyntaxError extends Error {
   /** Byte offset at which the error was found. */
   readonly offset: number
 
-  constructor(message: string, offset: number, code: JsonSyntaxError['code'] = 'CASKADE_INVALID_JSON') {
-    super(`${message} at byte ${offset}`)
+  constructor(
+    message: string,
+    offset: number,
+    code: JsonSyntaxError['code'] = 'CASKADE_INVALID_JSON',
+    position = `at byte ${offset}`,
+  ) {
+    super(`${message} ${position}`)
     this.offset = offset
     this.code = code
   }
@@ -40,6 +45,16 @@ const isDigit = (byte: number | undefined) => byte !== undefined && byte >= 0x30
 const isHex = (byte: number | undefined) =>
   byte !== undefined && (isDigit(byte) || (byte >= 0x41 && byte <= 0x46) || (byte >= 0x61 && byte <= 0x66))
 
+/** Describes the JSON value that starts with `byte`, or returns `undefined` if no value starts with it. */
+function kindStartingWith(byte: number | undefined): string | undefined {
+  if (byte === quote) return 'a string'
+  if (byte === 0x2d || isDigit(byte)) return 'a number'
+  if (byte === objectOpen) return 'an object'
+  if (byte === arrayOpen) return 'an array'
+  if (byte === 0x74 || byte === 0x66) return 'a boolean'
+  return byte === 0x6e ? 'null' : undefined
+}
+
 /** Stack of the open brackets in the value being skipped. All scanners share it, since skipping is synchronous. */
 const openBrackets = new Uint8Array(storedDepthMax)
 
@@ -48,7 +63,8 @@ const openBrackets = new Uint8Array(storedDepthMax)
  * thus be stored verbatim, including large numbers, duplicate names, lone surrogates and `__proto__`. It runs in linear
  * time, limits nesting, and throws `JsonSyntaxError` on invalid input.
  *
- * The input must be valid UTF-8, which callers check once with `isUtf8`.
+ * The input must be valid UTF-8, which callers check once with `isUtf8`. Where a method takes a `subject`, such as
+ * `"ttlSeconds"`, its error for a value of the wrong type names that subject.
  */
 export class JsonScanner {
   readonly bytes: Buffer
@@ -66,15 +82,24 @@ export class JsonScanner {
   }
 
   /** Throws an error that names what was expected and what was found. */
-  fail(expected: string): never {
-    const byte = this.#at < this.#end ? this.bytes[this.#at]! : undefined
+  fail(expected: string, subject?: string): never {
+    const at = this.#at
+    const byte = this.#byte()
+    const kind = kindStartingWith(byte)
+    if (subject !== undefined && kind !== undefined) {
+      // A word such as `tea` only starts like `true`, and is a syntax error.
+      if (byte !== objectOpen && byte !== arrayOpen) this.#skipScalar(byte!)
+      throw new JsonSyntaxError(`${subject} must be ${expected}, got ${kind}`, at, undefined, `(byte ${at})`)
+    }
     const found =
       byte === undefined
         ? 'the end'
-        : byte > 0x20 && byte < 0x7f
-          ? JSON.stringify(String.fromCharCode(byte))
-          : `byte 0x${byte.toString(16).padStart(2, '0')}`
-    throw new JsonSyntaxError(`expected ${expected}, found ${found}`, this.#at)
+        : byte === quote
+          ? 'a quote'
+          : byte > 0x20 && byte < 0x7f
+            ? JSON.stringify(String.fromCharCode(byte))
+            : `byte 0x${byte.toString(16).padStart(2, '0')}`
+    throw new JsonSyntaxError(`expected ${expected}, found ${found}`, at)
   }
 
   #skipWhitespace(): void {
@@ -93,8 +118,8 @@ export class JsonScanner {
     return this.#at < this.#end ? this.bytes[this.#at]! : -1
   }
 
-  #expect(byte: number, expected: string): void {
-    if (this.peek() !== byte) this.fail(expected)
+  #expect(byte: number, expected: string, subject?: string): void {
+    if (this.peek() !== byte) this.fail(expected, subject)
     this.#at++
   }
 
@@ -107,8 +132,8 @@ export class JsonScanner {
    * Parses an object, calling `member` with each member's name. The callback must consume the member's value.
    * `expected` lists likely ASCII names, which are matched without decoding.
    */
-  object(member: (name: string) => void, expected?: readonly string[]): void {
-    this.#expect(objectOpen, 'an object')
+  object(member: (name: string) => void, expected?: readonly string[], subject?: string): void {
+    this.#expect(objectOpen, 'an object', subject)
     if (this.peek() === objectClose) {
       this.#at++
       return
@@ -127,8 +152,8 @@ export class JsonScanner {
   }
 
   /** Parses an array, calling `element` for each element. The callback must consume the element. */
-  array(element: () => void): void {
-    this.#expect(arrayOpen, 'an array')
+  array(element: () => void, subject?: string): void {
+    this.#expect(arrayOpen, 'an array', subject)
     if (this.peek() === arrayClose) {
       this.#at++
       return
@@ -147,23 +172,23 @@ export class JsonScanner {
    * Parses a string, which may contain lone surrogates. `expected` lists likely ASCII results, which are matched
    * without decoding.
    */
-  string(expected?: readonly string[]): string {
-    const slice = this.stringSlice()
+  string(expected?: readonly string[], subject?: string): string {
+    const slice = this.stringSlice(subject)
     if (expected !== undefined && slice.kind === 'string')
       for (const text of expected) if (isText(this.bytes, slice.start + 1, slice.end - 1, text)) return text
     return textOf(this.bytes, slice)
   }
 
-  stringSlice(): JsonSlice {
-    if (this.peek() !== quote) this.fail('a string')
+  stringSlice(subject?: string): JsonSlice {
+    if (this.peek() !== quote) this.fail('a string', subject)
     const start = this.#at
     const escaped = this.#skipString()
     return { start, end: this.#at, kind: escaped ? 'escaped-string' : 'string' }
   }
 
-  number(): number {
+  number(subject?: string): number {
     const byte = this.peek()
-    if (byte !== 0x2d && !isDigit(byte)) this.fail('a number')
+    if (byte !== 0x2d && !isDigit(byte)) this.fail('a number', subject)
     const start = this.#at
     this.#skipNumber()
     return Number(this.bytes.toString('latin1', start, this.#at))
@@ -183,7 +208,11 @@ export class JsonScanner {
       const byte = this.peek()
       if (byte === objectOpen || byte === arrayOpen) {
         if (depth === depthMax)
-          throw new JsonSyntaxError(`nested deeper than ${depthMax}`, this.#at, 'CASKADE_JSON_TOO_DEEP')
+          throw new JsonSyntaxError(
+            `the value is nested deeper than ${depthMax} levels`,
+            this.#at,
+            'CASKADE_JSON_TOO_DEEP',
+          )
         openBrackets[depth++] = byte
         this.#at++
         const close = byte + 2

@@ -48,7 +48,9 @@ export class NodeHealth {
   }
 
   notReadyReasons(scope: ReadinessScope): string[] {
-    const { phase, writesRefused, loopDelay, refusal } = this
+    const { phase, loopDelay, refusal } = this
+    // A draining member reports that it refuses writes, so that it gets no leadership. That is not a fault of its disk.
+    const { writesRefused } = phase === 'draining' ? storeStats(this.#store, this.#partitions) : this
     return notReadyReasons(
       { phase, writesRefused, loopDelayP99Ms: loopDelay.p99Ms, stranger: refusal, member: this.#memberStatus() },
       scope,

@@ -11,10 +11,7 @@ export function preferredType<T extends string>(accept: string | undefined, offe
   const ranges = accept.replace(/;(?!\s*q=)[^;,]*/gi, '')
   const best = new Negotiator({ headers: { accept: ranges } }).mediaType([...offered]) as T | undefined
   if (best === undefined)
-    throw new RequestError(
-      'CASKADE_NOT_ACCEPTABLE',
-      `the answer is available as ${offered.join(' or ')}, but the request has "Accept: ${accept}"`,
-    )
+    throw new RequestError('CASKADE_NOT_ACCEPTABLE', `Accept must allow ${offered.join(' or ')}, got "${accept}"`)
   return best
 }
 

@@ -3,13 +3,14 @@ import { JsonScanner, JsonSyntaxError, utf8Of } from '../keyspace/json-scanner.j
 import type { Operation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { transactionKeysMax } from '../routing/partitions.js'
+import { rejectMember } from './input-errors.js'
 import { bodyOf } from './json-body.js'
 import { jsonType, type KvContext, type Reply, requesterOf } from './kv-context.js'
 import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from './kv-schema.js'
 import { pastExpiryWarning } from './past-expiry.js'
 import { itemsJson } from './record-json.js'
 import { checkDeadline } from './request-headers.js'
-import { batchSiblingsMax, readKey, readLine, readOperation, unknownMember, writeTypes } from './write-decoder.js'
+import { batchSiblingsMax, readKey, readLine, readOperation, writeTypes } from './write-decoder.js'
 
 /* Handlers for multi-record requests. Each sets the response headers and returns the response body. */
 
@@ -66,7 +67,8 @@ export async function runTransaction(
 const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''
 
 function checkAtMost(count: number, max: number, what: string): void {
-  if (count > max) throw new RequestError('CASKADE_TOO_LARGE', `a request has at most ${max} ${what}: split it`)
+  if (count > max)
+    throw new RequestError('CASKADE_TOO_LARGE', `a request must have at most ${max} ${what}: split it into several`)
 }
 
 /**
@@ -83,21 +85,28 @@ function readArray(
   const scanner = new JsonScanner(body)
   const seen = new Set<string>()
   let token: Buffer | undefined
-  scanner.object((member) => {
-    if (seen.has(member) || !members.includes(member)) unknownMember(member, 'the body', members)
-    seen.add(member)
-    if (member === 'token') token = readToken(scanner)
-    else scanner.array(() => element(scanner))
-  })
+  scanner.object(
+    (member) => {
+      if (seen.has(member) || !members.includes(member)) rejectMember(member, 'the body', members)
+      seen.add(member)
+      if (member === 'token') token = readToken(scanner)
+      else scanner.array(() => element(scanner), `"${name}"`)
+    },
+    undefined,
+    'the body',
+  )
   scanner.finish()
   if (!seen.has(name)) throw new RequestError('CASKADE_BAD_REQUEST', `the body must be {"${name}": […]}`)
   return token
 }
 
 function readToken(scanner: JsonScanner): Buffer {
-  const token = utf8Of(scanner.bytes, scanner.stringSlice())
+  const token = utf8Of(scanner.bytes, scanner.stringSlice('"token"'))
   if (token !== undefined && token.length > 0 && token.length <= tokenBytesMax) return token
-  throw new RequestError('CASKADE_BAD_REQUEST', `a token is text of 1 to ${tokenBytesMax} bytes`)
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    `"token" must have 1 to ${tokenBytesMax} bytes of UTF-8, got ${token?.length ?? 'a lone surrogate'}`,
+  )
 }
 
 function readLines(body: Buffer, line: (scanner: JsonScanner) => void): void {
@@ -108,9 +117,7 @@ function readLines(body: Buffer, line: (scanner: JsonScanner) => void): void {
     try {
       if (scanner.peek() !== -1) line(scanner)
     } catch (error) {
-      if (error instanceof JsonSyntaxError)
-        throw new RequestError(error.code, `line ${number} of the body: ${error.message}`)
-      if (error instanceof RequestError)
+      if (error instanceof JsonSyntaxError || error instanceof RequestError)
         throw new RequestError(error.code, `line ${number} of the body: ${error.message}`)
       throw error
     }
@@ -148,7 +155,7 @@ function readTransaction(body: Buffer, valueBytesMax: number) {
     if (earlier !== undefined)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        `operations ${earlier} and ${index} have the same key: a transaction takes each key once`,
+        `operations ${earlier} and ${index} have the same key: a transaction must use each key only once`,
       )
     indexByKey.set(name, index)
     operations.push(read)

@@ -43,7 +43,7 @@ export class BodyReader {
     if (isText && !isUtf8(body))
       throw new RequestError(
         'CASKADE_INVALID_JSON',
-        'the body is not UTF-8: send bytes as base64, or in a body of application/octet-stream',
+        'the body is not UTF-8: encode other bytes in base64, or send them with Content-Type application/octet-stream',
       )
   }
 }
@@ -81,12 +81,17 @@ function readBody(
         stop(
           new RequestError(
             'CASKADE_OVERLOADED',
-            'too many request bodies are in memory, and this one came in slowest: try again in a moment',
+            'the node has too many request bodies in memory, and dropped this one because it was the slowest to arrive: try again in a moment',
           ),
         ),
     }
     const tooLarge = (size: number) =>
-      stop(new RequestError('CASKADE_TOO_LARGE', `a body of this type has at most ${bytesMax} bytes, not ${size}`))
+      stop(
+        new RequestError(
+          'CASKADE_TOO_LARGE',
+          `a body with this Content-Type must have at most ${bytesMax} bytes, got ${size}: send less, or raise value-bytes-max`,
+        ),
+      )
     const onData = (chunk: Buffer) => {
       length += chunk.length
       if (length > bytesMax) return tooLarge(length)

@@ -36,7 +36,7 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
     if (partitions !== undefined) return partitions.bucketChanges
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
+      'buckets require a node that can join a cluster: start it with --store lsm and a free --peer-port',
     )
   }
 

@@ -55,7 +55,7 @@ export class Caller {
    */
   check(command: string, aclChecks: readonly AclCheck[] = noAclChecks): void {
     const { user } = this
-    if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is switched off`)
+    if (!user.stored.isOn) throw new RequestError('CASKADE_FORBIDDEN', `the user ${user.name} is disabled`)
     const denial = user.denial(this.#users.commands.named(command)!, aclChecks)
     if (denial === undefined) return
     this.#users.log.refused(user.name, denial, originOf(this.#request))

@@ -55,7 +55,8 @@ export function clearRoute(
       },
       async (request, reply) => {
         const { prefix: text, dryRun = false, ...quorum } = request.query
-        if (!text) throw new RequestError('CASKADE_BAD_REQUEST', 'give a prefix that is not empty: ?prefix=…')
+        if (!text)
+          throw new RequestError('CASKADE_BAD_REQUEST', 'query parameter "prefix" is required, and must not be empty')
         const prefix = Buffer.from(text, 'latin1')
         const problem = keyProblem(0, prefix, 0, prefix.length)
         if (problem !== undefined) throw new RequestError('CASKADE_INVALID_KEY', problem)

@@ -4,11 +4,12 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { JsonScanner } from '../keyspace/json-scanner.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
+import { rejectMember } from './input-errors.js'
 import { bodyOf } from './json-body.js'
 import { jsonType, type KvContext } from './kv-context.js'
 import { CollectionType as CollectionTypeSchema, Key, optionalFlag, optionalText } from './kv-schema.js'
 import { jsonBody, jsonResult } from './route-schema.js'
-import { readKey, unknownMember } from './write-decoder.js'
+import { readKey } from './write-decoder.js'
 
 const limitDefault = 50
 const limitMax = 100
@@ -88,10 +89,14 @@ const Page = Type.Object(
 function keyInBody(body: Buffer): Buffer {
   const scanner = new JsonScanner(body)
   let key: Buffer | undefined
-  scanner.object((name) => {
-    if (name !== 'key' || key !== undefined) unknownMember(name, 'the body', ['key'])
-    key = readKey(scanner)
-  })
+  scanner.object(
+    (name) => {
+      if (name !== 'key' || key !== undefined) rejectMember(name, 'the body', ['key'])
+      key = readKey(scanner)
+    },
+    undefined,
+    'the body',
+  )
   scanner.finish()
   if (key === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'the body must be {"key": …}')
   return key

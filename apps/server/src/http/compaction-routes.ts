@@ -20,7 +20,11 @@ const OptionalNodeQuery = Type.Object(
 
 /** Returns the required parameter `node`. The query validator treats every parameter as optional. */
 function nodeOf({ node }: { node?: number }): number {
-  if (node === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'give the number of a node: ?node=…')
+  if (node === undefined)
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      'query parameter "node" is required: "caskade status" lists the node numbers',
+    )
   return node
 }
 

@@ -177,17 +177,17 @@ function failure(code: string | undefined): [status: number, body: string] {
     case 'HPE_HEADER_OVERFLOW':
       return errorOf(
         'CASKADE_HEADERS_TOO_LARGE',
-        `request line and headers have at most ${headerBytesMax} bytes: a longer key goes into the body ` +
+        `the request line and headers must have at most ${headerBytesMax} bytes: send a longer key in the body ` +
           'of POST /api/v1/kv/batch or batch/write',
       )
     case 'HPE_INVALID_METHOD':
       return errorOf(
         'CASKADE_BAD_REQUEST',
-        'this is not a well-formed HTTP/1.1 request with a known method. Instead of BATCH_GET, send POST /api/v1/kv/batch',
+        'the request is not valid HTTP/1.1, or its method is unknown. Instead of BATCH_GET, send POST /api/v1/kv/batch',
       )
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return errorOf('CASKADE_TIMEOUT', 'the request took too long to arrive')
     default:
-      return errorOf('CASKADE_BAD_REQUEST', 'this is not a well-formed HTTP/1.1 request')
+      return errorOf('CASKADE_BAD_REQUEST', 'the request is not valid HTTP/1.1')
   }
 }

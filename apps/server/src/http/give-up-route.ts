@@ -1,3 +1,4 @@
+import { describeValue } from '@caskade/engine/internal'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { GiveUpCoordinator } from '../admin/members/give-up-coordinator.js'
 import { GiveUpResponse } from '../admin/members/member-schema.js'
@@ -33,9 +34,13 @@ export function giveUpRoute(giveUpCoordinator: GiveUpCoordinator | undefined): F
         },
       },
       async ({ query: { nodes, acceptLoss = false } }, reply) => {
-        if (giveUpCoordinator === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'this node is in no cluster')
+        if (giveUpCoordinator === undefined)
+          throw new RequestError('CASKADE_BAD_REQUEST', 'this node is not a member of a cluster')
         if (!/^\d+(,\d+)*$/.test(nodes))
-          throw new RequestError('CASKADE_BAD_REQUEST', 'nodes are named by their numbers: "caskade status" lists them')
+          throw new RequestError(
+            'CASKADE_BAD_REQUEST',
+            `query parameter "nodes" must be node numbers separated by commas, got ${describeValue(nodes ?? '')}: "caskade status" lists them`,
+          )
         const lost = [...new Set(nodes.split(',').map(Number))].sort((a, b) => a - b)
         return reply.type(jsonType).send(JSON.stringify(await giveUpCoordinator.run(lost, acceptLoss)))
       },

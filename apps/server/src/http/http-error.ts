@@ -85,7 +85,7 @@ export function errorResponse(error: unknown): ErrorResponse {
       status: 415,
       code: 'CASKADE_UNSUPPORTED_MEDIA_TYPE',
       message:
-        'a body is application/json (with curl: -H "content-type: application/json"), ' +
+        'Content-Type must be application/json (with curl: -H "content-type: application/json"), ' +
         'application/x-ndjson or application/octet-stream',
       version: undefined,
     }

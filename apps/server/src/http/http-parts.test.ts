@@ -125,10 +125,15 @@ describe('the query of a listing', () => {
 })
 
 test.each([
-  [ReadQuery, 'consistency=wrong', 'consistency: must be strong or session or eventual or one or quorum or all'],
-  [ListQuery, 'limit=0', 'limit: must be a whole number from 1 to 1000'],
-  [ListQuery, 'values=1', 'values: must be true or false'],
-  [PutQuery, 'ttlSeconds=x', 'ttlSeconds: must be a number greater than 0'],
+  [
+    ReadQuery,
+    'consistency=wrong',
+    '"consistency" must be "strong", "session", "eventual", "one", "quorum" or "all", got "wrong"',
+  ],
+  [ListQuery, 'limit=0', '"limit" must be a whole number from 1 to 1000, got "0"'],
+  [ListQuery, 'values=1', '"values" must be true or false, got "1"'],
+  [PutQuery, 'ttlSeconds=x', '"ttlSeconds" must be a number greater than 0, got "x"'],
+  [ReadQuery, 'r=0', '"r" must be a whole number of at least 1, got "0"'],
 ])('a wrong value in a query: the error says what is allowed (%#)', (schema, text, message) => {
   expect(queryValidator(schema)({ text })).toMatchObject({ error: { message: `query parameter ${message}` } })
 })

@@ -140,7 +140,10 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
       throw new RequestError('CASKADE_NO_ROUTE', 'there is no such path: /openapi.json lists all paths')
     const allowed = [...new Set(matches.flatMap(({ method }) => method))].sort().join(', ')
     reply.header('allow', allowed)
-    throw new RequestError('CASKADE_METHOD_NOT_ALLOWED', `this path takes ${allowed}, not ${request.method}`)
+    throw new RequestError(
+      'CASKADE_METHOD_NOT_ALLOWED',
+      `the method must be one of ${allowed} for this path, got ${request.method}`,
+    )
   }
 
   async function callerOf(request: FastifyRequest): Promise<Caller | null> {

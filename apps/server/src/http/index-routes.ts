@@ -117,7 +117,7 @@ function queryOf({
 
 const nameOf = (request: { params: { name: string } }) => request.params.name
 const unknownIndex = (name: string) =>
-  new RequestError('CASKADE_UNKNOWN_INDEX', `there is no index ${name.slice(0, 80)}`)
+  new RequestError('CASKADE_UNKNOWN_INDEX', `there is no index ${name.slice(0, 80)}: GET /api/v1/indexes lists them`)
 
 /** Registers the routes under `/api/v1/indexes`. */
 export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {

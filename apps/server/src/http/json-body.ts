@@ -1,7 +1,9 @@
+import { describeValue } from '@caskade/engine/internal'
 import type { FastifyRequest } from 'fastify'
 import type { Static, TSchema } from 'typebox'
-import { JsonScanner } from '../keyspace/json-scanner.js'
+import { JsonScanner, storedDepthMax } from '../keyspace/json-scanner.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { repeatedMember, unknownName } from './input-errors.js'
 import { describeAllowed, isAllowed, type Property } from './query-validator.js'
 
 interface Schema extends Property {
@@ -18,7 +20,7 @@ export function bodyOf(body: unknown, media: string, types: readonly string[]): 
   if (Buffer.isBuffer(body) && types.some((type) => media.startsWith(type))) return body
   throw new RequestError(
     'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-    `this path takes a body of type ${types.join(' or ')}, not ${media || 'none'}`,
+    `Content-Type must be ${types.join(' or ')}, got ${media || 'no body'}`,
   )
 }
 
@@ -44,18 +46,33 @@ export function readJsonBody<S extends TSchema>(
   // Require a JSON body to prevent CSRF. Any web page can make a browser send an empty or plain-text POST to a node
   // that has no password.
   if (!Buffer.isBuffer(body) || headers['content-type']?.startsWith('application/json') !== true)
-    throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', 'this takes a body of application/json, at least {}')
+    throw new RequestError(
+      'CASKADE_UNSUPPORTED_MEDIA_TYPE',
+      'the request must have a body with Content-Type application/json: send {} if there is nothing to set',
+    )
   if (body.length > bodyBytesMax)
-    throw new RequestError('CASKADE_TOO_LARGE', `this takes at most ${bodyBytesMax} bytes`)
+    throw new RequestError('CASKADE_TOO_LARGE', `the body must have at most ${bodyBytesMax} bytes, got ${body.length}`)
   let value: unknown
   try {
     value = JSON.parse(body.toString())
-  } catch (error) {
-    throw new RequestError('CASKADE_INVALID_JSON', (error as Error).message)
+  } catch {
+    throw new RequestError('CASKADE_INVALID_JSON', `the body is not valid JSON: ${syntaxProblem(body)}`)
   }
   check(value, schema, 'the body')
   checkNamesOnce(new JsonScanner(body))
   return value as Static<S>
+}
+
+/** Describes why a body is not JSON. The message of `JSON.parse` would quote the body, which may hold a password. */
+function syntaxProblem(body: Buffer): string | undefined {
+  const scanner = new JsonScanner(body)
+  try {
+    scanner.value(storedDepthMax)
+    scanner.finish()
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
 }
 
 /**
@@ -65,24 +82,34 @@ export function readJsonBody<S extends TSchema>(
 function checkNamesOnce(scanner: JsonScanner): void {
   const seen = new Set<string>()
   scanner.object((name) => {
-    if (seen.has(name)) throw new RequestError('CASKADE_BAD_REQUEST', `the body has "${name}" twice`)
+    if (seen.has(name)) throw repeatedMember(name, 'the body')
     seen.add(name)
     scanner.value()
   })
 }
 
+/** Shows a rejected value. One of the wrong type may be a password, so only its type is shown. */
+function shown(value: unknown, { type, anyOf }: Schema): string {
+  if (typeof value === 'string' && anyOf !== undefined) return describeValue(value)
+  if (typeof value === 'number' && (type === 'integer' || type === 'number')) return String(value)
+  if (Array.isArray(value)) return `an array of length ${value.length}`
+  return value === null ? 'null' : typeof value === 'object' ? 'an object' : `a ${typeof value}`
+}
+
 function check(value: unknown, schema: Schema, name: string): void {
-  const refusal = (what: string) => new RequestError('CASKADE_BAD_REQUEST', `${name} ${what}`)
+  const mismatch = (expected: string) =>
+    new RequestError('CASKADE_BAD_REQUEST', `${name} must be ${expected}, got ${shown(value, schema)}`)
   const { items, properties, required = [] } = schema
   if (items !== undefined) {
-    if (!Array.isArray(value) || value.length > itemsMax) throw refusal(`must be a list of at most ${itemsMax}`)
-    for (const item of value) check(item, items, `each of ${name}`)
+    if (!Array.isArray(value) || value.length > itemsMax) throw mismatch(`an array of at most ${itemsMax} items`)
+    for (const item of value) check(item, items, `each item of ${name}`)
   } else if (properties !== undefined) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw refusal('must be an object')
-    for (const field of required) if (!(field in value)) throw refusal(`needs "${field}"`)
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) throw mismatch('an object')
     for (const [field, each] of Object.entries(value)) {
-      if (!Object.hasOwn(properties, field)) throw refusal(`may only have ${Object.keys(properties).join(', ')}`)
+      if (!Object.hasOwn(properties, field)) throw unknownName('member', field, name, Object.keys(properties))
       check(each, properties[field]!, `"${field}"`)
     }
-  } else if (!isAllowed(value, schema)) throw refusal(`must be ${describeAllowed(schema)}`)
+    const missing = required.find((field) => !(field in value))
+    if (missing !== undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${name} must have "${missing}"`)
+  } else if (!isAllowed(value, schema)) throw mismatch(describeAllowed(schema))
 }

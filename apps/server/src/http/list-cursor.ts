@@ -14,7 +14,7 @@ export function decodeCursor(cursor: string): Buffer {
   if (encodeCursor(key) !== cursor || key.length === 0)
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'this is no cursor of this API: pass "cursor" from the previous page, or none for the first page',
+      '"cursor" is invalid: pass the cursor of the previous page, or omit it for the first page',
     )
   return key
 }
@@ -53,5 +53,8 @@ export async function keyOfCursor(
     return found === undefined
   })
   if (found !== undefined) return found
-  throw new RequestError('CASKADE_BAD_REQUEST', 'the long key at which the previous page ended is gone: list again')
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    '"cursor" refers to a long key that has since been deleted: restart the listing',
+  )
 }

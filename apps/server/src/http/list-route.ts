@@ -1,4 +1,5 @@
 import { slotCount } from '@caskade/engine'
+import { describeValue } from '@caskade/engine/internal'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { rangeUnder } from '../keyspace/keys.js'
@@ -17,9 +18,9 @@ const refuse = (message: string): RequestError => new RequestError('CASKADE_BAD_
 function partitionsIn(slots: string, router: Router): Set<number> {
   const [first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(slots)?.slice(1).map(Number) ?? []
   if (first === undefined || last === undefined || first > last || last >= slotCount)
-    throw refuse(`"slots" is FIRST-LAST, from 0 to ${slotCount - 1}`)
+    throw refuse(`"slots" must be a range FIRST-LAST within 0 to ${slotCount - 1}, got ${describeValue(slots)}`)
   const { count, hasBucketJobs } = router.partitions!
-  if (!hasBucketJobs) throw refuse('"slots" needs all nodes to be upgraded: run "caskade upgrade finish"')
+  if (!hasBucketJobs) throw refuse('"slots" requires a finished upgrade of the cluster: run "caskade upgrade finish"')
   const width = slotCount / count
   return new Set(
     [...Array(count).keys()].filter((partition) => partition * width >= first && partition * width <= last),
@@ -38,12 +39,12 @@ function onlyBucketOf(
   const table = partitions?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   if (table === undefined || bucket === undefined)
-    throw refuse('"slots" needs a "prefix" that lies in a multi-master bucket, unless the default bucket is one')
+    throw refuse('"slots" requires a "prefix" in a multi-master bucket, unless the default bucket is multi-master')
   const hasOthers = bucket.prefix === '' || table.spansIn(rangeUnder(prefix)).some((span) => span.bucket !== bucket)
   // An export of 0.4.0 would go on to list the other keys a second time.
   if (databases && nested === undefined && hasOthers)
     throw refuse(
-      'in a default or enclosing bucket, "slots" with "databases" needs "nested": export with a release after 0.4.0',
+      '"slots" with "databases" requires "nested" for the default bucket, or a bucket that contains others: export with a release after 0.4.0',
     )
   return nested === false ? bucket : undefined
 }
@@ -75,7 +76,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         const { prefix, limit = listLimitDefault, cursor, slots, values = true, databases = false } = request.query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
         const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
-        if (slots === undefined && request.query.nested !== undefined) throw refuse('"nested" needs "slots"')
+        if (slots === undefined && request.query.nested !== undefined) throw refuse('"nested" requires "slots"')
         const only = slots === undefined ? undefined : onlyBucketOf(router, start ?? new Uint8Array(), request.query)
         const after =
           cursor === undefined

@@ -72,7 +72,7 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
       if (live.isFull)
         throw new RequestError(
           'CASKADE_OVERLOADED',
-          `${viewersMax} pages and terminals watch this node: close one, or use another node`,
+          `this node already has the maximum of ${viewersMax} live viewers (admin pages and terminals): close one, or use another node`,
         )
       reply.hijack()
       // Without `x-accel-buffering`, nginx would buffer the events.

@@ -21,7 +21,7 @@ test('the answer to a write names an expiry that is long past', async () => {
     ]
   }
   const cause =
-    'expired already: expiresAt is in milliseconds since the epoch, not in seconds, so 4102444800 is 1970-02-17'
+    'expired already: expiresAt must be in milliseconds since the epoch, not in seconds: 4102444800 means 1970-02-17'
   const second = `the record of operation 1 has ${cause}`
   expect(await warnings(4102444800)).toEqual([`the record has ${cause}`, second, second])
   for (const expiresAt of [0, 4102444800000])

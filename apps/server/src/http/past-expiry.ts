@@ -10,7 +10,7 @@ const longAgoMs = 1e12
 export const isLongPast = (expiresAt: number): boolean => expiresAt > 0 && expiresAt < longAgoMs
 
 export const longPastText = (expiresAt: number): string =>
-  `expiresAt is in milliseconds since the epoch, not in seconds, so ${expiresAt} is ` +
+  `expiresAt must be in milliseconds since the epoch, not in seconds: ${expiresAt} means ` +
   new Date(expiresAt).toISOString().slice(0, 10)
 
 /** Returns a warning for the response if any operation's expiry is long past, and otherwise `undefined`. */

@@ -1,7 +1,9 @@
+import { describeValue } from '@caskade/engine/internal'
 import type { FastifySchemaCompiler, FastifyServerOptions } from 'fastify'
 import type { TSchema } from 'typebox'
 import { parseQuery } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
+import { unknownName } from './input-errors.js'
 
 type Converted = string | number | boolean
 
@@ -26,10 +28,14 @@ export function isAllowed(value: unknown, { type, anyOf, ...limits }: Property):
 
 /** Describes a property's allowed values in words, for error messages. */
 export function describeAllowed({ type, anyOf, minimum, maximum, exclusiveMinimum }: Property): string {
-  if (anyOf !== undefined) return anyOf.map((each) => each.const).join(' or ')
+  if (anyOf !== undefined)
+    return anyOf
+      .map((each) => `"${each.const}"`)
+      .join(', ')
+      .replace(/, (?=[^,]*$)/, ' or ')
   if (type === 'boolean') return 'true or false'
   if (type === 'string') return 'a string'
-  const from = minimum === undefined ? '' : ` from ${minimum}`
+  const from = minimum === undefined ? '' : ` ${maximum === undefined ? 'of at least' : 'from'} ${minimum}`
   const to = maximum === undefined ? '' : ` to ${maximum}`
   const above = exclusiveMinimum === undefined ? '' : ` greater than ${exclusiveMinimum}`
   return `a ${type === 'integer' ? 'whole ' : ''}number${from}${to}${above}`
@@ -66,16 +72,14 @@ export function queryValidator(schema: TSchema): (query: { text: string }) => { 
       for (const [name, value] of Object.entries(
         parseQuery(additionalProperties === true ? withoutUnknown(text) : text),
       )) {
-        if (!names.includes(name))
-          throw new RequestError(
-            'CASKADE_BAD_REQUEST',
-            'unknown query parameter ' +
-              `${JSON.stringify(name)}${names.length === 0 ? '' : `: this path takes ${names.join(', ')}`}`,
-          )
+        if (!names.includes(name)) throw unknownName('query parameter', name, 'this path', names)
         const property = properties[name]!
         const converted = convert(value, property.type)
         if (!isAllowed(converted, property))
-          throw new RequestError('CASKADE_BAD_REQUEST', `query parameter ${name}: must be ${describeAllowed(property)}`)
+          throw new RequestError(
+            'CASKADE_BAD_REQUEST',
+            `query parameter "${name}" must be ${describeAllowed(property)}, got ${describeValue(value)}`,
+          )
         parsed[name] = converted
       }
       return { value: parsed }

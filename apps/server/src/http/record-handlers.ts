@@ -46,7 +46,7 @@ export async function getRecord(
   if (collection !== undefined)
     throw new RequestError(
       'CASKADE_NOT_ACCEPTABLE',
-      `this key has a ${collection}, which is no bytes: accept application/json`,
+      `this key holds a ${collection}, which has no raw value: send "Accept: application/json"`,
     )
   reply.header('etag', entityTag(entry.version, isRaw))
   reply.header('vary', 'accept')
@@ -113,7 +113,7 @@ function readPut(
   if (body === undefined)
     throw new RequestError(
       'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-      `PUT takes a body of application/json such as {"value": "hello"}, or of ${bytesType}`,
+      `a PUT must have a body: application/json such as {"value": "hello"}, or ${bytesType}`,
     )
   const media = headers['content-type'] ?? ''
   if (media.startsWith(bytesType)) {
@@ -121,13 +121,19 @@ function readPut(
     return { type: 'put', key, value: body, tag: valueTag.binary, expiresAt: 0, ttlMs, conditions: [] }
   }
   if (!media.startsWith('application/json'))
-    throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', `PUT takes application/json or ${bytesType}, not ${media}`)
+    throw new RequestError(
+      'CASKADE_UNSUPPORTED_MEDIA_TYPE',
+      `Content-Type must be application/json or ${bytesType}, got ${media}`,
+    )
   const scanner = new JsonScanner(body)
   const write = readOperation(scanner, valueBytesMax, ['put'], key)
   scanner.finish()
   if (ttlMs === 0) return write
   if (write.expiresAt + write.ttlMs !== 0)
-    throw new RequestError('CASKADE_BAD_REQUEST', 'give an expiry in the body or in the query, not in both')
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      'the expiry must be given either in the body or in the query, not in both',
+    )
   return { ...write, ttlMs }
 }
 
@@ -137,7 +143,7 @@ function readDelete(headers: IncomingHttpHeaders, key: Buffer, body: Buffer | un
   if (media.startsWith('application/json')) return readDeletion(new JsonScanner(body!), key)
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
-    `DELETE takes "condition" and "context" in a body of application/json, not ${media}: nothing was deleted`,
+    `the body of a DELETE must be application/json with "condition" or "context", got ${media}: nothing was deleted`,
   )
 }
 
@@ -148,7 +154,10 @@ function readDelete(headers: IncomingHttpHeaders, key: Buffer, body: Buffer | un
 function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation {
   const context = headers[contextHeader] as string | undefined
   if (context !== undefined && write.context !== undefined && Buffer.compare(contextFrom(context), write.context) !== 0)
-    throw new RequestError('CASKADE_BAD_REQUEST', `the body and the header ${contextHeader} have different contexts`)
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      `the body and the header ${contextHeader} have different contexts: send only one`,
+    )
   if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return write
   return { ...write, conditions: [...headerConditions(headers), ...write.conditions] }
 }

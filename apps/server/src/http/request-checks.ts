@@ -1,3 +1,4 @@
+import { describeValue } from '@caskade/engine/internal'
 import type { NodeProbes } from '../admin/node-probes.js'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
@@ -36,15 +37,16 @@ export class RequestChecks {
     if (this.#port.isClosing && endlessRoutes.has(route))
       throw new RequestError('CASKADE_CLOSED', 'the node is stopping: use another node, or try again in a moment')
     const host = requestedHost(request, target)
-    if (host === undefined) throw new RequestError('CASKADE_BAD_REQUEST', 'an HTTP/1.1 request has one Host header')
+    if (host === undefined)
+      throw new RequestError('CASKADE_BAD_REQUEST', 'an HTTP/1.1 request must have exactly one Host header')
     if (this.#options.loopbackHostOnly && !isLoopback(host))
       throw new RequestError(
         'CASKADE_FORBIDDEN_HOST',
-        'without a password this node accepts only localhost and loopback addresses as its host name',
+        `Host must be localhost or a loopback address while this node has no password, got ${describeValue(host)}: set a password to use other names`,
       )
     // Allow cross-site requests for `/`, so that links to the admin page work.
     if (isFromOtherSite(request) && route !== '/')
-      throw new RequestError('CASKADE_FORBIDDEN_ORIGIN', 'pages of other sites may not send requests to this node')
+      throw new RequestError('CASKADE_FORBIDDEN_ORIGIN', 'this node does not accept cross-site requests from browsers')
   }
 
   /**
@@ -55,10 +57,7 @@ export class RequestChecks {
     checkCanServe(this.#options.probes, route)
     const { expect } = headers
     if (expect !== undefined && expect.toLowerCase() !== '100-continue')
-      throw new RequestError(
-        'CASKADE_EXPECTATION_FAILED',
-        `"Expect" can be 100-continue, not ${JSON.stringify(expect)}`,
-      )
+      throw new RequestError('CASKADE_EXPECTATION_FAILED', `Expect must be 100-continue, got ${JSON.stringify(expect)}`)
     if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, rawHeaders, route)
   }
 }

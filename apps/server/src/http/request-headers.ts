@@ -27,8 +27,8 @@ const unsupportedHeaders = new Map(
     'X-HTTP-Method-Override': methodAdvice,
     'X-HTTP-Method': methodAdvice,
     'X-Method-Override': methodAdvice,
-    'Idempotency-Key': 'POST /api/v1/transactions runs only once if its body has a "token"',
-    'Caskade-Expires-At': 'give ?ttlSeconds=, or "expiresAt" in a JSON body',
+    'Idempotency-Key': 'to run a write only once, send it to POST /api/v1/transactions with a "token"',
+    'Caskade-Expires-At': 'use ?ttlSeconds=, or "expiresAt" in a JSON body',
     'Caskade-Timestamp': 'the node sets the time of a write',
   }).map(([name, advice]) => [name.toLowerCase(), { name, advice }]),
 )
@@ -76,40 +76,43 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: read
     const refusal = unsupportedHeaders.get(field)
     if (refusal !== undefined) throw unsupported(refusal.name, refusal.advice)
     if (isRestrictingHeader(field) && !knownRestrictingHeaders.has(field) && !readOnlyRoutes.has(route))
-      throw unsupported(field, '/openapi.json lists what each request takes')
+      throw unsupported(field, '/openapi.json lists the headers of each request')
   }
   checkFieldCount(rawHeaders)
   if (2 * count < rawHeaders.length) checkRepeated(headers, rawHeaders)
   if (!isSingleKey && headers['caskade-context'] && !readOnlyRoutes.has(route))
-    throw unsupported('Caskade-Context', 'it is for /api/v1/kv/{key}. In a batch, give an operation a "context"')
+    throw unsupported('Caskade-Context', 'only /api/v1/kv/{key} accepts it. In a batch, set "context" on the operation')
   const { 'if-match': ifMatch, 'content-encoding': coding, 'transfer-encoding': transfer } = headers
   if (!isSingleKey && (ifMatch ?? headers['if-none-match']) !== undefined)
     throw unsupported(
       ifMatch === undefined ? 'If-None-Match' : 'If-Match',
-      'it is for /api/v1/kv/{key}. In a batch or a transaction, give an operation a "condition"',
+      'only /api/v1/kv/{key} accepts it. In a batch or a transaction, set "condition" on the operation',
     )
   // If-Unmodified-Since can be ignored only if If-Match is present (RFC 9110, section 13.1.4).
   if (headers['if-unmodified-since'] !== undefined && ifMatch === undefined)
     throw unsupported('If-Unmodified-Since', 'send If-Match with the ETag of the record')
   if (transfer !== undefined && transfer.toLowerCase() !== 'chunked')
-    throw unsupported(`Transfer-Encoding: ${transfer}`, 'only chunked is')
+    throw unsupported(`Transfer-Encoding: ${transfer}`, 'use chunked, or Content-Length')
   if (coding !== undefined && !/^(?:identity)?$/i.test(coding))
     throw new RequestError(
       'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-      `a body is not decoded, and this one has "Content-Encoding: ${coding}": send it plain, or without that header to store the encoded bytes`,
+      `"Content-Encoding: ${coding}" is not supported: send the body uncompressed, or omit the header to store the encoded bytes`,
     )
 }
 
 function checkFieldCount(raw: readonly string[]): void {
   if (raw.length >= 2 * fieldsMax)
-    throw new RequestError('CASKADE_BAD_REQUEST', `a write has fewer than ${fieldsMax} headers, and as few trailers`)
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      `a write must have fewer than ${fieldsMax} headers, and fewer than ${fieldsMax} trailers`,
+    )
 }
 
 function checkRepeated(headers: IncomingHttpHeaders, raw: readonly string[]): void {
   for (let i = 0; i < raw.length; i += 2) {
     const field = raw[i]!.toLowerCase()
     if (singleFields.includes(field) && raw[i + 1] !== headers[field])
-      throw new RequestError('CASKADE_BAD_REQUEST', `the request has two different ${raw[i]} headers`)
+      throw new RequestError('CASKADE_BAD_REQUEST', `the request has two different ${raw[i]} headers: send only one`)
   }
 }
 
@@ -143,7 +146,10 @@ export function checkDeadline(headers: IncomingHttpHeaders, router: Router): voi
   const deadline = headers['caskade-deadline']
   if (deadline === undefined) return
   if (!/^\d+$/.test(String(deadline)))
-    throw new RequestError('CASKADE_BAD_REQUEST', 'caskade-deadline is in whole milliseconds since the epoch')
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      `caskade-deadline must be in whole milliseconds since the epoch, got ${JSON.stringify(deadline)}`,
+    )
   if ((router.partitions?.clock() ?? router.runtime.wallMs()) > Number(deadline))
     throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
 }
@@ -160,5 +166,8 @@ export function checkCharset(contentType: string, body: Buffer): void {
   if (!contentType.includes(';')) return
   const { charset = 'utf-8' } = parseContentType(contentType).parameters
   if (!/^utf-?8$/i.test(charset) && (!isAscii(body) || body.includes(0)))
-    throw new RequestError('CASKADE_UNSUPPORTED_MEDIA_TYPE', `JSON is UTF-8, and this body has the charset ${charset}`)
+    throw new RequestError(
+      'CASKADE_UNSUPPORTED_MEDIA_TYPE',
+      `JSON must be in UTF-8, but Content-Type has the charset ${charset}`,
+    )
 }

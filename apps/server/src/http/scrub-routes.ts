@@ -41,7 +41,10 @@ export function scrubRoutes(scrub: Pick<Scrub, 'request' | 'report'>): FastifyPl
       () => {
         const report = scrub.report
         if (report === undefined)
-          throw new RequestError('CASKADE_NOT_FOUND', 'no check was begun at this node since its start')
+          throw new RequestError(
+            'CASKADE_NOT_FOUND',
+            'no scrub has been requested from this node since it started: POST to this path to start one',
+          )
         return report
       },
     )

@@ -37,7 +37,7 @@ export class StartProbes {
   readonly #budget: ConnectionBudget | undefined
   /** Keyed by port. */
   readonly #servers = new Map<number, Server>()
-  #reason = 'it opens its data directory'
+  #reason = 'it is opening its data directory'
 
   constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate, budget?: ConnectionBudget) {
     this.#budget = budget

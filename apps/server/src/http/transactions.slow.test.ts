@@ -103,9 +103,9 @@ describe.each(deployments)('transactions $where', ({ api }) => {
       [many, 413, 'at most 100 keys'],
       [[first, get('b'), get('a')], 400, 'operations 0 and 2 have the same key'],
       [[first, { ...get('b'), more: 1 }], 400, 'unknown member "more"'],
-      [[first, { type: 'update', key: 'b' }], 400, '"check", not "update"'],
-      [[first, { type: 'check', key: 'b' }], 400, 'needs "condition"'],
-      [[first, { ...get('b'), value: 1 }], 400, 'takes only "key" and "condition"'],
+      [[first, { type: 'update', key: 'b' }], 400, '"check", got "update"'],
+      [[first, { type: 'check', key: 'b' }], 400, 'must have "condition"'],
+      [[first, { ...get('b'), value: 1 }], 400, 'must not have a value'],
     ] as const) {
       const refused = await transact(operations)
       expect([refused.status, refused.body.error.message]).toEqual([status, expect.stringContaining(message)])

@@ -70,8 +70,8 @@ test('every route that changes something refuses input that it does not read', a
   expect(changes.length).toBeGreaterThan(20)
   for (const { route, start, body } of changes) {
     const withMember = JSON.stringify({ ...bodies[route], onlyIf: 1 })
-    expect(await send(start, [json], withMember), route).toMatch(/^400 .*(onlyIf|no body|may only have)/)
-    expect(await send(start, [json], withMember, []), route).toMatch(/^400 .*(onlyIf|no body|may only have)/)
+    expect(await send(start, [json], withMember), route).toMatch(/^400 .*(onlyIf|must not have a body)/)
+    expect(await send(start, [json], withMember, []), route).toMatch(/^400 .*(onlyIf|must not have a body)/)
     for (const type of [...bodyTypes.slice(1), 'text/plain', 'application/x-www-form-urlencoded'])
       if (route !== 'PUT /api/v1/kv/:key' || type !== 'application/octet-stream')
         expect(await send(start, [`content-type: ${type}`], withMember), `${route} ${type}`).toMatch(/^4(00|15) /)
@@ -179,5 +179,5 @@ test('neither the siblings of a request nor an error message grow without a boun
 
 test.each(['GET', 'POST'])('%s of a compaction without a node names the missing parameter', async (method) => {
   const { send } = await withRecord()
-  expect(await send(`${method} /api/v1/cluster/compaction`, [], '')).toMatch(/^400 .*\?node=/)
+  expect(await send(`${method} /api/v1/cluster/compaction`, [], '')).toMatch(/^400 .*"node\\" is required/)
 })

@@ -31,6 +31,6 @@ export function checkUnreadInput(request: FastifyRequest, route: string, router:
   const { requestBody, querystring } = request.routeOptions.schema!
   if (requestBody !== undefined || isEmptyBody(request.body as Buffer | undefined)) return
   const names = Object.keys((querystring as typeof NoQuery).properties)
-  const advice = names.length === 0 ? '' : `: give ${names.join(', ')} in the query`
-  throw new RequestError('CASKADE_BAD_REQUEST', `this request takes no body, and nothing was changed${advice}`)
+  const advice = names.length === 0 ? '' : `: pass ${names.join(', ')} in the query instead`
+  throw new RequestError('CASKADE_BAD_REQUEST', `this request must not have a body, and nothing was changed${advice}`)
 }

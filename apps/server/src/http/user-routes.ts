@@ -106,7 +106,11 @@ export function userRoutes(users: Users): FastifyPluginAsyncTypebox {
       },
       async (request, reply) => {
         const { rules, password } = readJsonBody(request, UserBody)
-        if (password === '') throw new RequestError('CASKADE_BAD_REQUEST', 'the password is empty')
+        if (password === '')
+          throw new RequestError(
+            'CASKADE_BAD_REQUEST',
+            '"password" must not be empty: omit it to keep the current passwords',
+          )
         const ruleArgs = [
           ...['on', 'resetkeys', 'resetchannels', 'nocommands', 'clearselectors'],
           ...(password === undefined ? [] : ['resetpass', `>${password}`]),

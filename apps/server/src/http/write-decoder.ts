@@ -1,13 +1,17 @@
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
+import { describeValue } from '@caskade/engine/internal'
 import { type Condition, ifNotExists } from '../keyspace/condition.js'
 import { type JsonScanner, type JsonSlice, jsonDepthMax, storedDepthMax, utf8Of } from '../keyspace/json-scanner.js'
 import { keyProblem } from '../keyspace/keys.js'
 import { type Operation, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { contextFrom } from '../routing/context-text.js'
+import { rejectMember } from './input-errors.js'
 
 export type OperationType = Operation['type']
+const keyForms = 'a string or {"base64": "…"}'
+const conditionForms = '"ifExists", "ifNotExists" or {"ifVersion": n}'
 export const writeTypes: readonly OperationType[] = ['put', 'delete']
 
 export function checkKey(key: Uint8Array): void {
@@ -20,7 +24,7 @@ export function checkValueLength(length: number, valueBytesMax: number): void {
   if (length > valueBytesMax)
     throw new RequestError(
       'CASKADE_TOO_LARGE',
-      `a value has at most ${valueBytesMax} bytes (setting value-bytes-max), not ${length}`,
+      `a value must have at most ${valueBytesMax} bytes (setting value-bytes-max), got ${length}`,
     )
 }
 
@@ -32,7 +36,10 @@ export function base64Bytes(text: string, what: string, code: 'CASKADE_INVALID_K
   // expression for the entire text would use stack space for every group of four characters.
   const other = text.search(/[^A-Za-z0-9+/]/)
   if (text.length % 4 !== 0 || (other !== -1 && !/^==?$/.test(text.slice(other))))
-    throw new RequestError(code, `${what} is not base64 (letters, digits, "+", "/", padded with "=")`)
+    throw new RequestError(
+      code,
+      `${what} must be valid base64: letters, digits, "+" and "/", padded with "=" to a multiple of 4`,
+    )
   return Buffer.from(text, 'base64')
 }
 
@@ -41,33 +48,21 @@ export function readKey(scanner: JsonScanner): Buffer {
   let key: Buffer | undefined
   if (scanner.peek() === 0x7b) {
     scanner.object((name) => {
-      if (name !== 'base64' || key !== undefined) unknownMember(name, 'a key object', ['base64'])
-      key = base64Bytes(scanner.string(), 'the key', 'CASKADE_INVALID_KEY')
+      if (name !== 'base64' || key !== undefined) rejectMember(name, 'a key object', ['base64'])
+      key = base64Bytes(scanner.string(undefined, '"base64"'), 'the key', 'CASKADE_INVALID_KEY')
     })
-    if (key === undefined) throw new RequestError('CASKADE_INVALID_KEY', 'a key is a string, or {"base64": "…"}')
+    if (key === undefined) throw new RequestError('CASKADE_INVALID_KEY', `a key must be ${keyForms}, got {}`)
   } else {
-    if (scanner.peek() !== 0x22) scanner.fail('a key: a string, or {"base64": "…"}')
+    if (scanner.peek() !== 0x22) scanner.fail(keyForms, 'a key')
     key = utf8Of(scanner.bytes, scanner.stringSlice())
     if (key === undefined)
       throw new RequestError(
         'CASKADE_INVALID_KEY',
-        'a key cannot have a lone surrogate, since UTF-8 has none: use {"base64": "…"} for such bytes',
+        'a key must not have a lone surrogate, which UTF-8 cannot encode: use {"base64": "…"} for such bytes',
       )
   }
   checkKey(key)
   return key
-}
-
-/** Quotes a string for an error message. It is truncated, because a string in a body can be megabytes long. */
-const quoted = (text: string): string => JSON.stringify(text.length > 200 ? `${text.slice(0, 200)}…` : text)
-
-export function unknownMember(name: string, where: string, known: readonly string[]): never {
-  throw new RequestError(
-    'CASKADE_BAD_REQUEST',
-    known.includes(name)
-      ? `${where} has "${name}" twice`
-      : `unknown member ${quoted(name)}: ${where} takes ${known.join(', ')}`,
-  )
 }
 
 /** Reads a condition: `"ifExists"`, `"ifNotExists"` or `{"ifVersion": n}`. */
@@ -76,20 +71,18 @@ function readCondition(scanner: JsonScanner): Condition {
     const text = scanner.string()
     if (text === 'ifNotExists') return ifNotExists
     if (text === 'ifExists') return { kind: 'exists' }
-    throw new RequestError(
-      'CASKADE_BAD_REQUEST',
-      `a condition is "ifExists", "ifNotExists" or {"ifVersion": n}, not ${quoted(text)}`,
-    )
+    throw new RequestError('CASKADE_BAD_REQUEST', `"condition" must be ${conditionForms}, got ${describeValue(text)}`)
   }
+  if (scanner.peek() !== 0x7b) scanner.fail(conditionForms, '"condition"')
   let version: number | undefined
   scanner.object((name) => {
-    if (name !== 'ifVersion' || version !== undefined) unknownMember(name, 'a condition', ['ifVersion'])
-    version = scanner.number()
+    if (name !== 'ifVersion' || version !== undefined) rejectMember(name, 'a condition', ['ifVersion'])
+    version = scanner.number('"ifVersion"')
   })
   if (version === undefined || !Number.isSafeInteger(version) || version < 0)
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'ifVersion is a version from an answer of this API, or 0 for a record that does not exist',
+      `"ifVersion" of a condition must be a record's version, or 0 if the record must not exist, got ${version ?? 'nothing'}`,
     )
   return { kind: 'equals', versions: [version] }
 }
@@ -100,7 +93,10 @@ const ttlMsMax = 2 ** 52
 export function ttlMsOf(ttlSeconds: number): number {
   const ttlMs = Math.ceil(ttlSeconds * 1000)
   if (!(ttlMs > 0 && ttlMs <= ttlMsMax))
-    throw new RequestError('CASKADE_BAD_REQUEST', `ttlSeconds is a number greater than 0, not ${ttlSeconds}`)
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      `"ttlSeconds" must be greater than 0 and at most ${Math.floor(ttlMsMax / 1000)}, got ${ttlSeconds}`,
+    )
   return ttlMs
 }
 
@@ -111,28 +107,31 @@ function storedValue(
 ): { value: Buffer; tag: number } {
   if (encoding !== undefined) {
     if (slice.kind === 'other')
-      throw new RequestError('CASKADE_INVALID_VALUE', `with "encoding": "${encoding}" the value is a string`)
+      throw new RequestError('CASKADE_INVALID_VALUE', `"value" must be a string if "encoding" is "${encoding}"`)
     const text = utf8Of(scanner.bytes, slice)?.toString('latin1') ?? '?'
     const value = base64Bytes(text, 'the value', 'CASKADE_INVALID_VALUE')
     if (encoding === 'base64') return { value, tag: valueTag.binary }
     if (isUtf8(value)) return { value, tag: valueTag.text }
-    throw new RequestError('CASKADE_INVALID_VALUE', 'the value is not UTF-8: use "encoding": "base64" for such bytes')
+    throw new RequestError(
+      'CASKADE_INVALID_VALUE',
+      '"value" must decode to UTF-8 if "encoding" is "base64-text": use "base64" for other bytes',
+    )
   }
   if (slice.kind === 'other') return { value: scanner.bytes.subarray(slice.start, slice.end), tag: valueTag.json }
   const value = utf8Of(scanner.bytes, slice)
   if (value === undefined)
     throw new RequestError(
       'CASKADE_INVALID_VALUE',
-      'a string value cannot have a lone surrogate, since UTF-8 has none: use "encoding": "base64" for such bytes',
+      'a string value must not have a lone surrogate, which UTF-8 cannot encode: use "encoding": "base64" for such bytes',
     )
   return { value, tag: valueTag.text }
 }
 
 function readType(scanner: JsonScanner, types: readonly OperationType[]): OperationType {
-  const text = scanner.string(types) as OperationType
+  const text = scanner.string(types, '"type"') as OperationType
   if (types.includes(text)) return text
   const known = types.map((each) => `"${each}"`).join(', ')
-  throw new RequestError('CASKADE_BAD_REQUEST', `"type" is one of ${known}, not ${quoted(text)}`)
+  throw new RequestError('CASKADE_BAD_REQUEST', `"type" must be one of ${known}, got ${describeValue(text)}`)
 }
 
 const putMembers = ['value', 'encoding', 'condition', 'ttlSeconds', 'expiresAt']
@@ -159,8 +158,8 @@ function readSiblings(scanner: JsonScanner, valueBytesMax: number, depthMax: num
   const siblings: Operation[] = []
   scanner.array(() => {
     if (siblings.push(readOperation(scanner, valueBytesMax, ['put'], siblingKey, depthMax)) > siblingsMax)
-      throw new RequestError('CASKADE_TOO_LARGE', `a record has at most ${siblingsMax} siblings`)
-  })
+      throw new RequestError('CASKADE_TOO_LARGE', `a record must have at most ${siblingsMax} siblings`)
+  }, '"siblings"')
   return siblings.length === 0 ? undefined : siblings
 }
 
@@ -177,7 +176,7 @@ export function readOperation(
   knownKey?: Buffer,
   depthMax = jsonDepthMax,
 ): Operation {
-  const where = knownKey === undefined ? 'an operation' : 'the body'
+  const where = knownKey === undefined ? 'an operation' : knownKey === siblingKey ? 'a sibling' : 'the body'
   const members = knownKey === undefined ? operationMembers : knownKey === siblingKey ? putMembers : putBodyMembers
   let type: OperationType = 'put'
   let key = knownKey
@@ -190,41 +189,48 @@ export function readOperation(
   let siblings: Operation[] | undefined
   /** Bitmask of the fields read so far, with one bit for each of `members`. */
   let seen = 0
-  if (scanner.peek() !== 0x7b) scanner.fail(`${where}: an object with ${members.join(', ')}`)
+  if (scanner.peek() !== 0x7b)
+    scanner.fail(
+      knownKey === undefined ? 'an object such as {"key": …, "value": …}' : 'an object such as {"value": …}',
+      where,
+    )
   scanner.object((name) => {
     const index = members.indexOf(name)
-    if (index === -1 || seen & (1 << index)) unknownMember(name, where, members)
+    if (index === -1 || seen & (1 << index)) rejectMember(name, where, members)
     seen |= 1 << index
     if (name === 'value') slice = scanner.value(depthMax)
     else if (name === 'key') key = readKey(scanner)
     else if (name === 'type') type = readType(scanner, types)
-    else if (name === 'encoding') encoding = scanner.string()
+    else if (name === 'encoding') encoding = scanner.string(undefined, '"encoding"')
     else if (name === 'condition') conditions.push(readCondition(scanner))
-    else if (name === 'ttlSeconds') ttlSeconds = scanner.number()
-    else if (name === 'context') context = contextFrom(scanner.string())
+    else if (name === 'ttlSeconds') ttlSeconds = scanner.number('"ttlSeconds"')
+    else if (name === 'context') context = contextFrom(scanner.string(undefined, '"context"'))
     else if (name === 'siblings') siblings = readSiblings(scanner, valueBytesMax, depthMax)
-    else expiresAt = scanner.number()
+    else expiresAt = scanner.number('"expiresAt"')
   }, members)
-  if (key === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} needs "key"`)
+  if (key === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} must have "key"`)
   if (type !== 'put') {
     if (slice || encoding || ttlSeconds || expiresAt || siblings)
-      throw new RequestError('CASKADE_BAD_REQUEST', `an operation of type "${type}" takes only "key" and "condition"`)
+      throw new RequestError(
+        'CASKADE_BAD_REQUEST',
+        `an operation of type "${type}" must not have a value, an encoding, an expiry or siblings`,
+      )
     if (type === 'check' && conditions.length === 0)
-      throw new RequestError('CASKADE_BAD_REQUEST', 'an operation of type "check" needs "condition"')
+      throw new RequestError('CASKADE_BAD_REQUEST', 'an operation of type "check" must have "condition"')
     return withoutValue(type, key, conditions, context)
   }
-  if (slice === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} needs "value"`)
+  if (slice === undefined) throw new RequestError('CASKADE_BAD_REQUEST', `${where} must have "value"`)
   if (encoding !== undefined && encoding !== 'base64' && encoding !== 'base64-text')
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `"encoding" is "base64", "base64-text" or absent, not ${quoted(encoding)}`,
+      `"encoding" must be "base64" or "base64-text", got ${describeValue(encoding)}`,
     )
   if (ttlSeconds !== undefined && expiresAt !== undefined)
-    throw new RequestError('CASKADE_BAD_REQUEST', 'give "ttlSeconds" or "expiresAt", not both')
+    throw new RequestError('CASKADE_BAD_REQUEST', '"ttlSeconds" and "expiresAt" must not be given together')
   if (expiresAt !== undefined && !(Number.isSafeInteger(expiresAt) && expiresAt >= 0))
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `expiresAt is in whole milliseconds since the epoch, 0 for never, not ${expiresAt}`,
+      `"expiresAt" must be in whole milliseconds since the epoch, or 0 for no expiry, got ${expiresAt}`,
     )
   // With `siblings`, the expiry belongs to each sibling rather than to the record. The record's own `expiresAt` is
   // still accepted if some sibling has an expiry, because an export writes the latest sibling's expiry in that field
@@ -233,7 +239,10 @@ export function readOperation(
     siblings !== undefined &&
     (ttlSeconds !== undefined || (expiresAt && siblings.every((each) => each.expiresAt + each.ttlMs === 0)))
   )
-    throw new RequestError('CASKADE_BAD_REQUEST', 'with "siblings", give the expiry to each sibling')
+    throw new RequestError(
+      'CASKADE_BAD_REQUEST',
+      'an operation with "siblings" must set the expiry on each sibling instead',
+    )
   const { value, tag } = storedValue(scanner, slice, encoding)
   checkValueLength(value.length, valueBytesMax)
   return {
@@ -253,11 +262,16 @@ export function readOperation(
 export function readDeletion(scanner: JsonScanner, key: Buffer): Operation {
   const conditions: Condition[] = []
   let context: Uint8Array | undefined
-  scanner.object((name) => {
-    if (name === 'condition' && conditions.length === 0) conditions.push(readCondition(scanner))
-    else if (name === 'context' && context === undefined) context = contextFrom(scanner.string())
-    else unknownMember(name, 'the body of a DELETE', deleteBodyMembers)
-  })
+  scanner.object(
+    (name) => {
+      if (name === 'condition' && conditions.length === 0) conditions.push(readCondition(scanner))
+      else if (name === 'context' && context === undefined)
+        context = contextFrom(scanner.string(undefined, '"context"'))
+      else rejectMember(name, 'the body of a DELETE', deleteBodyMembers)
+    },
+    undefined,
+    'the body',
+  )
   scanner.finish()
   return withoutValue('delete', key, conditions, context)
 }

@@ -118,7 +118,7 @@ describe('records', () => {
     const { code, out, err, lines } = await importOne(name, text, '-o', 'json')
     expect([code, lines.length, JSON.parse(out).expired]).toEqual([0, 1, 1])
     expect(err).toMatch(
-      /^warning: 1 record had expired already, the first in line 2: .*milliseconds.* is 1970-02-17\n$/,
+      /^warning: 1 record had expired already, the first in line 2: .*milliseconds.* means 1970-02-17\n$/,
     )
   })
 })
@@ -180,7 +180,11 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.ndjson', '{"id": "u1", "name": "Ada"}', 'name the field with their key: --key FIELD'],
     ['a.ndjson', '{"value": 1, "key": ""}', 'column 21: a key must have 1 to'],
     ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: a key must be a string or plain digits'],
-    ['a.ndjson', '{"key": "a", "value": 1, "ttlSeconds": "1h"}', 'column 40: ttlSeconds: expected a number'],
+    [
+      'a.ndjson',
+      '{"key": "a", "value": 1, "ttlSeconds": "1h"}',
+      'column 40: "ttlSeconds" must be a number, got a string (CASKADE_INVALID_JSON)',
+    ],
     ['a.ndjson', '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}', 'column 39: expiresAt is in whole milli'],
     [
       'a.ndjson',

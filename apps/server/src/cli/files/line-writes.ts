@@ -53,7 +53,7 @@ export class RecordError extends Error {
 export const notUtf8 = 'the text is not UTF-8: save the file as UTF-8 (in a spreadsheet: "CSV UTF-8")'
 
 export const causeOf = (error: JsonSyntaxError | RequestError): string =>
-  `${error.message.replace(/ at byte \d+$/, '')} (${error.code})`
+  `${error.message.replace(/ (at byte \d+|\(byte \d+\))$/, '')} (${error.code})`
 
 /** One member of an operation's JSON object. `at` is its position in the input record, as in `RecordError`. */
 export interface JsonMember {
@@ -103,7 +103,8 @@ function checkedWrite(line: number, members: readonly JsonMember[], { valueBytes
     let end = 0
     for (const member of members) {
       end += 1 + Buffer.byteLength(memberText(member))
-      if (end >= error.offset) throw new RecordError(member.at, `${member.name}: ${causeOf(error)}`)
+      const prefix = error.message.startsWith(`"${member.name}"`) ? '' : `${member.name}: `
+      if (end >= error.offset) throw new RecordError(member.at, prefix + causeOf(error))
     }
     throw error
   }
