@@ -111,7 +111,9 @@ export async function loadgenMain(argv: readonly string[], output: Output, signa
     program.parse(argv, { from: 'user' })
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    if (error.exitCode !== 0) output.note(`${error.message}\nSee loadgen --help`)
+    // The value of a misspelt `--name=value` may be a password.
+    const message = error.message.replace(/(unknown option '--[^=']*)=.*/s, "$1'")
+    if (error.exitCode !== 0) output.note(`${message}\nSee loadgen --help`)
     return error.exitCode === 0 ? 0 : exitUsage
   }
   try {

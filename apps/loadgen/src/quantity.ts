@@ -32,6 +32,7 @@ export function parseFraction(name: string, text: string): number {
 export function parseTarget(text: string): { host: string; port: number } {
   const match = /^(?:\[([^\]]+)\]|([^:[\]/]*)):(\d+)$/.exec(text.trim())
   const port = Number(match?.[3])
-  if (match === null || !(port >= 1 && port <= 65535)) throw new Error(`--target must be HOST:PORT, got '${text}'`)
+  if (match === null || !(port >= 1 && port <= 65535))
+    throw new Error(`--target must be HOST:PORT, got '${text.replace(/.*@/s, '…@')}'`)
   return { host: match[1] ?? (match[2] || '127.0.0.1'), port }
 }

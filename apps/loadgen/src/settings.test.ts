@@ -32,6 +32,8 @@ test.each([
   [['--key-prefix', 'a/b'], '--key-prefix must have at most'],
   [['--hotspot-records', '2'], 'a fraction from 0 to 1'],
   [['--connections', '10K', '--pipeline', '1000'], 'must be at most 1000000'],
+  [['--pasword=hunter2'], "unknown option '--pasword'\n"],
+  [['--target', 'ada:hunter2@localhost'], "got '…@localhost'"],
   [['--nonsense'], "unknown option '--nonsense'"],
   [['extra'], 'too many arguments'],
 ])('%j is refused, and the message says why', async (argv, message) => {

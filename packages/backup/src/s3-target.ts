@@ -6,6 +6,7 @@ import {
   PutObjectCommand,
   type S3Client,
 } from '@aws-sdk/client-s3'
+import { withoutCredentials } from '@caskade/engine/internal'
 import { BackupError, TransientRefusal } from './errors.js'
 import { newS3Client } from './s3-client.js'
 import type { S3Options, Target } from './target.js'
@@ -40,7 +41,7 @@ export class S3Target implements Target {
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new BackupError(
         'CASKADE_BAD_TARGET',
-        `the S3 endpoint must be a URL such as http://127.0.0.1:9000, got ${endpoint}`,
+        `the S3 endpoint must be a URL such as http://127.0.0.1:9000, got ${withoutCredentials(endpoint)}`,
       )
     this.#bucket = bucket
     this.#prefix = path.split('/').reduce((prefix, part) => (part === '' ? prefix : `${prefix}${part}/`), '')

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { lazyImport } from '@caskade/engine/internal'
+import { lazyImport, withoutCredentials } from '@caskade/engine/internal'
 import { syncDirectory, temporaryNamePattern, writeAtomically } from './atomic-file.js'
 import { BackupError, codeOf } from './errors.js'
 
@@ -61,9 +61,11 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
   }
   if (bucket === '')
     throw refusal(
-      `the target must be s3://BUCKET/PATH or a directory, got ${JSON.stringify(location)}. ` +
+      `the target must be s3://BUCKET/PATH or a directory, got ${JSON.stringify(withoutCredentials(location))}. ` +
         'For a directory with such a name, give a file:// URL',
     )
+  if (bucket.includes('@') || (bucket.includes(':') && path.includes('@')))
+    throw refusal('the target must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY')
   // Import lazily, because the AWS SDK is slow to load.
   const { S3Target } = await loadS3Target()
   return new S3Target(bucket, path, s3, signal)

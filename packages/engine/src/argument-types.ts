@@ -75,3 +75,6 @@ export function describeValue(value: unknown): string {
   if (typeof value === 'bigint') return `${value}n`
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : kindOf(value)
 }
+
+/** Hides the user and password of a URL or address for an error message. It also works on a malformed one. */
+export const withoutCredentials = (address: string): string => address.replace(/^([a-z][\w+.-]*:\/\/)?.*@/is, '$1…@')

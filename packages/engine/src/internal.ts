@@ -1,6 +1,6 @@
 // Engine internals for Caskade's other packages. This entry point is unstable: any release may change it.
 
-export { checkInteger, describeValue, typeError, unknownOption } from './argument-types.js'
+export { checkInteger, describeValue, typeError, unknownOption, withoutCredentials } from './argument-types.js'
 export { type AsyncReads, asyncReadsOf, notLoaded } from './async-reads.js'
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'

@@ -131,3 +131,29 @@ test('control characters are escaped on a terminal, and unchanged in a pipe', as
   await shown('put', `b${text}`, text)
   await shown('get', `b${text}`)
 })
+
+const secret = 'ab'.repeat(32)
+const endpoint = '--s3-endpoint http://127.0.0.1:1'
+
+test.each([
+  [`get a --pasword=${secret}`, "unknown option '--pasword'\n(Did you mean --password?)"],
+  [`get a --colour=${secret}`, 'unknown option \'--colour\'\n("caskade help"'],
+  [`version --password=${secret}`, 'unknown option \'--password\'\n("caskade help"'],
+  [`get a --url htp://ada:${secret}/x@127.0.0.1:1`, 'got htp://…@127.0.0.1:1'],
+  [`get a --password-file ${secret}`, 'cannot read the password file: there is no such file'],
+  [`get a --password-file ${secret}/x=`, 'cannot read the password file: there is no such file'],
+  ['get a --password-file ./missing', "open './missing'"],
+  [`key status . --encryption-key-file ${secret}`, 'cannot read the encryption key file: there is no such file'],
+  [`key status --encryption-key-command ${secret}`, 'must be a command that prints the key'],
+  [`get a --tls-key-file=-----BEGIN\u00a0KEY-----${secret}`, '--tls-key-file must be the path of a PEM file'],
+  [`backup list s3://id:${secret}@bucket/path ${endpoint}`, 'must not contain credentials'],
+  [`backup list s3://id:${secret}/x@bucket/path ${endpoint}`, 'must not contain credentials'],
+  [`backup list https://id:${secret}@127.0.0.1:1/bucket`, 'got "https://…@127.0.0.1:1/bucket"'],
+  [`backup list s3://bucket --s3-endpoint ftp://id:${secret}@127.0.0.1:1`, 'got ftp://…@127.0.0.1:1'],
+  [`server --join ada:${secret}@127.0.0.1:1`, 'got …@127.0.0.1:1'],
+  [`config print --url http://ada:${secret}@127.0.0.1:1 --from redis://:${secret}@127.0.0.1:1`, '127.0.0.1:1'],
+])('a secret in the wrong place is not shown: %s', async (line, message) => {
+  const { out, err } = await caskade(line.split(' ').map((word) => word.replace('\u00a0', ' ')))
+  expect(out + err).toContain(message)
+  expect(out + err).not.toContain(secret)
+})

@@ -2,6 +2,7 @@
 // ports, as it does for client programs.
 
 import { connectTo } from '@caskade/client/internal'
+import { withoutCredentials } from '@caskade/engine/internal'
 import { passwordFrom } from '../config/load-config.js'
 import { type PemPaths, type Pems, readPems } from '../config/pem-files.js'
 import { type Credentials, renewedCredentials } from '../config/renewed-files.js'
@@ -29,7 +30,7 @@ const invalidUrlError = (text: string) =>
   new CliError(
     exitCode.usage,
     'url must be an address such as http://127.0.0.1:7380, 127.0.0.1:7380 or caskade://127.0.0.1:7379, or ' +
-      `begin with https:// or caskades://, got ${text.replace(/[^/]*@/g, '…@') || 'an empty string'}`,
+      `begin with https:// or caskades://, got ${withoutCredentials(text) || 'an empty string'}`,
   )
 
 /** Builds an HTTP URL from `address`, which is HOST or HOST:PORT. */

@@ -1,4 +1,5 @@
 import { addressFrom, addressText } from '@caskade/cluster'
+import { withoutCredentials } from '@caskade/engine/internal'
 import type { ClusterReport } from '../admin/cluster-schema.js'
 import type { MaintenanceReport, MemberChange, Plan } from '../admin/members/member-schema.js'
 import { readPasswordFile } from '../config/load-config.js'
@@ -26,7 +27,10 @@ const isNumber = (text: string) => /^\d+$/.test(text)
 
 function nodeNumber(text: string): number {
   if (isNumber(text)) return Number(text)
-  throw new CliError(exitCode.usage, `a node must be given by its number, which "caskade status" shows, got ${text}`)
+  throw new CliError(
+    exitCode.usage,
+    `a node must be given by its number, which "caskade status" shows, got ${withoutCredentials(text)}`,
+  )
 }
 
 export const drain: Command = (context) => run(context, { drain: context.args.map(nodeNumber) })
@@ -139,6 +143,6 @@ function urlOf(text: string, tls: Pems | undefined): URL {
   if (url.startsWith(scheme) && URL.canParse(url)) return new URL(url)
   throw new CliError(
     exitCode.usage,
-    `a new node must be given as HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, got ${text}`,
+    `a new node must be given as HOST or HOST:PORT with its HTTP${tls ? 'S' : ''} port, got ${withoutCredentials(text)}`,
   )
 }

@@ -1,6 +1,7 @@
+import { nearestName } from '@caskade/engine/internal'
 import { Command, type CommanderError } from 'commander'
 import { loadConfig } from '../config/load-config.js'
-import { type Setting, settings, variableOf } from '../config/settings.js'
+import { type Setting, settingNamed, settings, variableOf } from '../config/settings.js'
 import { version } from '../version.js'
 import { checkEncoding } from './argument-encoding.js'
 import type { CommandContext } from './command-context.js'
@@ -27,6 +28,14 @@ function addFlags(command: Command, { name }: CommandDefinition): void {
       ungrouped.delete(each)
     }
   for (const flag of [...ungrouped.values()].flatMap(flagsOf)) command.addOption(flag)
+}
+
+/** Removes the value from the parser's error for an unknown `--name=value`, because it may be a password. */
+function withoutFlagValue(error: string): string {
+  const name = /^error: unknown option '--([^=']*)=/.exec(error)?.[1]
+  if (name === undefined) return error
+  const nearest = nearestName(name, settingNamed.keys())
+  return `error: unknown option '--${name}'\n${nearest && nearest !== name ? `(Did you mean --${nearest}?)\n` : ''}`
 }
 
 function typedFlags(command: Command): Record<string, unknown> {
@@ -57,6 +66,7 @@ export function createProgram(
     .configureOutput({
       writeOut: (text) => streams.out.write(text),
       writeErr: (text) => streams.err.write(text),
+      outputError: (text, write) => write(withoutFlagValue(text)),
     })
     .showHelpAfterError('("caskade help" lists all commands)')
   program.enablePositionalOptions()

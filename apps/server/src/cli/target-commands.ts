@@ -14,7 +14,7 @@ import {
   type VerifyOptions,
   verifyBackup,
 } from '@caskade/backup'
-import { omissionMessages } from '@caskade/engine/internal'
+import { omissionMessages, withoutCredentials } from '@caskade/engine/internal'
 import { encryptionFrom } from '../config/encryption-config.js'
 import { keyLinesOf, readSecretFile } from '../config/secret-file.js'
 import { countOf } from '../number-text.js'
@@ -36,7 +36,9 @@ async function targetOptions(
   stopMessage: string,
 ): Promise<TargetOptions & { signal: AbortSignal }> {
   if (config.resolved.get('s3-endpoint')?.source === 'flag' && !args[0]!.startsWith('s3://'))
-    throw usage(`with --s3-endpoint the target must be s3://BUCKET/PATH, got ${JSON.stringify(args[0])}`)
+    throw usage(
+      `with --s3-endpoint the target must be s3://BUCKET/PATH, got ${JSON.stringify(withoutCredentials(args[0]!))}`,
+    )
   // Silence the AWS SDK's Node version warning, which concerns later SDK releases that this program does not install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
   const path = config.optionalText('key-file')

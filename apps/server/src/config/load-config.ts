@@ -102,6 +102,10 @@ export async function worldAccessibleSecretFiles(config: Config): Promise<string
     config.optionalText(`${name}-file`),
   )
   const open: string[] = []
-  for (const path of paths) if (path !== undefined && ((await stat(path)).mode & 0o006) !== 0) open.push(path)
+  for (const path of paths) {
+    // The code that reads a missing file reports it.
+    const file = path === undefined ? undefined : await stat(path).catch(() => undefined)
+    if (file !== undefined && (file.mode & 0o006) !== 0) open.push(path!)
+  }
   return open
 }

@@ -10,7 +10,7 @@ import {
   type StoreKind,
   sizeForMemory,
 } from '@caskade/engine'
-import { evictionPolicies, type Runtime, realRuntime } from '@caskade/engine/internal'
+import { evictionPolicies, type Runtime, realRuntime, withoutCredentials } from '@caskade/engine/internal'
 import { type ClusterSecret, clusterSecretFrom, requiresClusterSecret } from './cluster-secret.js'
 import { ConfigError } from './config-error.js'
 import { encryptionFrom } from './encryption-config.js'
@@ -551,7 +551,7 @@ export const clientBufferBytes = (bytes: number, { memoryLimitBytes, valueBytesM
 export function peerAddress(text: string, setting: string, port = number('peer-port')): Address {
   const address = addressFrom(text) ?? addressFrom(`${text}:${port}`)
   if (address === undefined || address.port > 65_535)
-    throw new ConfigError(`--${setting} must be HOST or HOST:PORT, got ${text}`)
+    throw new ConfigError(`--${setting} must be HOST or HOST:PORT, got ${withoutCredentials(text)}`)
   return address
 }
 
@@ -611,7 +611,7 @@ function joinFrom(config: Config): string[] {
   // Reject an empty list, so that an unset template variable cannot make a cluster node start as a standalone node.
   if (list.length === 0) throw new ConfigError('--join is empty: name the nodes of the cluster, or leave it out')
   const wrong = list.find((each) => /[$(){}<>"']/.test(peerAddress(each, 'join').host))
-  if (wrong !== undefined) throw new ConfigError(`--join must be HOST or HOST:PORT, got ${wrong}`)
+  if (wrong !== undefined) throw new ConfigError(`--join must be HOST or HOST:PORT, got ${withoutCredentials(wrong)}`)
   return list
 }
 

@@ -1,3 +1,5 @@
+import { existsSync } from 'node:fs'
+import { ConfigError } from './config-error.js'
 import { readTextFile } from './text-file.js'
 
 /* Parses the syntax shared by password, cluster secret and key files. See docs/operations/security.md#secret-files. */
@@ -38,7 +40,13 @@ export function secretLinesOf(content: string): SecretLines {
   return { secrets, comments: lines.filter((line) => !taken.has(line)) }
 }
 
-export const readSecretFile = (path: string, what: string): SecretLines => secretLinesOf(readTextFile(path, what))
+/** Reads a secret file. An error omits a path that may be the secret itself, given by mistake in place of its file. */
+export function readSecretFile(path: string, what: string): SecretLines {
+  const topDirectory = /^[\\/]?[^\\/]+[\\/]/.exec(path)?.[0] ?? path
+  if (!existsSync(topDirectory))
+    throw new ConfigError(`cannot read ${what}: there is no such file. Give the path of the file, not its content`)
+  return secretLinesOf(readTextFile(path, what))
+}
 
 /** Returns the lines of a key file without trailing comments, which are unambiguous because keys never contain `#`. */
 export const keyLinesOf = ({ secrets }: SecretLines): Line[] =>

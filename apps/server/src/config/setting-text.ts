@@ -56,7 +56,10 @@ export function normalizeText(setting: Setting, given: string, source: string, w
     throw new ConfigError(`${where} has no value: the next flag follows it. Is a shell variable empty?`)
   if (source !== 'file' && /^(?:\$\{\w+\}|\$\(\w+\))(?:$|[\\/])/.test(text))
     throw new ConfigError(`${where} contains the name of a variable that was not expanded: give the value itself`)
+  if (setting.name === 'encryption-key-command' && /^\s*[\da-f]{64}\s*$/i.test(text))
+    throw new ConfigError(`${where} must be a command that prints the key, not the key itself`)
   if (setting.type !== 'path') return text
+  if (text.includes('-----BEGIN ')) throw new ConfigError(`${where} must be the path of a PEM file, not its content`)
   if (/^~[a-z][\w-]*\//.test(text) && !existsSync(text))
     throw new ConfigError(`${where} begins with ~ and a user name, which is not expanded: write the full path`)
   return expandHome(text)
