@@ -38,7 +38,7 @@ export function KeyReplicas({
       <table>
         <thead>
           <tr>
-            <th>Owner</th>
+            <th>Replica</th>
             <th>Role</th>
             <th>Version</th>
           </tr>

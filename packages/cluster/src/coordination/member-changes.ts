@@ -43,7 +43,7 @@ export function join(
   if (knownIncarnation !== undefined && knownIncarnation !== newest)
     throw new ChangeRefusal(
       'CASKADE_OTHER_LIFE',
-      `the newest incarnation of node ${node.id} is ${newest}, not ${knownIncarnation}`,
+      `the newest incarnation of node ${node.id} is ${newest}, but the request has ${knownIncarnation}`,
     )
   const present = topology.members.filter(({ state }) => state !== 'removed')
   if (present.length >= topologyLimits.members)

@@ -1,6 +1,8 @@
 // Converts the import lines of a collection into Redis commands. See docs/server/import-and-export.md#collections.
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
+import { didYouMean } from '@caskade/engine/internal'
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { settleMs } from './failover.js'
@@ -93,9 +95,13 @@ export function collectionChunkOf(
   const named = (name: string) => members.findLast((member) => member.name === name)
   const type = types.find((each) => named('type')?.json === `"${each}"`)
   if (type === undefined) return undefined
-  const unknown = members.find(({ name }) => !(type === 'stream' ? streamMembers : commonMembers).includes(name))
+  const known = type === 'stream' ? streamMembers : commonMembers
+  const unknown = members.find(({ name }) => !known.includes(name))
   if (unknown !== undefined)
-    throw new RecordError(unknown.at, `a line of a ${type} must not have the member "${unknown.name.slice(0, 40)}"`)
+    throw new RecordError(
+      unknown.at,
+      `a line of a ${type} must not have the member "${unknown.name.slice(0, 40)}"${didYouMean(unknown.name, known)}`,
+    )
   // The output of a key scan has collection lines without members. Reject such a line, because importing it would
   // delete the key.
   if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} must have "members"`)

@@ -174,6 +174,8 @@ test('a message names the line, the column and the cause, and nothing of a small
   const cases: [name: string, content: string | Buffer, message: string, flags?: string[]][] = [
     ['a.ndjson', `${ab}{"key": "c", "value": oops}\n`, 'a.ndjson: line 3, column 23: expected a value, found "o"'],
     ['a.ndjson', `${ab}oops`, 'fix the line, then run the command again'],
+    ['a.ndjson', '{"key": "a", "value": 1, "expires_at": 1}', '"expires_at" (Did you mean "expiresAt"?): a record'],
+    ['a.ndjson', '{"key": "a", "type": "set", "member": []}', 'the member "member". Did you mean "members"?'],
     ['a.ndjson', '{"key": "é😀", "value": x}', 'line 1, column 24: '],
     ['a.ndjson', latin1('\n{"key": "a", "value": "café"}'), 'line 2, column 27: the text is not UTF-8'],
     ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1, column 24: the text is not UTF-8'],
@@ -189,7 +191,7 @@ test('a message names the line, the column and the cause, and nothing of a small
     [
       'a.ndjson',
       '{"key": "a", "value": 1, "expiresAt": "2100-02-30T00:00Z"}',
-      'column 39: expiresAt is in whole milli',
+      'column 39: expiresAt must be whole milli',
     ],
     [
       'a.ndjson',
@@ -216,7 +218,7 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.csv', 'key,value\na,"1\nb,"2"\n', 'line 2, column 2 (value): the cell continues after its closing quote'],
     ['a.csv', latin1('key,value\na,1\nb,café'), 'line 3, column 2 (value): the text is not UTF-8'],
     ['a.csv', 'key,value\na,1\nkey,value\n', 'line 3, column 1 (key): the row repeats the header'],
-    ['a.csv', 'key,value,expiresAt\na,1,4.10244E+12\n', 'line 2, column 3 (expiresAt): expiresAt is in whole'],
+    ['a.csv', 'key,value,expiresAt\na,1,4.10244E+12\n', 'line 2, column 3 (expiresAt): expiresAt must be whole'],
     ['a.csv', 'key,value,encoding\na,"1,""type"":""delete""",json\n', 'column 2 (value): the cell is not JSON'],
     ['a.csv', 'id,n,n\nu1,1,2\n', 'line 1, column 3 (n): two columns have this name', id],
     ['a.csv', 'id,n\n,1\n', 'line 2, column 1 (id): the cell with the key is empty', id],

@@ -1,5 +1,7 @@
 // Reads records, documents and DynamoDB items from JSON.
+
 import { isUtf8 } from 'node:buffer'
+import { nearestName } from '@caskade/engine/internal'
 import { operationMembers, readLine } from '../../http/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
@@ -114,7 +116,11 @@ function siblingsJson(json: string): string {
 
 function recordMembers(members: readonly JsonMember[]): JsonMember[] {
   const unknown = members.find(({ name }) => !operationMembers.includes(name) && !responseMembers.has(name))
-  if (unknown !== undefined) throw notARecordError(unknown.at, `unknown member ${namesOf([unknown])}`, members)
+  if (unknown !== undefined) {
+    const nearest = nearestName(unknown.name, operationMembers)
+    const hint = nearest === undefined ? '' : ` (Did you mean "${nearest}"?)`
+    throw notARecordError(unknown.at, `unknown member ${namesOf([unknown])}${hint}`, members)
+  }
   const isResponse = members.some(({ name }) => name === 'version')
   return members.flatMap((member) => {
     const { name, json, at } = member
