@@ -170,7 +170,7 @@ test('keys of a base come back only if their bucket is the same at the restored 
   await redis.all(...['a:1', 'b:1', 'c:1', 'lock:cart:1', 'lock:x:1', 'lock:x:list'].map((key) => `DEL ${key}`))
   const changes = [
     await http.drop('a:'),
-    await http.drop('lock:cart: cannot be restored'),
+    await http.drop('lock:cart:'),
     await http.create('b:', { kind: 'strong' }),
   ]
   changes.push(await http.create('c:'), await http.create('lock:x:'))
@@ -196,7 +196,7 @@ test('a moment between two records of the settings has the buckets that its stro
   const target = await temporaryDirectory()
   await backUp(from, target)
   await redis.last('DEL queue:old')
-  const changes = [await http.create('queue:', { kind: 'strong' }), await http.drop('lock:cart: cannot be restored')]
+  const changes = [await http.create('queue:', { kind: 'strong' }), await http.drop('lock:cart:')]
   await redis.all('RPUSH queue:1 job', 'SADD lock:cart:1 tea', 'SELECT 3', 'SET a:2 three', 'SELECT 0')
   const at = new Date(Date.now() + 1)
   await expect.poll(Date.now, pollOptions).toBeGreaterThan(+at)

@@ -96,7 +96,7 @@ describe('put', () => {
     for (const context of ['AAAA\r', 'a\nif-match: *', '“AAAA”'])
       expect(await run('put', 'a', '1', '--context', context)).toMatchObject({
         code: 2,
-        err: expect.stringMatching(/^caskade: --context takes .*\n$/),
+        err: expect.stringMatching(/^caskade: --context must be .*\n$/),
       })
   })
 })

@@ -187,7 +187,7 @@ test('a message names the line, the column and the cause, and nothing of a small
       '{"key": "a", "value": 1, "ttlSeconds": "1h"}',
       'column 40: "ttlSeconds" must be a number, got a string (CASKADE_INVALID_JSON)',
     ],
-    ['a.ndjson', '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}', 'column 39: expiresAt is in whole milli'],
+    ['a.ndjson', '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}', 'column 39: expiresAt must be whole milli'],
     [
       'a.ndjson',
       '{"key": "a", "value": 1, "expiresAt": "2100-02-30T00:00Z"}',

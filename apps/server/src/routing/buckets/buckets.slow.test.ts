@@ -53,7 +53,7 @@ describe('over HTTP', () => {
     ['x:', { r: 4, w: 1 }, 'r and w at most n'],
     ['x:', { rule: 'first' }, 'must be "lww" or "siblings"'],
     ['x:', { ttl: 1 }, 'unknown member "ttl"'],
-    ['x'.repeat(256), {}, 'up to 255 bytes'],
+    ['x'.repeat(256), {}, 'at most 255 bytes'],
     ['l:', { kind: 'strong' }, 'cannot change'],
     ['s:', { rule: 'lww' }, 'cannot change'],
   ] as const)('the bucket "%s" with %j is refused', async ([prefix, settings, message]) => {
