@@ -56,7 +56,7 @@ test('without a target, "list" is the name of a backup; wrong flags are refused'
     [['backup', 'run', inside('target'), ...flags], '--no-encryption'],
     [['backup', 'prune', inside('target')], '--keep-days'],
     [['restore', `file://${inside('target')}`, '--at', '2027-02-30T10:00Z'], '--at must be a time with its zone'],
-    [['restore', path, '--at', '2027-01-30T10:00Z'], '--at applies only to the target'],
+    [['restore', path, '--at', '2027-01-30T10:00Z'], '--at works only for a continuous'],
   ] as const
   for (const [args, text] of refusals)
     expect(await caskade(...args)).toMatchObject({ code: 2, text: expect.stringContaining(text) })

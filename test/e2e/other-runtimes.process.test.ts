@@ -146,7 +146,7 @@ for (const { name, command, install, isMissing } of new Set(ciCases(tried, 0, -2
     test('nodes with a secret are refused with the cause, and form a cluster as advised', async () => {
       const secret = '--cluster-secret-file tls/cluster-secret --partitions 4'
       await expect(startNode(secret)).rejects.toThrow(
-        new RegExp(`${name} has no TLS with pre-shared keys.*--peer-tls off`),
+        new RegExp(`${name} does not support TLS with pre-shared keys.*--peer-tls off`),
       )
       const first = await startNode(`${secret} --peer-tls off`)
       const second = await startNode(`${secret} --peer-tls off --join 127.0.0.1:${first.peer}`)

@@ -34,7 +34,9 @@ test.skipIf(whyNot !== undefined)(
       await complete()
     }
     await vi.waitFor(async () => expect(await values('one')).toEqual(new Set(['tea'])), pollOptions)
-    expect(await caskade('doctor')).toMatch(/The write fence of the multi-master buckets is 5\d min in the future/)
+    expect(await caskade('doctor')).toMatch(
+      /The minimum timestamp for multi-master writes \(the write fence\) is 5\d min in the future/,
+    )
     await caskade('upgrade finish')
     await third.stop('SIGKILL')
     await write('milk', 'quorum', second)

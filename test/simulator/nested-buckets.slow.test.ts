@@ -85,7 +85,7 @@ test.each<[Layout, 'create' | 'delete', keyof typeof kinds]>([
   const change = () => (action === 'create' ? create(deployment, '{b', kind) : drop(deployment, '{b'))
   await expect(change()).rejects.toMatchObject({
     code: 'CASKADE_BUCKET_NOT_EMPTY',
-    message: expect.stringMatching(/^there is a key "\{bz\}", .*caskade export --prefix .*caskade import/),
+    message: expect.stringMatching(/^the key "\{bz\}", .*caskade export --prefix .*caskade import/),
   })
   expect(await listed(deployment, '{bz')).toEqual(['{bz}'])
   await deletePrefix(deployment, '{bz')
@@ -149,7 +149,7 @@ test('a change waits for a write that a node has admitted before it', async () =
     // Another request makes the queue run again.
     submit({ type: 'get', id: requests.nextId(), bucket: '', key: Buffer.from('a'), deadlineMs: 0 }, () => {})
   })
-  await expect(create(deployment, '{b', 'strong')).rejects.toThrow('there is a key "{b}"')
+  await expect(create(deployment, '{b', 'strong')).rejects.toThrow('the key "{b}"')
   expect(written).toHaveBeenCalledWith(expect.objectContaining({ version: expect.any(Number) }), undefined)
 })
 

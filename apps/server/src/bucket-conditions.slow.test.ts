@@ -388,7 +388,7 @@ test('an isolated node refuses conditional writes, and still deletes and sets ex
     { key: 'm:c', value: 1, condition: 'ifNotExists' },
   ])
   expect(partly.body.error.message).toMatch(
-    /^1 of the batch's 2 multi-master keys failed, and any others may have been/,
+    /^1 of the batch's 2 multi-master keys failed, and the remaining keys may have been/,
   )
   expect(await send(`EXPIRE ${local} 500`, `GET ${local}`, `DEL ${local}`)).toEqual([':1', '1', ':1'])
 })

@@ -54,9 +54,7 @@ export async function backup(database: Database, target: string, options: Backup
   const { key, encryption = true, once = false, signal, onEvent } = options
   if ((key !== undefined) !== encryption)
     throw new TypeError(
-      'exactly one of key and encryption: false must be given: ' +
-        'pass key to encrypt the backup, or encryption: ' +
-        'false to let anyone with the objects read it',
+      'pass key to encrypt the backup, or { encryption: false } to store it unencrypted, but not both',
     )
   const tuning = tuningOf(options)
   const source = sourceOf(database, signal)

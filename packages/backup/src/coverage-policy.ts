@@ -113,8 +113,8 @@ export function chooseRecoveryPoint(
   // request that point explicitly.
   if (atMs === undefined && hasLaterThan(contents, newest.chain, usable))
     throw refusal(
-      `the target has changes after ${isoTimeOf(newest.to)}, but ${gapAfter(contents, newest.to)} are ` +
-        'missing, and there is no later base backup. To restore that moment, give it with --at',
+      `the latest state cannot be restored: ${gapAfter(contents, newest.to)} are missing, and there is no ` +
+        `later base backup. To restore the last moment before that gap, give --at ${isoTimeOf(newest.to)}`,
     )
   const time = atMs === undefined ? newest.to : endOfMs(atMs)
   const covering = usable.filter(({ from, to }) => from <= time && time <= to)

@@ -339,7 +339,7 @@ async function prove(
   const node = await startNode(join(workPath, 'node'), throwawayKeys(options))
   try {
     const client = clientOf(node.database)
-    if (client === undefined) throw new TypeError("startNode must give the database that open('caskade://…') returned")
+    if (client === undefined) throw new TypeError("startNode must return the database from open('caskade://…')")
     await using pool = new JobPool(jobsOf())
     const { records, isEqual } = await proveBuckets(client, settings, {
       repository,

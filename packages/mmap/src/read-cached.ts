@@ -40,7 +40,8 @@ function newScratch(calls: Native): Scratch {
  */
 export function readCached(fd: number, target: Uint8Array, position: number): number {
   const calls = native('preadv2')
-  if (calls.preadv2 === undefined) throw new MmapError('preadv2', 'ENOSYS', 'this system cannot read without waiting')
+  if (calls.preadv2 === undefined)
+    throw new MmapError('preadv2', 'ENOSYS', 'this system does not support non-blocking reads of cached pages')
   checkDescriptor('preadv2', fd)
   if (!(target instanceof Uint8Array)) throw new MmapError('preadv2', 'EINVAL', 'the target must be a Uint8Array')
   checkRange('preadv2', position, target.length, Number.MAX_SAFE_INTEGER, 'largest file')

@@ -17,10 +17,12 @@ export function multiMasterSummary(bucket: MultiMasterBucket, replicas: Explanat
   const record = responders[0]?.record
   if (responders.length < replicas.length) messages.push(`Only ${responders.length} of them can be reached.`)
   if (responders.some((replica) => replica.record?.version !== record?.version))
-    messages.push('Their records differ. A read merges those of the replicas that it asks.')
+    messages.push('The records of these replicas differ. A read merges those of the replicas that it asks.')
   else if (record?.siblings !== undefined)
-    messages.push(`They have the same ${record.siblings} siblings, which stay until a client merges them.`)
+    messages.push(`These replicas have the same ${record.siblings} siblings, which stay until a client merges them.`)
   else if (responders.length > 0)
-    messages.push(record ? 'They have the same record.' : 'They have no record with this key.')
+    messages.push(
+      record ? 'These replicas have the same record.' : 'None of these replicas has a record with this key.',
+    )
   return messages
 }

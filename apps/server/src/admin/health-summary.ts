@@ -33,8 +33,8 @@ export function futureFenceMessages(nodes: readonly Member[]): string[] {
   const aheadMs = Math.max(0, ...nodes.map(({ fenceAheadMs = 0 }) => fenceAheadMs))
   if (aheadMs === 0) return []
   return [
-    `The write fence of the multi-master buckets is ${durationText(aheadMs)} in the future, because a clock was ahead: ` +
-      'new writes get timestamps above it.',
+    `The minimum timestamp for multi-master writes (the write fence) is ${durationText(aheadMs)} in the ` +
+      'future, because a clock was ahead: writes still work, but get timestamps in the future.',
   ]
 }
 
@@ -43,7 +43,7 @@ export function futureTimeMessages(nodes: readonly Member[]): string[] {
   if (ahead.length === 0) return []
   const duration = durationText(Math.max(...ahead.map(({ storedTimeAheadMs }) => storedTimeAheadMs!)))
   return [
-    `The stored time of ${nodeNames(ahead.map(({ node }) => node))} is up to ${duration} in the future, because a clock was ahead: ` +
-      'records may not expire until then.',
+    `The latest timestamp in the data of ${nodeNames(ahead.map(({ node }) => node))} is up to ${duration} in ` +
+      'the future, because a clock was ahead: records may not expire until then.',
   ]
 }

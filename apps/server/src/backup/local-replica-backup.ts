@@ -15,8 +15,9 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
   if (heldCount < partitions!.count)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',
-      `this node has only ${heldCount} of the ${partitions!.count} partitions, so no backup was made. It can fetch the others ` +
-        'after "caskade upgrade finish". Until then, use "caskade export"',
+      `no backup was made, because this node has only ${heldCount} of the ${partitions!.count} partitions. ` +
+        'Backing up the others needs "caskade upgrade finish". ' +
+        'Until then, use "caskade export"',
     )
 }
 

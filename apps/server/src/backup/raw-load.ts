@@ -31,7 +31,7 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   let siblings: Operation[] = []
   for (const put of puts) {
     if (kindOf(put.tag) === 'page' && !isPageKey(put.key))
-      throw new RangeError('the key must be that of a collection page')
+      throw new RangeError('a record with the tag of a collection page must have the key of such a page')
     if (router.multiMasterOf(put.key) === undefined) operations.push(put)
     else if (isOfCollection(put.tag)) {
       // A base backup may have a collection that expired before its key became multi-master.

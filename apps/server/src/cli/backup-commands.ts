@@ -131,8 +131,8 @@ export const restore: Command = async (context) => {
     if (isCheckpoint && config.resolved.get(name)?.source === 'flag')
       throw new CliError(
         exitCode.usage,
-        `--${name} applies only to the target of "caskade backup run". ` +
-          `A backup such as ${from} has only one point in time, and is restored to a data directory`,
+        `--${name} works only for a continuous backup, but ${from} is a one-time backup: ` +
+          `leave out --${name}, and restore it to a data directory`,
       )
   const to = resolve(config.text('data-dir'))
   // Fail early on a non-empty destination. The store checks this too, but only after the slow verification.

@@ -18,7 +18,8 @@ export const newKey: Command = async (context) => {
   if (args.length > 0)
     throw new CliError(
       exitCode.usage,
-      'a directory can be given only with --backup: a key for encryption at rest is printed',
+      '"caskade key new" takes a directory only with --backup: ' +
+        'without it, the command prints the key and writes no file',
     )
   const key = newEncryptionKey()
   const [id] = encryptionKeyIds({ keys: [key] })

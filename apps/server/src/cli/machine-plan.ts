@@ -133,6 +133,7 @@ function checkPorts(plan: readonly ChildSettings[]): void {
   if (wrong === undefined) return
   const problem = wrong > 65_535 ? 'is not a valid port' : 'would be used twice'
   throw new ConfigError(
-    `each node uses the ports of the previous one plus 3, but ${wrong} ${problem}: choose other ports`,
+    `with --nodes, each further node adds 3 to the port numbers, and the resulting ${wrong} ${problem}: ` +
+      'choose other ports',
   )
 }

@@ -34,7 +34,10 @@ function contextHeaders(config: Config): Record<string, string> {
   const context = config.optionalText('context')
   if (context === undefined) return {}
   if (/[^\t -~]/.test(context))
-    throw new CliError(exitCode.usage, `--context must be the context that get printed, got ${JSON.stringify(context)}`)
+    throw new CliError(
+      exitCode.usage,
+      `--context must be the context that "caskade get" printed, got ${JSON.stringify(context)}`,
+    )
   return { 'caskade-context': context }
 }
 

@@ -84,7 +84,10 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
       'a cluster secret contains a space or begins with #: a comment needs its own line that begins with "# "',
     )
   if (clusterSecret?.formerSecrets?.some(isHashPrefixedWord))
-    warnings.push('a line that begins with # is ignored in the cluster secret file, because another line has a secret')
+    warnings.push(
+      'a line of the cluster secret file is a single word that begins with #, so it is ignored as a comment ' +
+        'and is not accepted as a secret: if it is a comment, put a space after the #',
+    )
   return warnings
 }
 

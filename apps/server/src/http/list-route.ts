@@ -39,12 +39,14 @@ function onlyBucketOf(
   const table = partitions?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   if (table === undefined || bucket === undefined)
-    throw refuse('"slots" requires a "prefix" in a multi-master bucket, unless the default bucket is multi-master')
+    throw refuse('"slots" can list only a multi-master bucket: give a "prefix" that lies in one')
   const hasOthers = bucket.prefix === '' || table.spansIn(rangeUnder(prefix)).some((span) => span.bucket !== bucket)
   // An export of 0.4.0 would go on to list the other keys a second time.
   if (databases && nested === undefined && hasOthers)
     throw refuse(
-      '"slots" with "databases" requires "nested" for the default bucket, or a bucket that contains others: export with a release after 0.4.0',
+      '"nested" must be given with "slots" and "databases", because the bucket is the default bucket or ' +
+        'contains other buckets. If this request comes from "caskade export", upgrade it to a release after ' +
+        '0.4.0',
     )
   return nested === false ? bucket : undefined
 }

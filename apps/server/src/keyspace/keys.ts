@@ -29,8 +29,7 @@ export const keyName = (source: Uint8Array, start = 0, end: number = source.leng
   Buffer.from(source.buffer, source.byteOffset + start, end - start).toString('latin1')
 
 const reservedKeys =
-  'keys that begin with a zero byte, "caskade", a zero byte and "{" or "db" are reserved for transactions ' +
-  'and databases'
+  'keys that begin with "\\0caskade\\0{" or "\\0caskade\\0db" are reserved for transactions and databases'
 
 /**
  * Returns the reason why a client cannot use this key, or `undefined` if the key is valid. If `database` is

@@ -195,7 +195,9 @@ describe.each(deployments)('$where', ({ testNode }) => {
         expect([await again(), await again()]).toEqual([response, response])
         expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
       }
-      expect(await byLane(2, 1)).toContain('this idempotency token was already used for a later write')
+      expect(await byLane(2, 1)).toContain(
+        'the write is out of date: a newer write with the same idempotency token has already been applied',
+      )
       expect((await transact([{ key: 'a', value: 'other' }], `token ${names}`)).status).toBe(409)
       expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
     }

@@ -22,7 +22,7 @@ test('new nodes with the same --join wait for each other, say so, and found one 
   const { start, peer, peerPort, probe, untilProbe, run } = await fixedNodes()
   const join = [`localhost:${peerPort(0)}`, peer(1), peer(2)]
   const starting = [start(0, { join }), start(1, { join: [...join].reverse() })]
-  await untilProbe(0, `to bootstrap a cluster: ${peer(2)} (connect ECONNREFUSED`)
+  await untilProbe(0, `to start and bootstrap a cluster: ${peer(2)} (connect ECONNREFUSED`)
   expect(await probe(0, '/livez')).toBe('200 {"status":"alive"}')
   expect(await probe(0)).toMatch(/^503 /)
   expect(await probe(0, '/api/v1/kv/lock')).toMatch(/^503 .*CASKADE_UNAVAILABLE/)
@@ -37,7 +37,7 @@ test('new nodes found a cluster only with the same --replicas, and the default e
   const join = [peer(0), peer(1)]
   const stopping = new AbortController()
   const [first, other] = [start(0, { join, replicas: 5 }), start(1, { join, signal: stopping.signal })]
-  await untilProbe(0, '--replicas and release on all new nodes')
+  await untilProbe(0, '--replicas and release, but')
   stopping.abort()
   await expect(other).rejects.toThrow('aborted')
   const withFive = await Promise.all([first, start(1, { join, replicas: 5 })])

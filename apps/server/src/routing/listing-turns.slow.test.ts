@@ -81,7 +81,7 @@ const requests: [request: string, response: RegExp, deployments?: string[]][] = 
   ['CASKADE.DUMP ', /k1/],
   ['GET /kv?prefix=a', /"items":\[\]/],
   ['GET /status', /keysEstimate/],
-  ['PUT /buckets/k {"kind":"multi-master"}', /would hide it/, ['alone', 'leader']],
+  ['PUT /buckets/k {"kind":"multi-master"}', /would make it unreadable/, ['alone', 'leader']],
 ]
 
 describe.each(['alone', 'leader', 'bitcask'])('%s', (deployment) => {

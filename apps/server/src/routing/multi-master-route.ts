@@ -439,7 +439,7 @@ function batchError(errors: readonly unknown[], keyCount: number): unknown {
   const share = `${errors.length} of the batch's ${keyCount} multi-master keys`
   return new RequestError(
     error.code,
-    `${share} failed, and any others may have been written. For one of them: ${error.message}`,
+    `${share} failed, and the remaining keys may have been written. The first error: ${error.message}`,
   )
 }
 

@@ -39,8 +39,9 @@ export class StrangerFile implements StrangerMark {
     } catch (error) {
       this.#log.error(
         { event: 'stranger-not-noted', err: error },
-        'cannot save the marker that stops this node from serving clients: ' +
-          'after a restart it serves them until the other cluster contacts it again',
+        "cannot save that this node has the address of another cluster's member: after a restart it will " +
+          'serve clients until that cluster contacts it again. ' +
+          'Check the free space and the permissions of the data directory',
       )
     }
   }

@@ -17,7 +17,8 @@ export async function checkTlsOfRuntime({ clusterSecret, tls }: NodeConfig): Pro
     )
   if (clusterSecret !== undefined && clusterSecret.tls !== 'off' && !(await hasPeerTls()))
     throw new ConfigError(
-      `${runtimeName} has no TLS with pre-shared keys, which nodes with a cluster secret use: run the node with Node.js. ` +
-        'Or give all nodes --peer-tls off: they still prove the secret, but do not encrypt what they send each other',
+      `${runtimeName} does not support TLS with pre-shared keys, which a cluster secret requires: run the ` +
+        'node with Node.js, or start all nodes with --peer-tls off. ' +
+        'They then still authenticate with the secret, but their traffic is not encrypted',
     )
 }

@@ -68,7 +68,8 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   if (clusterSecret !== undefined && clusterSecret.secrets.length > 1)
     return warning(
       'The old cluster secret is still accepted.',
-      'When all nodes have the new one, remove the old one, and restart one node after the other.',
+      'When all nodes have the new cluster secret, remove the old one from the file, and restart one node ' +
+        'after the other.',
     )
   if (isLoopback(peerHost)) return undefined
   if (clusterSecret === undefined)

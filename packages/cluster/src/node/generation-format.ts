@@ -160,7 +160,8 @@ const readCounters = (reader: ByteReader): MemberCounters => ({
 function decodeExactly<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T {
   const reader = new ByteReader()
   reader.reset(bytes)
-  if (reader.u8() !== version) throw new MalformedFrameError(0, 'the generations message has an unknown version')
+  if (reader.u8() !== version)
+    throw new MalformedFrameError(0, 'a message about disk generations has an unknown version')
   const decoded = read(reader)
   reader.expectEnd()
   return decoded

@@ -71,9 +71,9 @@ const stepOf = (results: DiscoveryResult[], callers: DiscoveryResult[] = [], joi
   nextStartStep({ nodeInfo: fresh('a', join).nodeInfo, clusterId: undefined, hasListened: true }, results, callers)
 
 test.each([
-  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to bootstrap a cluster: c (refused)'],
+  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to start and bootstrap a cluster: c (refused)'],
   ['it is not named', stepOf([fresh('b', ['b', 'c']), fresh('c', ['b', 'c'])], [], ['b', 'c']), 'b (is new)'],
-  ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list each of its first nodes'],
+  ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list all of its initial nodes in --join'],
   ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'a different node'],
   ['the lists differ', stepOf([fresh('a'), fresh('b'), fresh('c', ['a', 'c'])]), 'the same --join'],
   ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), 'd has called'],

@@ -115,12 +115,15 @@ export function nextStartStep(
         `${results.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
     )
   if (missing.length > 0)
-    return wait(`it is waiting for a member, or for all nodes of --join to bootstrap a cluster: ${missing.join(', ')}`)
+    return wait(
+      'it is waiting for a member of an existing cluster to answer, or for all nodes of --join to start and ' +
+        `bootstrap a cluster: ${missing.join(', ')}`,
+    )
   if (callers.some(isMember)) return stepForExistingCluster(startingNode, callers.filter(isMember))
   if (callers.length > 0)
     return wait(
-      'it is waiting to join the cluster that expects a member at its address: ' +
-        `${callers[0]!.entry} has contacted it`,
+      `it is waiting to join the cluster of ${callers[0]!.entry}, which expects one of its members at this ` +
+        "node's address",
     )
   return stepForFounding(startingNode, newNodes)
 }
@@ -164,7 +167,10 @@ function stepForExistingCluster(
   if (nodeInfo.refusal !== undefined)
     return { do: 'refuse', reason: `the node at ${nodeInfo.address} refuses new members: ${nodeInfo.refusal}` }
   if (nodeInfo.isChecking)
-    return wait(`it is waiting while the first node checks that its records fit into a cluster: ${nodeInfo.address}`)
+    return wait(
+      `it is waiting while the standalone node ${nodeInfo.address} checks that none of its records is too ` +
+        'large for a cluster',
+    )
   const former = formerMember(own.self, nodeInfo)
   // Replace the member that used to have this node's address (`former`) only once a majority considers it dead. Until
   // then it may just be slow, or may have moved to an address that the cluster does not know yet.
@@ -198,14 +204,15 @@ function stepForFounding(
   // time its disk is wiped.
   if (terms.join.length === 1)
     return wait(
-      'it is waiting for a member, and --join has only one address: ' +
-        'to bootstrap a cluster, list each of its first nodes',
+      'it is waiting for an existing cluster to answer at the only address of --join. ' +
+        'To bootstrap a new cluster instead, list all of its initial nodes in --join',
     )
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
-      'it is waiting for the same --join, --etcd, --partitions, --default-bucket, --replicas and release on ' +
-        `all new nodes: ${other.entry} has ${JSON.stringify(other.nodeInfo.terms)}`,
+      'it is waiting because the new nodes have different settings. They must all have the same --join, ' +
+        `--etcd, --partitions, --default-bucket, --replicas and release, but ${other.entry} has ` +
+        `${JSON.stringify(other.nodeInfo.terms)}`,
     )
   const infos = [...new Map(newNodes.map(({ id, nodeInfo }) => [id, nodeInfo])).values()]
   const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))

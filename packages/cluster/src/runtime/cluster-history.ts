@@ -240,7 +240,7 @@ export class ClusterHistory implements StoreHistory {
     const page = this.#node.isClosed
       ? undefined
       : await this.#node.list(historyRange(revision, after, bytesMax), timeoutMs)
-    if (page === undefined) throw unavailable('the history cannot advance while a partition has no leader: try again')
+    if (page === undefined) throw unavailable('the history cannot be read while a partition has no leader: try again')
     return page
   }
 
@@ -256,7 +256,8 @@ export class ClusterHistory implements StoreHistory {
       return { ...page, end, latest: Math.max(page.latest, end.time) }
     const beginning = new Date(wallMsOf(listed.history!.since)).toISOString()
     throw unavailable(
-      `the history begins at ${beginning}, and the clock of a node has not reached that time yet: try again`,
+      `the history cannot be read yet, because the clock of a node is behind the time ${beginning} at which ` +
+        'it was switched on: try again',
     )
   }
 

@@ -63,7 +63,7 @@ export async function checkState(
   openState: () => Promise<{ engine: Store; state: ReplicaStore } | undefined>,
 ): Promise<void> {
   if (marker?.step === 'moving')
-    throw new DamagedStateError(directory, 'an earlier start was interrupted while it moved the state aside')
+    throw new DamagedStateError(directory, 'the node crashed while it was moving its damaged state to lost/')
   let reason: string | undefined
   try {
     const stores = await openState()

@@ -95,7 +95,7 @@ export class HistoryTimes {
     }
     throw new CaskadeError(
       'CASKADE_UNAVAILABLE',
-      'the history cannot advance, because too few nodes answered: try again',
+      'the history cannot be read now, because too few nodes answered: try again',
     )
   }
 

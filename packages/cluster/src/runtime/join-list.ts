@@ -94,7 +94,8 @@ export async function findSeed(
     else if (nodeInfo.refusal !== undefined) throw new RangeError(nodeInfo.refusal)
     else if (nodeInfo.isChecking)
       throw new RangeError(
-        'the first node is still checking that its records fit into a cluster: repeat the command in a minute',
+        'the standalone node is still checking that none of its records is too large for a cluster: ' +
+          'repeat the command in a minute',
       )
     else return { clusterId: nodeInfo.clusterId, seeds: new Map([[id, address]]), nodeInfo }
   }

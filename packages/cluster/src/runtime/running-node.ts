@@ -793,8 +793,8 @@ export class RunningNode extends NodeRequests {
     if (!this.#isStandalone)
       throw new RangeError(
         this.#options.defaultBucket === 'multi-master' && this.topology?.members.length === 1
-          ? 'this node is already in a cluster, which --default-bucket created: ' +
-              'start it with an empty data directory and without that flag'
+          ? 'this node already forms a cluster of its own, because it was started with --default-bucket ' +
+              'multi-master: start it with an empty data directory and without that flag'
           : 'this node is already in a cluster',
       )
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)

@@ -103,7 +103,8 @@ export function readBlockReply(reader: ByteReader): BlockReply {
   const exceptions: BlockException[] = []
   for (let before = -1; reader.remaining > 0; ) {
     const index = reader.u16()
-    if (index <= before) throw new MalformedFrameError(reader.position, 'the exceptions of a block are out of order')
+    if (index <= before)
+      throw new MalformedFrameError(reader.position, 'the per-entry results in the reply to a block are out of order')
     before = index
     exceptions.push({ index, status: reader.u8(), record: readOptional(reader) })
   }

@@ -181,7 +181,11 @@ function readSizes(view: DataView, start: number, end: number, file: string): Ta
     const count = view.getUint32(at + 8, true)
     const ascends = i === 0 || slot > sizes.slots[i - 1]!
     if (slot >= slotCount || !ascends || count > tableCapacity(lines))
-      throw new CorruptionError(file, at, `slot ${slot} cannot have ${count} keys in ${lines} lines`)
+      throw new CorruptionError(
+        file,
+        at,
+        `its hash table for slot ${slot} has an impossible size (${count} keys, ${lines} cache lines)`,
+      )
     sizes.slots[i] = slot
     sizes.lines[i] = lines
     sizes.counts[i] = count

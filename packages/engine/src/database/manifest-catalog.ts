@@ -302,9 +302,8 @@ export class ManifestCatalog implements StoreFeatures {
     for (const { tag } of this.#host.store.borrowRange({ ...derivedKeys, limit: 1, keysOnly: true }))
       if (!tagIs.derived(tag))
         throw new RangeError(
-          'this database has keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from ' +
-            '32 to 47. They are reserved for history and indexes: ' +
-            'rename those keys first',
+          'this database has keys that begin with "\\0caskade\\0db" and a byte from 32 to 47. ' +
+            'They are reserved for history and indexes: rename those keys first',
         )
   }
 

@@ -97,7 +97,7 @@ export class EncryptedSegment implements SegmentFile {
     if (position?.offset !== offset)
       throw new CaskadeError(
         'CASKADE_IO',
-        `cannot write to ${this.path} at ${offset}: this is not the end of its frames`,
+        `cannot write to ${this.path} at ${offset}: an encrypted segment can only be appended to`,
       )
     this.#position = position
   }
@@ -167,7 +167,7 @@ export class EncryptedSegment implements SegmentFile {
  */
 export function decryptedSegment(file: SegmentFile, bytes: Uint8Array): SegmentFile {
   const refuse = () => {
-    throw new TypeError(`${file.path} was opened for reading: commit to a segment made by createSegment`)
+    throw new TypeError(`cannot write to ${file.path}: it was opened for reading`)
   }
   return {
     path: file.path,

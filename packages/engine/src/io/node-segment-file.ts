@@ -308,7 +308,7 @@ class NodeSegmentFile implements SegmentFile {
 
   #writable(): AllocatedSpace {
     if (this.#space !== undefined) return this.#space
-    throw new TypeError(`${this.path} was opened for reading: commit to a segment made by createSegment`)
+    throw new TypeError(`cannot write to ${this.path}: it was opened for reading`)
   }
 
   sync(): void {

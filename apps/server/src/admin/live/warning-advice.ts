@@ -113,12 +113,13 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^history-not-trimmed$/,
     'Old changes could not be removed from the history. The node tries again.',
-    'Check the free space of the data directory, and in a cluster that most nodes are alive.',
+    'Check the free space of the data directory. In a cluster, also check that a majority of the nodes is alive.',
   ],
   [
     /^(index-not-built|pages-not-removed|keys-not-evicted)$/,
     'A background task has failed. The node tries again.',
-    'See its last error under Storage. Check the free disk space, and in a cluster that most nodes are alive.',
+    'See its last error under Storage. Check the free disk space. ' +
+      'In a cluster, also check that a majority of the nodes is alive.',
   ],
   [
     /^lfu-runs-as-lru$/,
@@ -183,23 +184,26 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^repaired-time-withdrawn$/,
-    'Another node has accepted writes while it was cut off, with a clock that was far behind. Repair spreads them.',
+    'Another node accepted writes while it was cut off and its clock was far behind. ' +
+      'Anti-entropy copies them to the other replicas automatically.',
     'No write is lost. Check the clock of that node with "caskade doctor".',
   ],
   [
     /^nodes-given-up$/,
-    'Lost nodes were given up. Acknowledged writes may be lost with them.',
+    'An operator has abandoned lost nodes with "caskade node give-up". Acknowledged writes may be lost with them.',
     'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',
   ],
   [
     /^warmup-failed$/,
-    'A table could not be loaded and verified in the background. Reads verify its blocks themselves.',
+    'A table could not be preloaded and verified in the background. ' +
+      'Reads still verify each block, but may be slower.',
     'The log has the reason. If the table is damaged, a member of a cluster repairs it automatically, and a ' +
       'standalone node needs "caskade repair".',
   ],
   [
     /^node-unfit$/,
-    'This node is unfit, and transfers its leadership to other nodes.',
+    'This node is unfit to lead because of its disk, CPU, clock or repeated crashes, and transfers its ' +
+      'leadership to other nodes.',
     '"caskade status" names the reason. Stop no other node meanwhile.',
   ],
   [
@@ -209,8 +213,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^clock-differs$/,
-    'The clock of this node differs from those of the others. ' +
-      'Unless it uses their time instead, records expire at wrong times.',
+    'The clock of this node differs from those of the others, so records may expire at wrong times. ' +
+      '"caskade status" says whether the node uses their time instead.',
     'Stop the node, set the clock of its machine, and start it again.',
   ],
   [
@@ -236,7 +240,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^login-refused$/,
     'A client sent a wrong user name or password, or its user is disabled.',
-    'The log has the address of the client. If you do not know it, close the ports to it.',
+    'The log has the address of the client. If that client is not yours, block its address in the firewall.',
   ],
   [
     /^access-refused$/,
@@ -255,7 +259,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^needs-one-partition$/,
-    'A client uses a feature that a cluster with many partitions refuses, or runs much more slowly.',
+    'A client uses scripts or commands that span partitions, which a cluster refuses or runs much more slowly.',
     '"caskade doctor" names the feature, and the remedy: a hash tag, or --partitions 1.',
   ],
   [

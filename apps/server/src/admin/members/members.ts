@@ -86,7 +86,10 @@ export class Members {
     const { joinsOf, loneTopology } = await loadChanges()
     const { dryRun = false, join = [], replaces } = request
     if (!dryRun && (join.length > 0 || replaces !== undefined))
-      throw refusal('"join" and "replaces" need "dryRun": a new node must join through its own /api/v1/cluster/join')
+      throw refusal(
+        '"join" and "replaces" are allowed only with "dryRun". ' +
+          'To really add a node, send POST /api/v1/cluster/join to the new node',
+      )
     const { node, count } = this.#partitions
     const topology = node.topology ?? loneTopology(this.#location, count, node.settings)
     const changes = changesOf(request, topology, this.#dead, node.strong?.self)

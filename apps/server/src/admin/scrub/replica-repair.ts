@@ -112,7 +112,10 @@ export class ReplicaRepair {
       const nodeDifferences = decided.filter(({ nodes }) => nodes.includes(node))
       const partitions = nodeDifferences.map(({ partition }) => partition)
       if ((await this.#options.callNode(node, 'distrust', { partitions, areKept: true })) !== true)
-        throw new Error(`node ${node} could not mark its copies as wrong`)
+        throw new Error(
+          `the repair of node ${node} did not start, because it could not mark its differing replicas for ` +
+            'replacement',
+        )
       for (const difference of nodeDifferences) difference.isReplaced = true
     }
   }

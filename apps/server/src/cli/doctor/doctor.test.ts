@@ -62,9 +62,14 @@ test('times that a wrong clock has left in the future are named', () => {
   expect(findingsOf(report, []).clocks).toMatchObject([
     {
       level: 'warning',
-      text: expect.stringMatching(/^The write fence of the multi-master buckets is 59 min in the future/),
+      text: expect.stringMatching(
+        /^The minimum timestamp for multi-master writes \(the write fence\) is 59 min in the future/,
+      ),
     },
-    { level: 'warning', text: expect.stringMatching(/^The stored time of nodes 3 and 4 is up to 40 s in the future/) },
+    {
+      level: 'warning',
+      text: expect.stringMatching(/^The latest timestamp in the data of nodes 3 and 4 is up to 40 s in the future/),
+    },
   ])
 })
 

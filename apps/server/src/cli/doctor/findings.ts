@@ -83,7 +83,8 @@ function* slotMapFindings(checkups: readonly Checkup[]): Generator<Finding> {
   const day = new Date(Math.max(...times)).toISOString().slice(0, 10)
   yield warning(
     `rueidis or valkey-go uses the Redis port in cluster mode, where it panics at MGET across slots, and SCAN can miss the keys of other nodes. Last seen on ${day}.`,
-    'Set ForceSingleClient in the program, or start all nodes with --resp-slot-map off. Give programs that need cluster mode, or have several addresses, the cluster client port first.',
+    'Set ForceSingleClient in the program, or start all nodes with --resp-slot-map off. Before you do the ' +
+      'latter, move programs that need cluster mode or have several addresses to the cluster client port.',
   )
 }
 
@@ -192,7 +193,7 @@ function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
     yield warning(
       text,
       'Keep all clocks correct, and finish any upgrade. ' +
-        'The timestamps return to normal in twice that time, and no write is lost.',
+        'No write is lost, and timestamps return to normal after twice the offset shown.',
     )
   for (const text of futureTimeMessages(nodes))
     yield warning(text, 'Wait for the clocks to catch up, or see "A clock is wrong" in the runbooks.')

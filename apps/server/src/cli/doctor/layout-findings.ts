@@ -53,7 +53,7 @@ function adviceFor({ replicas = 3, voters = [], nodes }: ClusterReport, kind: 'm
   const isCrowded = voting.some(
     (voter) => 2 * voting.filter((each) => countDomains([voter, each], kind) === 1).length >= voting.length,
   )
-  return isCrowded ? 'It has too many voters. "caskade upgrade finish" corrects that.' : buckets
+  return isCrowded ? 'It holds half of the cluster\'s voters or more. "caskade upgrade finish" spreads them.' : buckets
 }
 
 const isSettled = (node: ClusterReport['nodes'][number]): boolean =>

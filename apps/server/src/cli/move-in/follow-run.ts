@@ -112,7 +112,8 @@ export class FollowRun {
     if (watched instanceof RedisError && watched.message.startsWith('WRONGBUCKET'))
       throw new CliError(
         exitCode.failed,
-        `--follow applies writes in transactions, which need strong buckets, and its key ${positionKey(0)} is multi-master: ` +
+        '--follow needs strong buckets, because it applies writes in transactions, but the key ' +
+          `${positionKey(0)}, where it saves its position, is multi-master: ` +
           'stop the writers, and leave out --follow',
       )
     const sources = await openSources()
@@ -172,7 +173,8 @@ export class FollowRun {
     if (checker.counts.keys === 0 && this.#hasBegun && !this.#deps.config.boolean('restart'))
       throw new CliError(
         exitCode.failed,
-        'the source is empty now, so the node may have the only copy of its keys. --restart deletes them',
+        'the import has stopped, because the source is empty now, and this node may have the only copy of ' +
+          'its keys. To delete them here too, run the command with --restart',
       )
     const savePositions = () =>
       node.pipeline([

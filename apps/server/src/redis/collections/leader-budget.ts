@@ -87,7 +87,7 @@ export class LeaderBudget {
   /** Marks the current request to be run again in a worker thread, and returns the error that the caller must throw. */
   offload(): OffloadError {
     deferAsLarge(baseStoreOf(this.#store!))
-    return new OffloadError('the command is too large for its leader')
+    return new OffloadError('the command is too large for the event loop, and runs again in a worker thread')
   }
 
   /**

@@ -142,7 +142,8 @@ export function runOnKeys(
     // the error reply and continue. That is harmless, because this execution of the script has no effect and is
     // repeated.
     if (error === notLent) return void out.error('ERR the key is in another partition')
-    if (error === pageNotLoaded) return void out.error('ERR a page is being read from the disk')
+    if (error === pageNotLoaded)
+      return void out.error('ERR a page of the collection must first be read from disk, so the script is run again')
     // The command read corrupt data, and will run again on another replica.
     if (node.router.strong?.isHealing === true) return
     if (out.canRollBack && isCaskadeFailure(error)) throw error

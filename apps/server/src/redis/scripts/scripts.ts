@@ -88,7 +88,7 @@ export class Scripts implements ScriptRunner {
   /** Returns and clears `caller`, so that no script runs with the permissions of an earlier one. */
   #takeCaller(): User {
     const { caller } = this
-    if (caller === undefined) throw new Error('a script has no user')
+    if (caller === undefined) throw new Error('internal error: a script was started without a user')
     this.caller = undefined
     return caller
   }

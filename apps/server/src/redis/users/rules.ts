@@ -103,7 +103,10 @@ function withPasswordRule(user: CatalogUser, rule: string, context: RuleContext)
   const word = rule.toLowerCase()
   if (user.name === 'default') {
     if (word === 'nopass' && !context.hasPassword) return user
-    throw new RuleError("The password of 'default' is the setting --password. Create another user instead")
+    throw new RuleError(
+      "The password of 'default' cannot be changed here: " +
+        'it comes from the setting --password. Create another user instead',
+    )
   }
   const { takesAnyPassword: _, ...rest } = user
   if (word === 'nopass') return { ...rest, passwords: [], takesAnyPassword: true }

@@ -66,7 +66,9 @@ test('--password is that of default, also for an unknown name over HTTP, and no 
   const admin = await loggedIn(node, 'default', 'of-default')
   await admin.last('ACL SETUSER ada on >voilà ~* +get')
   for (const rule of ['nopass', '>other', 'resetpass'])
-    expect(await admin.last(`ACL SETUSER default ${rule}`)).toContain('is the setting --password')
+    expect(await admin.last(`ACL SETUSER default ${rule}`)).toContain(
+      'cannot be changed here: it comes from the setting --password',
+    )
   const client = await redisClient(node)
   for (const login of ['ada of-default', 'default voilà', 'nobody of-default'])
     expect(await client.all(`AUTH ${login}`, 'GET a')).toEqual([

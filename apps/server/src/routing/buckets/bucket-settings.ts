@@ -72,8 +72,8 @@ export function changedSettings(bucket: KeyBucket, requested: BucketSettings): B
   const { r: newR = newN, w: newW = newN } = settings
   if (namedCount < 2 && areSmall({ n: newN, r: newR, w: newW }))
     throw refusal(
-      `n=${newN} r=${newR} w=${newW}: r + w is not more than n, so reads may miss acknowledged writes: ` +
-        'raise r or w, or give both to accept that',
+      `the quorums would become n=${newN} r=${newR} w=${newW}, where r + w is not more than n, so reads may ` +
+        'miss acknowledged writes: raise r or w, or set both r and w explicitly to accept that',
     )
   return settings
 }

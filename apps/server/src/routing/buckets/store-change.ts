@@ -112,10 +112,10 @@ export class StoreChange {
     const deletion = prefix === '' ? 'FLUSHDB' : `"caskade del${flag}"`
     return new RequestError(
       'CASKADE_BUCKET_NOT_EMPTY',
-      `there is a key ${name}, and ${state} the ${bucketLabel({ prefix })} would hide it. To move such keys, ` +
-        `stop their writers, save them with "caskade export${flag} FILE", delete them with ${deletion}, repeat ` +
-        'this request, and run "caskade import FILE". A multi-master bucket cannot store collections, and a ' +
-        'strong one cannot store siblings',
+      `the key ${name} exists, and ${state} the ${bucketLabel({ prefix })} would make it unreadable. To move ` +
+        `such keys, stop their writers, save them with "caskade export${flag} FILE", delete them with ` +
+        `${deletion}, repeat this request, and run "caskade import FILE". ` +
+        'A multi-master bucket cannot store collections, and a strong one cannot store siblings',
     )
   }
 }

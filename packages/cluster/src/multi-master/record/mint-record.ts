@@ -103,7 +103,7 @@ export function acceptContext(
   if (counterOf(context.history, actor) > Math.max(counterFloor, counterOf(before.history, actor)))
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
-      'the context covers writes that this node never made: read the key again',
+      'the context is not valid, because it refers to writes that do not exist: read the key again',
     )
   if (descends(before.history, context.history)) return { ...context, stampMs: 0, stampLogical: 0 }
   if (!clock.observe(context.stampMs, context.stampLogical, wallMs))
@@ -142,7 +142,10 @@ export function mintState(
   )
   if (kept.length >= resolution.siblingsMax) kept = kept.filter((each) => isVisible(each, wallMs))
   if (kept.length >= resolution.siblingsMax)
-    throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
+    throw new RecordError(
+      'CASKADE_TOO_MANY_SIBLINGS',
+      `the write would exceed siblingsMax, because the key already has ${kept.length} other siblings`,
+    )
   return { history, siblings: [...kept, sibling].sort(compareDots) }
 }
 

@@ -46,7 +46,10 @@ export function mintRestored(
   const first = siblings.find(({ value }) => value === placeholder.value)!
   const kept = replaces ? [] : siblings.filter((each) => isVisible(each, wallMs))
   if (kept.length > 0 && exceedsMergeLimits([...kept, ...values], params.resolution))
-    throw new RecordError('CASKADE_TOO_MANY_SIBLINGS', `the key has ${kept.length} other siblings`)
+    throw new RecordError(
+      'CASKADE_TOO_MANY_SIBLINGS',
+      `the write would exceed siblingsMax, because the key already has ${kept.length} other siblings`,
+    )
   const { clock, actor } = params
   const restored = values.toReversed().map(({ value, expiresAt }, index): Sibling => {
     if (index > 0) clock.tick(wallMs, clock.stampMs, clock.stampLogical)

@@ -179,9 +179,9 @@ test.each([
 
 test.each([
   ['17 01 03', 'a replication message has an unknown type'],
-  ['00 01 03 05 06 00 00 00 00', 'a delta is greater than the number that it is subtracted from'],
-  ['00 01 03 05 00 06 00 00 00', 'a delta is greater than the number that it is subtracted from'],
-  ['00 01 03 05 00 00 04 00 00', 'a delta is greater than the number that it is subtracted from'],
+  ['00 01 03 05 06 00 00 00 00', 'a delta-encoded number is negative'],
+  ['00 01 03 05 00 06 00 00 00', 'a delta-encoded number is negative'],
+  ['00 01 03 05 00 00 04 00 00', 'a delta-encoded number is negative'],
   ['13 03 03 04', 'a list claims more items than it has bytes'],
 ])('the bytes %s are malformed: %s', (hex, reason) => {
   expect(() => read(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(reason)

@@ -340,7 +340,7 @@ function readAppend(reader: ByteReader, partition: number, term: number): Append
   const prevTerm = term - reader.varint()
   const followerBoot = reader.varint()
   if (prevIndex < 0 || commit < 0 || prevTerm < 0)
-    throw new MalformedFrameError(reader.position, 'a delta is greater than the number that it is subtracted from')
+    throw new MalformedFrameError(reader.position, 'a delta-encoded number is negative')
   return {
     kind: 'append',
     partition,

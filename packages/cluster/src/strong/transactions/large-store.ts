@@ -246,6 +246,6 @@ class LargeStore implements PartitionStore {
   }
 
   postpone(): never {
-    throw new Error('a large command cannot be postponed')
+    throw new Error('internal error: postpone() must not be called for a command in the worker thread')
   }
 }

@@ -186,7 +186,6 @@ export class Commits implements CommitHook {
 function refuseDerived(source: Uint8Array, start: number, end: number): void {
   if (isDerivedKey(source, start, end))
     throw new RangeError(
-      'keys that begin with a zero byte, "caskade", a zero byte, "db" and a byte from 32 to 47 are reserved ' +
-        'for history and indexes',
+      'keys that begin with "\\0caskade\\0db" and a byte from 32 to 47 are reserved for history and indexes',
     )
 }

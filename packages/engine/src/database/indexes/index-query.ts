@@ -30,7 +30,7 @@ export function checkIndexQuery(query: IndexQuery): void {
   checkOptionsObject('query', query)
   for (const name in query) if (!optionNames.includes(name)) throw unknownOption('query', name, optionNames)
   const { eq = [], startsWith = '', reverse, limit = 0, cursor = '' } = query
-  if (!Array.isArray(eq)) throw typeError('eq', 'an array with a value for each of the first paths', eq)
+  if (!Array.isArray(eq)) throw typeError('eq', 'an array with one value for each leading path of the index', eq)
   for (const value of eq) checkValue('an element of eq', value)
   for (const name of boundNames) if (query[name] !== undefined) checkValue(name, query[name])
   if (typeof startsWith !== 'string') throw typeError('startsWith', 'a string', startsWith)
@@ -104,7 +104,7 @@ export class IndexRange {
     if (conditionCount > index.paths.length)
       throw new RangeError(
         `the query has conditions for ${conditionCount} paths, but the index ${index.name} has only ` +
-          `${index.paths.join(', ')}: eq applies to the first paths, and the bounds to the next one`,
+          `${index.paths.join(', ')}: each value of eq uses one path, and the bounds use one more`,
       )
     this.#shape = IndexShape.of(index)
     this.#query = query

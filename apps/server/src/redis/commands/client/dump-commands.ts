@@ -58,8 +58,8 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     return bucketPage(partitions, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
-    'syntax error, after its key CASKADE.DUMP expects FRACTION, or in a cluster PARTITIONS digits, BUCKET ' +
-      'prefix partition (from protocol 9 on), KEYS prefix or SIBLINGS keys',
+    'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition | ' +
+      'KEYS prefix | SIBLINGS keys]. All but FRACTION need a cluster, and BUCKET needs protocol 9',
   )
 }
 

@@ -33,7 +33,9 @@ export function runOnce(
     copyBytes(bytes, valueStart, valueEnd, value, 0)
     if (value.readDoubleLE(0) === serial) return value.readDoubleLE(8)
     if (value.readDoubleLE(0) > serial)
-      throw new RangeError('this idempotency token was already used for a later write')
+      throw new RangeError(
+        'the write is out of date: a newer write with the same idempotency token has already been applied',
+      )
   }
   return store.atomic(() => {
     const result = run()

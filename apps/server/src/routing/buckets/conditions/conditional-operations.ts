@@ -36,7 +36,8 @@ export function conditionalWriteOf(
   if (keepsSiblings && operations.length > 1 && operations.some(({ context }) => context?.length))
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'a key with a condition and a context must have only one operation in a batch: send the others separately',
+      'a batch must not have several operations on one key if one has a condition and one has a context: ' +
+        'send them in separate requests',
     )
   const checked = operations.map((operation) => {
     const { key, siblings } = operation
