@@ -90,7 +90,7 @@ test('the runner of a clone gives way to that of its original', async () => {
   await runner.reach(Date.now() + 1)
   const other = new Runner(clone, inside('target'))
   await other.until('failure')
-  expect(other.events.find((event) => event.type === 'failure')!.error.message).toMatch('another copy of this database')
+  expect(other.events.find((event) => event.type === 'failure')!.error.message).toMatch('a clone of this database')
   await runner.reach(Date.now() + 1)
   await Promise.all([runner.stop(), other.stop()])
   expect(runner.count('gap') + runner.count('failure')).toBe(0)

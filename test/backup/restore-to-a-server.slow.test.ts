@@ -36,10 +36,10 @@ test.each([1, 3])('the longest members of each type are restored to %i nodes wit
     const [wanted, got] = [await from.redis.call(...read.split(' ')), await to.redis.call(...read.split(' '))]
     expect([got.length > 4 * config.valueBytesMax, got === wanted], read).toEqual([true, true])
   }
-  expect(await to.redis.call('SET', 'a', `${long(1)}x`)).toContain('a value has at most 100000 bytes')
+  expect(await to.redis.call('SET', 'a', `${long(1)}x`)).toContain('a value must have at most 100000 bytes')
   await from.redis.call('ACL', 'SETUSER', 'reader', 'on', 'nopass', '~*', '+get')
   expect(await from.redis.call('AUTH', 'reader', 'any')).toBe('+OK\r\n')
-  expect(await from.redis.call('CASKADE.LOAD', 'a', `${long(1)}x`, '0', '0')).toContain('a value has at most')
+  expect(await from.redis.call('CASKADE.LOAD', 'a', `${long(1)}x`, '0', '0')).toContain('a value must have at most')
 })
 
 test('a cluster that has an index already takes records with 15 MB of entries', async () => {

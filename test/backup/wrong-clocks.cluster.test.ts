@@ -36,7 +36,7 @@ test('after two clocks of three were ahead, later moments are not offered, and s
   const restored = await restoredKeys(inside('target'), { at, inexact: true })
   expect(restored).toMatchObject({ inexactUpTo: at, keys: expect.arrayContaining(['before']) })
   expect(restored.at < at && restored.keys.length <= keys.length).toBe(true)
-  expect((await caskade('backup', 'by-hand', '--url', cluster.url)).text).toMatch('a clock is or was wrong')
+  expect((await caskade('backup', 'by-hand', '--url', cluster.url)).text).toMatch('because a wrong clock')
 })
 
 test.each([1, 3])('%i nodes tell a runner of a clock that was ahead while it was away', async (nodes) => {

@@ -110,7 +110,8 @@ test('compact() goes on after nodes that fail, and reports each with the code of
   spies[1]!.mockRejectedValue(new CaskadeError('CASKADE_CLOSED', 'closed'))
   await expect(db.compact()).rejects.toMatchObject({
     ...withCode('DISK_FULL'),
-    message: 'node 1 could not be compacted: no room; node 2 could not be compacted: it has stopped: closed',
+    message:
+      'node 1 could not be compacted: no room; node 2 could not be compacted: the compaction has stopped: closed',
   })
   expect(spies[2]).toHaveBeenCalledOnce()
 })

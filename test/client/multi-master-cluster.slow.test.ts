@@ -151,11 +151,11 @@ test('watch delivers siblings, and a context with which put and del replace only
   expect(deletion.at(-1)).toMatchObject({ key: 'cart:ada', context: expect.any(String) })
 
   await expect(db.put('cart:ada', 1, { context: 'a b' })).rejects.toThrow(
-    'context must be the context string of a change',
+    'the option "context" must be the "context" string of an event from watch()',
   )
-  await expect(db.del('cart:ada', { context, ifVersion: 1 })).rejects.toThrow('a context and a condition')
+  await expect(db.del('cart:ada', { context, ifVersion: 1 })).rejects.toThrow('the option "context" and a condition')
   await expect(db.put('bull:a', 1, { context })).rejects.toMatchObject(withCode('BAD_REQUEST'))
-  expect(() => db.watch({ multiMaster: true } as object)).toThrow('pass since')
+  expect(() => db.watch({ multiMaster: true } as object)).toThrow('needs the option "since"')
   expect(() => db.watch({ since, multiMaster: 1 as never })).toThrow(TypeError)
 })
 

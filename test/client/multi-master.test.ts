@@ -116,7 +116,7 @@ test('a conditional update merges siblings, also one that is added while it runs
       body: JSON.stringify({ value: [item] }),
     })
   for (const item of ['book', 'pen']) await add(item)
-  await expect(db.update(key, adding('ink'), { conditional: true })).rejects.toThrow('pass the option merge')
+  await expect(db.update(key, adding('ink'), { conditional: true })).rejects.toThrow('pass the option "merge"')
   await expect(db.with({ merge }).expire(key, 60_000)).rejects.toThrow('has siblings')
   const change = async (cart: string[] = []) => {
     if (!cart.includes('tea')) await add('tea')
@@ -174,7 +174,7 @@ test('both sides of a cut network write at their levels, and the callback merges
   expect(await merging.get(key)).toEqual(['book', 'pen', 'tea'])
   expect(await merging.entries({ prefix: key }).toArray()).toEqual([[key, ['book', 'pen', 'tea']]])
   expect(await db.get(key)).not.toEqual(expect.arrayContaining(['pen', 'tea']))
-  await expect(db.update(key, adding('ink'))).rejects.toThrow('pass the option merge')
+  await expect(db.update(key, adding('ink'))).rejects.toThrow('pass the option "merge"')
   await merging.update(key, adding('ink'))
   expect(await db.with({ merge: () => 'siblings are left' }).get(key)).toEqual(['book', 'pen', 'tea', 'ink'])
 })

@@ -53,7 +53,7 @@ test.each([
   [['--store', 'lsm,lsm'], 'each backend only once'],
   [['--store', 'lsm', '--target', '127.0.0.1:1'], 'give only one of them'],
   [['--store', 'lsm', '--phase', 'run'], 'starts empty nodes'],
-  [['--store', 'lsm,bitcask', '--html', 'x.html'], 'name one backend'],
+  [['--store', 'lsm,bitcask', '--html', 'x.html'], 'cannot show several backends'],
 ])('%j is refused', async (args, reason) => {
   const { code, notes } = await loadgen('/nonexistent', ...args)
   expect(code).toBe(2)

@@ -125,7 +125,9 @@ for (const { name, command, install, isMissing } of new Set(ciCases(tried, 0, -2
 
     if (isOldBun)
       test('TLS ports are refused with the cause', async () => {
-        await expect(startWithTls('')).rejects.toThrow(/HTTPS server of Bun 1.3.*--tls-cert-file.*newer version/)
+        await expect(startWithTls('')).rejects.toThrow(
+          /--tls-cert-file does not work with this version of Bun 1.3.*newer version/,
+        )
       })
     else
       test('TLS ports serve commands and the client, and take a new certificate', async () => {

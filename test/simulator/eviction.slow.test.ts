@@ -144,7 +144,7 @@ test('the others evict while one leader gives no answers, and the task says so',
   expect(keysIn(deployment)).toContain('{100}')
   expect(keysIn(deployment).length).toBeLessThan(30)
   const errors = deployment.routers.map(({ env }) => env.tasks.status('evictor').lastError?.message)
-  expect(errors).toContain('the leader of some partitions did not respond')
+  expect(errors).toContain('the leader of at least one partition did not respond')
 })
 
 test.each([1, 2, 3, 4])('seed %d: crashes, lost disks and pauses cost no key within the limit', async (seed) => {

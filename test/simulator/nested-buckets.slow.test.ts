@@ -63,7 +63,7 @@ test('listings, counts and clears treat each key once, by its own bucket', async
     expect(await deployment.use((router) => router.count(selection)), prefix).toBe(expected.length)
   }
   expect(await listed(deployment, '{lcs', { reverse: true })).toEqual(keysUnder('lcs', 7).reverse())
-  await expect(listed(deployment, '{l', { reverse: true })).rejects.toThrow('"{lc" have no order')
+  await expect(listed(deployment, '{l', { reverse: true })).rejects.toThrow('"{lc" cannot be listed in reverse')
   await deletePrefix(deployment, '{lc')
   expect((await listed(deployment)).sort()).toEqual(keys.filter((key) => !key.startsWith('{lc')).sort())
   await deployment.use((router) => router.clear(0))
@@ -103,7 +103,7 @@ test('a strong bucket in a strong one comes and goes with its keys, also while a
   await drop(deployment, '{ab')
   expect(await listed(deployment)).toEqual(['{ab}'])
   await expect(create(deployment, '{b', 'strong')).rejects.toThrow(
-    'node 3 is unreachable, and may have keys of the default bucket',
+    'the bucket cannot be changed while node 3 is unreachable, because that node may have keys of the default bucket',
   )
 })
 

@@ -105,7 +105,7 @@ test('the nodes get a new secret, and drop the old one', async () => {
 
 test.each([
   ['the password', undefined, 'the nodes do not have the same secret'],
-  ['the old secret', { secrets: [secret] }, 'another cluster secret'],
+  ['the old secret', { secrets: [secret] }, 'a different cluster secret'],
 ])('a node with %s cannot join', async (name, clusterSecret, reason) => {
   const node = await startNode({
     dataDir: join(directory.path, name),

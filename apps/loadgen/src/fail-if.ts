@@ -45,7 +45,11 @@ export function parseFailIf(text: string): FailCondition {
   const holds = compare[operator]!
   const limit = Number(number)
   if (metric === 'errors' || metric === 'ops/s') {
-    if (operation !== 'all') throw new Error(`--fail-if '${text}': ${metric} cannot be limited to one operation`)
+    if (operation !== 'all')
+      throw new Error(
+        `--fail-if '${text}': ${metric} applies to all operations together, so it must not have a prefix such as ` +
+          '"read."',
+      )
     return metric === 'errors' ? errorsCondition(text, holds, limit, unit) : rateCondition(text, holds, limit, unit)
   }
   const unitUs = latencyUnitsUs[unit]

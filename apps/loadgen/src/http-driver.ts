@@ -115,7 +115,7 @@ export class HttpDriver implements Driver {
     try {
       const body = JSON.parse(text)
       items = isList ? body.items : [body]
-      if (!Array.isArray(items)) throw new Error('no "items" array')
+      if (!Array.isArray(items)) throw new Error('the response has no "items" array')
     } catch (error) {
       throw new ProtocolError(`the response body does not match the Caskade API: ${(error as Error).message}`)
     }

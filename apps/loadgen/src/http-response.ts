@@ -21,7 +21,8 @@ export class HttpResponseReader {
     }
     const head = bytes.toString('latin1', at, headEnd + 2)
     const status = /^HTTP\/1\.[01] (\d{3})/.exec(head)
-    if (status === null) throw new ProtocolError(`invalid response head ${JSON.stringify(head.slice(0, 40))}`)
+    if (status === null)
+      throw new ProtocolError(`invalid HTTP status line or headers: ${JSON.stringify(head.slice(0, 40))}`)
     this.status = Number(status[1])
     this.body = bytes
     this.bodyStart = headEnd + 4

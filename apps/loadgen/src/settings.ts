@@ -279,7 +279,8 @@ function targetsOf(raw: RawOptions, protocol: Protocol): Target[] {
 
 function tlsOf({ tls, tlsCaFile, tlsCertFile, tlsKeyFile, store }: RawOptions): Target['tls'] {
   if (tls !== true && (tlsCaFile ?? tlsCertFile ?? tlsKeyFile) === undefined) return undefined
-  if (store !== undefined) throw new Error('--store starts nodes without TLS: leave out the --tls options')
+  if (store !== undefined)
+    throw new Error('--store cannot be combined with the --tls options, because it starts nodes without TLS')
   if ((tlsCertFile === undefined) !== (tlsKeyFile === undefined))
     throw new Error('--tls-cert-file and --tls-key-file must be given together')
   const read = (path: string | undefined) => {
@@ -324,7 +325,7 @@ function storesOf({ store, target }: RawOptions): StoreKind[] {
 
 function limitsOf(raw: RawOptions): { operations: number; durationMs: number } {
   if (raw.operations !== undefined && raw.duration !== undefined) {
-    throw new Error('--operations and --duration both end the run: give only one of them')
+    throw new Error('--operations and --duration must not be given together')
   }
   if (raw.operations !== undefined) {
     return { operations: parseCount('--operations', raw.operations, 1), durationMs: Number.POSITIVE_INFINITY }
@@ -341,13 +342,13 @@ function refuseContradictions(settings: Settings): void {
     throw new Error(`workload ${workload.name} scans in key order, which RESP's SCAN cannot do: use --protocol http`)
   }
   if (settings.connections * settings.pipeline * settings.readBatch > inFlightMax) {
-    throw new Error(`--connections x --pipeline x --read-batch must be at most ${inFlightMax}`)
+    throw new Error(`the product of --connections, --pipeline and --read-batch must be at most ${inFlightMax}`)
   }
   if (valueBytes > valueBytesMax) throw new Error(`a value must have at most ${valueBytesMax} bytes, got ${valueBytes}`)
   if (verify && phase !== 'verify' && valueBytes < verifiableBytesMin) {
     throw new Error(
-      `--verify needs values of at least ${verifiableBytesMin} bytes for key, sequence and checksum, got ` +
-        `${valueBytes}`,
+      `--verify needs values of at least ${verifiableBytesMin} bytes, because each contains its key, a ` +
+        `sequence number and a checksum, got ${valueBytes}`,
     )
   }
   if (phase === 'verify' && stateFile === undefined) {
@@ -359,8 +360,8 @@ function refuseContradictions(settings: Settings): void {
   if (stateFile !== undefined && !verify) throw new Error('--state needs --verify or --verify-only')
   if (!/^[A-Za-z0-9._~:-]{0,200}$/.test(keyPrefix)) {
     throw new Error(
-      '--key-prefix must have at most 200 letters, digits and . ' +
-        `_ ~ : - (keys are part of URLs), got '${keyPrefix}'`,
+      '--key-prefix must have at most 200 characters, and only letters, digits or one of "._~:-", got ' +
+        `'${keyPrefix}'`,
     )
   }
 }
@@ -370,7 +371,7 @@ function refuseForNewNodes({ stores, phase, stateFile, htmlFile, hgrmFile }: Set
   if (phase === 'run' || phase === 'verify' || stateFile !== undefined)
     throw new Error('--store starts empty nodes: leave out --phase run, --state and --verify-only')
   if (stores.length > 1 && (htmlFile !== undefined || hgrmFile !== undefined))
-    throw new Error('--html and --hgrm show one run: name one backend with --store')
+    throw new Error('--html and --hgrm cannot show several backends: give only one with --store')
 }
 
 function choice<T extends string>(name: string, text: string, choices: readonly T[]): T {

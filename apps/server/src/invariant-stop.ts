@@ -11,7 +11,10 @@ import type { Logger } from './log.js'
 export function stopOnBrokenInvariant(log: Logger, halt: () => Promise<void>): () => void {
   const endWatch = onBrokenInvariant((error) => {
     endWatch()
-    log.fatal({ event: 'invariant-broken', err: error }, 'this node has found a bug in itself, and stops')
+    log.fatal(
+      { event: 'invariant-broken', err: error },
+      'the node is stopping because of an internal error (a broken invariant): please report it with this log line',
+    )
     if (isProcessDedicated()) {
       // The log may be a file, or switched off.
       console.error(`caskade: ${error.message}`)

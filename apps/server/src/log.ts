@@ -94,7 +94,7 @@ export function createLog({ level, file, hidesData = false, onLine }: LogOptions
       if (file === undefined) {
         log.info(
           { event: 'log-not-reopened' },
-          'SIGHUP has no log file to reopen, because this node logs to standard error',
+          'SIGHUP was received, but there is no log file to reopen: this node logs to standard error',
         )
         return
       }

@@ -139,7 +139,7 @@ export class RecordCursor {
     this.keyEnd = this.keyStart + this.#view.getUint32(at + 1, true)
     this.end = this.keyEnd + this.#view.getUint32(at + 5, true)
     if (this.end > this.bytes.length || kind === undefined)
-      throw new RangeError(`the backup object has no record at byte ${at}`)
+      throw new RangeError(`the backup object is malformed: no record begins at byte ${at}`)
     this.kind = kind
   }
 

@@ -177,8 +177,8 @@ export class BackupRun {
     if (isHeldByOtherCopy(contents, id, began)) {
       this.#report.restorableAt = 0
       throw new TransientRefusal(
-        `another copy of this database is being backed up to ${this.#repository.location}: ` +
-          'choose another path for this copy, or stop the other backup and restart this database',
+        `a clone of this database is already being backed up to ${this.#repository.location}: ` +
+          'choose another path, or stop the other backup and restart this database',
       )
     }
     await this.#repository.write(takeoverName((last?.number ?? 0) + 1, id), new Uint8Array())

@@ -54,7 +54,7 @@ export async function backup(database: Database, target: string, options: Backup
   const { key, encryption = true, once = false, signal, onEvent } = options
   if ((key !== undefined) !== encryption)
     throw new TypeError(
-      'pass key to encrypt the backup, or { encryption: false } to store it unencrypted, but not both',
+      'exactly one of the options "key" and "encryption: false" must be given: pass key to encrypt the backup',
     )
   const tuning = tuningOf(options)
   const source = sourceOf(database, signal)

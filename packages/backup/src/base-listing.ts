@@ -148,7 +148,11 @@ class ClusterScan {
       for (const prefix of this.#prefixes) if (!this.#isScanned(prefix)) yield* this.#scanBucket(start, prefix)
     } catch (error) {
       if (!isUnsupportedCommand(error)) throw error
-      throw new BackupError('CASKADE_UNAVAILABLE', 'a bucket was deleted during the base backup', { cause: error })
+      throw new BackupError(
+        'CASKADE_UNAVAILABLE',
+        'the base backup must start over, because a multi-master bucket was deleted while it ran',
+        { cause: error },
+      )
     }
     yield* this.#scanStrong(start, undefined, [])
   }

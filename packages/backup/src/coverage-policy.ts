@@ -105,7 +105,7 @@ export function chooseRecoveryPoint(
     const base = contents.bases.at(-1)
     throw refusal(
       base === undefined
-        ? 'the target has no complete base backup yet: wait for the first one to finish'
+        ? 'the backup target has no complete base backup yet: wait for the first one to finish'
         : `the base backup ${base.name} cannot be restored: ${gapAfter(contents, base.from)} are missing`,
     )
   }
@@ -122,8 +122,8 @@ export function chooseRecoveryPoint(
   if (last === undefined) throw refusal(`${isoTimeOf(time)} cannot be restored${nearestText(contents, time)}`)
   if (atMs !== undefined && !isInexact && exactUpTo(last.chain.unsure, time) < time)
     throw refusal(
-      `${isoTimeOf(time)} cannot be restored exactly: a clock was wrong or writes were lost, so it may lack ` +
-        `earlier writes. Use --inexact to restore it anyway${nearestText(contents, time)}`,
+      `a restore to ${isoTimeOf(time)} may lack earlier writes, because a clock was wrong or writes were ` +
+        `lost. Use --inexact to restore it anyway${nearestText(contents, time)}`,
     )
   // Prefer a complete base backup. If there is none, use an incomplete one, so that the restore reports which object is
   // missing.

@@ -255,11 +255,12 @@ async function readAll(
   const pieces = [...contents.pieces, ...contents.multiMasterPieces]
   const objects = new Map<string, string | undefined>(pieces.map(({ name }) => [name, undefined]))
   for (const base of contents.bases) {
-    if (!usable.includes(base)) problems.push(`the base backup ${base.name} lacks ${gapAfter(contents, base.from)}`)
+    if (!usable.includes(base))
+      problems.push(`the base backup ${base.name} cannot be restored: ${gapAfter(contents, base.from)} are missing`)
     for (const { name, sha256 } of (await repository.summaryOf(base).catch(recordProblem))?.parts ?? [])
       objects.set(name, sha256)
   }
-  if (contents.bases.length === 0) problems.push('there is no object in bases/: no base backup is complete')
+  if (contents.bases.length === 0) problems.push('no base backup is complete: the folder bases/ is empty')
   const gapBefore = gapsBefore(contents)
   let [done, records] = [0, 0]
   const read = async ([name, sha256]: [string, string | undefined]) => ({
@@ -339,7 +340,8 @@ async function prove(
   const node = await startNode(join(workPath, 'node'), throwawayKeys(options))
   try {
     const client = clientOf(node.database)
-    if (client === undefined) throw new TypeError("startNode must return the database from open('caskade://…')")
+    if (client === undefined)
+      throw new TypeError("the option startNode must return a database that was opened with open('caskade://…')")
     await using pool = new JobPool(jobsOf())
     const { records, isEqual } = await proveBuckets(client, settings, {
       repository,

@@ -51,7 +51,8 @@ export function parseKey(text: string): BackupKey {
   if (x === undefined || (kind === 'restore') !== (d !== undefined))
     throw new BackupError(
       'CASKADE_WRONG_KEY',
-      'the key is not a backup key: use write.key or restore.key, as created by "caskade key new --backup"',
+      'the given key has the wrong format for backups: ' +
+        'use the file write.key or restore.key from "caskade key new --backup"',
     )
   const raw = Buffer.from(x, 'base64url')
   const secret = Buffer.from(secretText!, 'base64url')

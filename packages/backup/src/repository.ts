@@ -156,7 +156,7 @@ export class Repository implements Disposable {
     if (needs === 'names') return
     this.#checkKey(metadata)
     if (this.#key !== undefined && this.#key.privateKey === undefined)
-      throw new BackupError('CASKADE_WRONG_KEY', 'a write key cannot read backups: use the restore key')
+      throw new BackupError('CASKADE_WRONG_KEY', 'backups cannot be read with write.key: use restore.key')
   }
 
   /**

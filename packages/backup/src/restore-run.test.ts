@@ -7,5 +7,5 @@ test('the time of a restore may be a Date from another realm', async () => {
   // an error about `bytesPerSecond` shows that `at` was accepted.
   const restoreAt = (at: Date) => restore('never-read', 'never-created', { at, bytesPerSecond: -1 })
   await expect(restoreAt(runInNewContext('new Date(0)'))).rejects.toThrow('bytesPerSecond')
-  await expect(restoreAt(runInNewContext('new Date(NaN)'))).rejects.toThrow('at must be a valid Date')
+  await expect(restoreAt(runInNewContext('new Date(NaN)'))).rejects.toThrow('the option "at" must be a valid Date')
 })

@@ -131,11 +131,12 @@ export interface Restored extends Partial<MultiMasterAge> {
  */
 export async function restore(target: string, to: string | Database, options: RestoreOptions = {}): Promise<Restored> {
   const { at, signal, workDirectory = tmpdir(), bytesPerSecond = 0 } = options
-  if (at !== undefined && !(isDate(at) && Number.isFinite(at.getTime()))) throw new TypeError('at must be a valid Date')
+  if (at !== undefined && !(isDate(at) && Number.isFinite(at.getTime())))
+    throw new TypeError('the option "at" must be a valid Date')
   checkNonNegative('bytesPerSecond', bytesPerSecond)
   // Reject file keys passed as `encryption`. Ignoring them would silently leave the restored directory unencrypted.
   if ('encryption' in options && typeof options.encryption === 'object')
-    throw new TypeError('a restore has no option encryption for the restored files: use fileEncryption')
+    throw new TypeError('restore() has no option "encryption": use "fileEncryption" to encrypt the restored files')
   const client = typeof to === 'object' && to !== null ? clientOf(to) : undefined
   if (client === undefined && (typeof to !== 'string' || to === '' || /^\w{2,}:\/\//.test(to)))
     throw new TypeError("the destination of a restore must be a directory path, or a database from open('caskade://…')")
@@ -168,8 +169,8 @@ export async function restoreTo(
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
       `the buckets ${omittedBuckets.map((prefix) => prefix || '(default)').join(', ')} cannot be restored to ` +
-        'a directory: restore to a running node with --url. ' +
-        'With --no-buckets, their settings and the keys of multi-master buckets are left out',
+        'a directory, because buckets need a running node: ' +
+        'restore with --url. Or use --no-buckets to leave out the bucket settings and all multi-master keys',
     )
   const { base, chain, time } = recoveryPoint
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
@@ -289,17 +290,17 @@ function recoveryPointOf(
       `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}: ` +
         'empty the destination to start over',
     )
-  if (plan.databaseId !== databaseId) throw refusal('from another target')
+  if (plan.databaseId !== databaseId) throw refusal('from a different backup')
   if (at !== undefined && at.getTime() !== lastCompleteMs(time))
     throw refusal('which differs from the requested moment')
   const usable = usableBases(contents).find(
     ({ base, chain }) => base.name === baseName && timelineIn(chain, time) === timeline,
   )
-  if (usable === undefined) throw refusal('and the target no longer has that moment')
+  if (usable === undefined) throw refusal('which the backup can no longer restore')
   const { base, chain } = usable
   if (changesTo === undefined) return { base, chain, time, multiMaster: baseAlone(base) }
   const multiMaster = multiMasterPointOf(contents, { base, chain, time: Number(changesTo) })
   if (multiMaster.changesTo !== Number(changesTo))
-    throw refusal('and the target no longer has its multi-master changes')
+    throw refusal('whose multi-master changes are no longer in the backup')
   return { base, chain, time, multiMaster }
 }

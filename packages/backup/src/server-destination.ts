@@ -83,8 +83,8 @@ export class ServerDestination implements Destination {
     if (foreign.length > 0)
       throw new BackupError(
         'CASKADE_BAD_DESTINATION',
-        'the database has buckets that are not in the backup, or that differ in kind, rule or siblingsMax: ' +
-          `${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. ` +
+        'the database has buckets that are not in the backup, or that have different settings (kind, rule or ' +
+          `siblingsMax): ${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. ` +
           'Delete them first: the restore creates the buckets of the backup',
       )
     await this.savePlan(plan)

@@ -108,7 +108,7 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
   if (client !== undefined) return clientSource(client, signal)
   const store = isObject ? (database as { rawStore?: Store }).rawStore : undefined
   if (store !== undefined) return storeSource(store)
-  throw new TypeError('the source of a backup must be a database from open() of the package caskade')
+  throw new TypeError('the source of a backup must be a database that was opened with the package "caskade"')
 }
 
 /**

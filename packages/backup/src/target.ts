@@ -61,8 +61,9 @@ export async function openTarget(location: string, s3: S3Options = {}, signal?: 
   }
   if (bucket === '')
     throw refusal(
-      `the target must be s3://BUCKET/PATH or a directory, got ${JSON.stringify(withoutCredentials(location))}. ` +
-        'For a directory with such a name, give a file:// URL',
+      'the target must be s3://BUCKET/PATH or a directory, got ' +
+        `${JSON.stringify(withoutCredentials(location))}. ` +
+        'If it really is a directory, give it as a file:// URL',
     )
   if (bucket.includes('@') || (bucket.includes(':') && path.includes('@')))
     throw refusal('the target must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY')

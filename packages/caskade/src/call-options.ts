@@ -55,13 +55,13 @@ const remoteNames = { put: [...optionNames.put, 'context'], del: [...optionNames
 export function checkRemoteWrite(call: 'put' | 'del', options: (Condition & ContextOption) | undefined): void {
   checkOptions(call, options, remoteNames[call])
   if (options?.context !== undefined && (options.ifVersion !== undefined || options.ifNotExists))
-    throw new TypeError(`${call} cannot take both a context and a condition: pass only one`)
+    throw new TypeError(`${call} cannot take both the option "context" and a condition: pass only one`)
 }
 
 export function checkWatch(options: object): void {
   checkOptions('watch', options)
   if (!('since' in options) && (options as StreamOptions).multiMaster)
-    throw new TypeError("multiMaster needs a change stream: pass since, such as new Date() or 'snapshot'")
+    throw new TypeError('the option "multiMaster" needs the option "since", such as new Date() or \'snapshot\'')
 }
 
 /**
@@ -119,7 +119,9 @@ function checkOption(call: string, names: readonly string[], name: string, value
     throw new TypeError(`encoding must be 'bytes' or undefined, got ${describeValue(value)}`)
   else if (name === 'reverse' || name === 'conditional' || name === 'multiMaster') checkBoolean(name, value)
   else if (name === 'context' && !(typeof value === 'string' && /^[\w-]*$/.test(value)))
-    throw new TypeError(`context must be the context string of a change, got ${describeValue(value)}`)
+    throw new TypeError(
+      `the option "context" must be the "context" string of an event from watch(), got ${describeValue(value)}`,
+    )
   else if (name === 'signal') checkSignal(value as AbortSignal)
   else if (name === 'limit' && typeof value !== 'number') throw typeError('limit', 'a number', value)
 }

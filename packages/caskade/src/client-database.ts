@@ -202,7 +202,9 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
       if (record === undefined || (options?.ifVersion ?? record.version) !== record.version) return undefined
       refuseCollection('expire', record)
       if (record.siblings !== undefined)
-        throw new TypeError('the record has siblings, and expire would keep only one of them: merge them with update')
+        throw new TypeError(
+          'the record has siblings, and expire() would keep only one of them: merge them with update() first',
+        )
       const put: Operation = {
         type: 'put',
         key: record.key,
@@ -236,7 +238,9 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     for (let conflicts = 0, refusals = 0; ; ) {
       const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#latestCall)
       if (record?.siblings !== undefined && this.#call.merge === undefined)
-        throw new TypeError('the record has siblings, and update would keep only one of them: pass the option merge')
+        throw new TypeError(
+          'the record has siblings, and update() would keep only one of them: pass the option "merge"',
+        )
       refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
       const basis = options?.conditional ? { ifVersion: record?.version ?? 0 } : { replaces: record ?? null }

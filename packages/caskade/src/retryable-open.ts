@@ -85,7 +85,9 @@ export class RetryableOpen {
   async unsubscribe(subscriber: Subscriber): Promise<Database | undefined> {
     this.#subscribers.delete(subscriber)
     if (this.#subscribers.size > 0) return this.#database
-    this.#lockWait.abort(new CaskadeError('CASKADE_CLOSED', 'the database was closed while it waited for its lock'))
+    this.#lockWait.abort(
+      new CaskadeError('CASKADE_CLOSED', 'close() was called while open() was still waiting for the directory lock'),
+    )
     return this.#latest.catch(() => undefined)
   }
 

@@ -107,7 +107,8 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
    * sets store that key.
    */
   #prepareKey(key: Key): { name: string; bytes: Uint8Array } {
-    if (this.#hasEnded) throw new Error('the transaction has already ended: await every call on it inside its callback')
+    if (this.#hasEnded)
+      throw new Error('the transaction has already ended: await all of its calls before the callback returns')
     const bytes = Buffer.from(encodeKey(key))
     return { name: bytes.toString('latin1'), bytes }
   }

@@ -97,7 +97,7 @@ test('opens at its first use, waits for a lock of this process, and tries again 
     await driver.dispose()
     expect(await driver.hasItem('a')).toBe(true)
     await driver.dispose()
-    expect(() => caskadeDriver({ base: undefined as never })).toThrow('needs the option base')
+    expect(() => caskadeDriver({ base: undefined as never })).toThrow('needs the option "base"')
   } finally {
     rmSync(parent, { recursive: true, force: true })
   }

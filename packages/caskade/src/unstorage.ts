@@ -106,7 +106,9 @@ interface DatabaseSource {
 function sourceOf(options: DriverOptions): DatabaseSource {
   if (typeof (options as BaseOptions | undefined)?.base === 'string') return lazySource(options as BaseOptions)
   if (options === undefined || !('database' in options) || typeof options.database !== 'object')
-    throw new TypeError('the driver needs the option base (a directory or a URL) or the option database')
+    throw new TypeError(
+      'the Caskade driver for unstorage needs the option "base" (a directory or a URL) or the option "database"',
+    )
   const given = new AdapterDatabase(options.database)
   return { database: () => given.get(), dispose: async () => (await given.release())?.close() }
 }

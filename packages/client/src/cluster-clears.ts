@@ -53,7 +53,7 @@ async function pollToEnd(poll: Poll, first: Reply): Promise<Reply> {
   let reply = first
   while (typeof reply !== 'number') {
     const handle = String(reply)
-    if (jobs.add(handle.split(' ')[0]!).size > jobsMax) throw unavailable(`it was interrupted ${jobsMax} times`)
+    if (jobs.add(handle.split(' ')[0]!).size > jobsMax) throw unavailable(`the clear was interrupted ${jobsMax} times`)
     reply = await poll(handle)
   }
   return reply

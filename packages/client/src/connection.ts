@@ -53,7 +53,7 @@ function openSocket(host: string, port: number, client: ClientOptions): { socket
     return { socket: connectTo({ host, port, tls: tls as Target['tls'] }), password }
   } catch (error) {
     if (client.credentials === undefined) throw error
-    return { socket: new Socket().destroy(new Error(`credentials: ${error}`, { cause: error })), password: '' }
+    return { socket: new Socket().destroy(new Error(`credentials() failed: ${error}`, { cause: error })), password: '' }
   }
 }
 

@@ -25,10 +25,15 @@ test('a server of release 0.4.0, which has neither command, causes CASKADE_UPGRA
 })
 
 test.each<[string, string | object, string, string]>([
-  ['restarts', none, 'UNAVAILABLE', 'it restarted during its compaction'],
+  ['restarts', none, 'UNAVAILABLE', 'the node restarted during its compaction'],
   ['is removed', 'ERR CASKADE_BAD_REQUEST there is no node 1', 'BAD_REQUEST', 'there is no node 1'],
   ['fails without a code', { state: 'failed', failure: 'why' }, 'IO', 'why'],
-  ['stops', { state: 'failed', failure: 'why', failureCode: 'CASKADE_ABORTED' }, 'UNAVAILABLE', 'it has stopped: why'],
+  [
+    'stops',
+    { state: 'failed', failure: 'why', failureCode: 'CASKADE_ABORTED' },
+    'UNAVAILABLE',
+    'the compaction has stopped: why',
+  ],
 ])('compactNodes reports a node that %s, after it has compacted the next one', async (_name, last, code, reason) => {
   const { send, steps } = scripted(
     ['COMPACT NODES', [1, 3]],

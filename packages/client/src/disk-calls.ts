@@ -76,12 +76,12 @@ async function compactNode(send: SendCommand, node: number): Promise<CaskadeErro
   // START joins a running compaction, which may have begun before the caller's last writes. So let that one end first.
   await pollToEnd(send, 'STATUS', node)
   const report = await pollToEnd(send, 'START', node)
-  if (report === undefined) return unavailable('it restarted during its compaction')
+  if (report === undefined) return unavailable('the node restarted during its compaction')
   if (report.state === 'done') return undefined
   const { failureCode = 'CASKADE_IO', failure = '' } = report
   // To the caller, `CASKADE_CLOSED` would mean that its own client is closed.
   const hasStopped = failureCode === 'CASKADE_CLOSED' || failureCode === 'CASKADE_ABORTED'
-  return hasStopped ? unavailable(`it has stopped: ${failure}`) : new CaskadeError(failureCode, failure)
+  return hasStopped ? unavailable(`the compaction has stopped: ${failure}`) : new CaskadeError(failureCode, failure)
 }
 
 /** Resolves to the report of the node's compaction once none runs, or to `undefined` if it has begun none. */

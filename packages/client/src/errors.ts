@@ -21,7 +21,8 @@ export function errorOf({ text }: ErrorReply): CaskadeError {
   if (oldConditionRefusal.test(text))
     return new CaskadeError(
       'CASKADE_UPGRADE_NEEDED',
-      'conditions in multi-master buckets need a release after 0.4.0: upgrade all nodes, then run "caskade upgrade finish"',
+      'conditional writes in multi-master buckets need a release after 0.4.0: ' +
+        'upgrade all nodes, then run "caskade upgrade finish"',
     )
   const [, named, message = text] = /^\S+ (?:(CASKADE_\w+) )?(.*)$/s.exec(text) ?? []
   const code = (named as ErrorCode | undefined) ?? codes.find(([pattern]) => pattern.test(text))?.[1]

@@ -159,7 +159,7 @@ export function checkCall(options: CallOptions): void {
   checkSignal(signal)
   if (session !== undefined && typeof session?.since !== 'function') throw typeError('session', 'a Session', session)
   if ('ifVersion' in options)
-    throw new TypeError('ifVersion must be set on an operation, not in the options of the call')
+    throw new TypeError('ifVersion must be set on each operation of write(), not in its options argument')
   if (typeof consistency === 'number') checkNumber('consistency', consistency, 255)
   else if (consistency !== undefined && !levels.includes(consistency))
     throw new TypeError(

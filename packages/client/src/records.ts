@@ -113,7 +113,7 @@ function checkOperation(operation: Operation): void {
   if ('replaces' in operation && replaces !== null && !isCount(replaces?.version))
     throw typeError('replaces', 'a record that was read, or null if there was none', replaces)
   if ('ttl' in operation || 'ifNotExists' in operation)
-    throw new TypeError('@caskade/client has no options ttl and ifNotExists: use ttlMs, or ifVersion: 0')
+    throw new TypeError('@caskade/client does not support "ttl" or "ifNotExists": use "ttlMs", or ifVersion: 0')
 }
 
 export function pushOperation(args: Argument[], operation: Operation): void {

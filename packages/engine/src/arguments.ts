@@ -82,9 +82,7 @@ export function checkedStamp({ writtenAt, version }: WriteOptions): number {
     return writtenAt
   }
   if (writtenAt !== undefined)
-    throw new TypeError(
-      'version and writtenAt must not be given together: a version already contains the time of writing',
-    )
+    throw new TypeError('version and writtenAt must not be given together, because a version includes a timestamp')
   checkInteger('version', version, versionMin, undefined, 'a hybrid timestamp')
   return version
 }
@@ -98,7 +96,9 @@ export function checkWriteOptions(options: WriteOptions): void {
   if (options.expiresAt === null || options.tag === null)
     throw new TypeError('expiresAt and tag must be numbers or undefined, got null')
   if ((options as { ttl?: unknown }).ttl !== undefined)
-    throw new TypeError('the engine has no write option ttl: use expiresAt, in milliseconds since the epoch')
+    throw new TypeError(
+      'the engine does not support the option "ttl": use "expiresAt", in milliseconds since the epoch',
+    )
   refuseConditions(options)
 }
 
@@ -111,7 +111,7 @@ function refuseConditions(options: object): void {
 export function checkedSnapshot(options: ReadOptions | undefined): Snapshot | undefined {
   if (options === undefined) return undefined
   checkOptionsObject('a read', options)
-  if ('close' in options) throw new TypeError('a snapshot must be passed as an option: { snapshot }')
+  if ('close' in options) throw new TypeError('the snapshot must be wrapped in an options object: { snapshot }')
   return options.snapshot
 }
 
@@ -127,7 +127,8 @@ export function checkDeletedBounds(range: object): void {
   for (const name of boundNames)
     if (name in range && range[name as never] === undefined)
       throw new TypeError(
-        `${name} of the range to delete must not be undefined: omit it if the range has no such bound`,
+        `the bound "${name}" of the range to delete is undefined, which would delete too much: ` +
+          'remove the property if the range has no such bound',
       )
   for (const name in range)
     if (!boundNames.includes(name) && name !== 'reverse' && name !== 'keysOnly' && range[name as never] !== undefined)

@@ -139,7 +139,7 @@ export class WrongKeyError extends CaskadeError {
   static unknown(file: string, id: string, given: readonly string[]): WrongKeyError {
     return new WrongKeyError(
       `${file} is encrypted with the key ${id}, which is not among those given (${given.join(', ')}): ` +
-        'give that key too, after the newest one',
+        'add that key to the end of the list',
     )
   }
 

@@ -45,7 +45,7 @@ test.each(['', 'a\0b', undefined, 7])('the directory %j is refused', async (dire
 
 test.each([{ sequenceMax: 1 }, { beforeFlush: async () => {} }])('a bitcask store refuses %o', async (options) => {
   await expect(openStore('never-created', { store: 'bitcask', ...options })).rejects.toThrow(
-    /bitcask store has no option/,
+    /works only with an lsm store/,
   )
 })
 

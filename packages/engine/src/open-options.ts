@@ -110,7 +110,8 @@ export function checkOpenOptions(
   if (options.encryption !== undefined)
     throw new TypeError('a bitcask store cannot be encrypted: turn it into an lsm store with "caskade convert"')
   for (const name of ['sequenceMax', 'beforeFlush'] as const)
-    if (options[name] !== undefined) throw new TypeError(`a bitcask store has no option ${name}: it needs an lsm store`)
+    if (options[name] !== undefined)
+      throw new TypeError(`the option ${name} works only with an lsm store, but this is a bitcask store`)
 }
 
 export function checkRecordLogOptions(directory: string, options: RecordLogOptions): void {

@@ -112,7 +112,7 @@ function withReadOnlyAdvice(error: unknown, directory: string): unknown {
   if (!(error instanceof CaskadeError)) return error
   const { code, message, cause } = error
   if ((cause as NodeJS.ErrnoException | undefined)?.code !== 'EROFS' || !storeExists(directory)) return error
-  return new CaskadeError(code, `${message}. To read it as it is, open it with { readOnly: true }`, { cause })
+  return new CaskadeError(code, `${message}. To read the store anyway, open it with { readOnly: true }`, { cause })
 }
 
 function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {

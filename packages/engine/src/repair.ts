@@ -63,7 +63,8 @@ export async function repairStore(
   if (recordLog !== undefined)
     throw new CaskadeError(
       'CASKADE_WRONG_STORE',
-      `${path} holds a record log, which cannot be repaired: restore or remove it`,
+      `${path} holds a record log (such as a node's journal) instead of a store, and cannot be repaired: ` +
+        'restore or remove it',
     )
   if (bitcask !== undefined || hasBitcaskFiles(storage, path))
     return repairBitcask(storage, path, { dataFileBytes: bitcaskDefaults.dataFileBytes, salt })

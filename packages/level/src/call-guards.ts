@@ -49,9 +49,12 @@ function checkClear(level: GuardedLevel, options: ClearOptions): void {
     if (name in options) throw unknownOption('clear', name, ['gt', 'gte', 'lt', 'lte'])
   const { limit } = options
   if (limit !== undefined && !Number.isInteger(limit) && limit !== Number.POSITIVE_INFINITY)
-    throw new TypeError(`the limit of clear must be an integer, got ${describeValue(limit)}`)
+    throw new TypeError(`the option "limit" of clear() must be an integer, got ${describeValue(limit)}`)
   if (!encodingsWithoutUndefined.includes(level.keyEncoding(options.keyEncoding).commonName)) return
   for (const name of ['gt', 'gte', 'lt', 'lte'])
     if (name in options && options[name] === undefined)
-      throw new TypeError(`${name} of clear must not be undefined: omit it if the range has no such bound`)
+      throw new TypeError(
+        `the bound "${name}" of clear() is undefined, which would delete too much: ` +
+          'remove the property if the range has no such bound',
+      )
 }

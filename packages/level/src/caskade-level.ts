@@ -363,7 +363,12 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
    */
   override close(): Promise<void> {
     // Cancel the lock wait here, because abstract-level calls `_close` only after `_open` has finished.
-    this.#closing.abort(new LevelError('LEVEL_LOCKED', `${this.#location}: closed while waiting for its lock`))
+    this.#closing.abort(
+      new LevelError(
+        'LEVEL_LOCKED',
+        `${this.#location}: close() was called while open() was still waiting for the directory lock`,
+      ),
+    )
     const closed = super.close()
     const reset = (): void => {
       this.#closing = new AbortController()

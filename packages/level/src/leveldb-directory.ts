@@ -18,7 +18,7 @@ export function refuseLevelDb(location: string): void {
   if (!isLevelDb(location)) return
   throw new LevelError(
     'LEVEL_NOT_SUPPORTED',
-    `${location} is a LevelDB directory, for example of classic-level. To copy it into one of this package: ` +
-      `npx caskade-level convert ${location} NEW_DIRECTORY`,
+    `${location} is a LevelDB directory, which @caskade/level cannot open. ` +
+      `To convert it, run: npx caskade-level convert ${location} NEW_DIRECTORY`,
   )
 }

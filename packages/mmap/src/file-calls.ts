@@ -107,7 +107,11 @@ const fileAdviceNumbers = { random: 1, 'will-need': 3 }
 export function adviseFile(fd: number, advice: 'random' | 'will-need', offset = 0, length = 0): void {
   const calls = native('posix_fadvise')
   if (!Object.hasOwn(fileAdviceNumbers, advice))
-    throw new MmapError('posix_fadvise', 'EINVAL', `advice must be 'random' or 'will-need', got ${String(advice)}`)
+    throw new MmapError(
+      'posix_fadvise',
+      'EINVAL',
+      `the fadvise hint must be 'random' or 'will-need', got ${String(advice)}`,
+    )
   checkDescriptor('posix_fadvise', fd)
   checkRange('posix_fadvise', offset, length, Number.MAX_SAFE_INTEGER, 'largest file')
   calls.fadvise?.(fd, offset, length, fileAdviceNumbers[advice])

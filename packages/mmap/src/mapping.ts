@@ -145,7 +145,7 @@ export class Mapping implements Disposable {
    */
   advise(advice: Advice, start = 0, length = this.length - start): void {
     const number = adviceNumbers[advice]
-    if (number === undefined) throw new MmapError('madvise', 'EINVAL', `unknown advice ${JSON.stringify(advice)}`)
+    if (number === undefined) throw new MmapError('madvise', 'EINVAL', `unknown madvise hint ${JSON.stringify(advice)}`)
     const [address, extent] = this.#pages('madvise', start, length)
     if (advice === 'huge-pages') {
       if (extent > 0 && process.platform === 'linux') this.#calls.madvise(address, extent, number)
@@ -272,7 +272,7 @@ export function map(fd: number, options: MapOptions = {}): Mapping {
     throw new MmapError(
       'mmap',
       'EOVERFLOW',
-      `${length} bytes are more than the largest array of this Node.js version (${bufferConstants.MAX_LENGTH})`,
+      `cannot map ${length} bytes: this Node.js version limits a buffer to ${bufferConstants.MAX_LENGTH} bytes`,
     )
   }
   const pageOffset = offset % calls.pageSize

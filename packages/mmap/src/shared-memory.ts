@@ -45,7 +45,7 @@ function bind(): SharedMemoryCalls {
       close: libc.func('int close(int fd)'),
     }
   } catch {
-    throw new MmapError('shm_open', 'ENOSYS', 'the C library has no shared memory objects')
+    throw new MmapError('shm_open', 'ENOSYS', 'the C library does not provide shm_open')
   }
 }
 

@@ -74,13 +74,13 @@ describe('the cluster in words', () => {
       'a link is broken',
       { nodes: nodes([]).map((each) => ({ ...each, brokenLinks: each.node === 3 ? [{ node: 1, relay: 2 }] : [] })) },
       'Every partition has a leader and 3 copies. If a node fails, requests for some keys wait until it is back. ' +
-        'The link between nodes 1 and 3 is broken: their messages go through node 2.',
+        'The link between nodes 1 and 3 is broken: their messages are relayed by node 2.',
     ],
     [
       'one replica',
       { replicas: 1, copiesWanted: 1, fewestCopies: 1, spareNodes: 0 },
       'Every partition has a leader and 1 copy. If a node fails, requests for some keys wait until it is back. ' +
-        'There is no redundancy: with one replica, the records on a lost disk are lost.',
+        'There is no redundancy: with one replica, a disk failure would lose its records.',
     ],
     [
       'one node',
@@ -107,7 +107,7 @@ describe('why a read answers as it does', () => {
   const alive = { state: 'alive', leads: false, complete: true } as const
   const leading = { node: 2, ...alive, leads: true, record }
   const explain = (...copies: Explanation['copies']) => readSummary({ partition: 9, leader: 2, copies }).join(' ')
-  const answers = 'Node 2 leads partition 9 and answers for the key: '
+  const answers = 'Node 2 leads partition 9 and serves the key: '
 
   test('the leader answers, and the others have the same or less', () => {
     const found = `${answers}the record has version 7, written 2027-01-15T08:00:00.000Z.`

@@ -60,7 +60,8 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     messages.push(`${partitionsText(withFewerCopies)} have ${shortfall}${reason}.`)
   }
   const refusing = nodes.filter(({ state, refusesWrites }) => state === 'alive' && refusesWrites === true)
-  for (const { node } of refusing) messages.push(`The disk of node ${node} refuses writes, so its copies fall behind.`)
+  for (const { node } of refusing)
+    messages.push(`The disk of node ${node} refuses writes, so the replicas on that node fall behind.`)
   messages.push(...nodes.flatMap(unfitMessages), ...missingData)
   if (messages.length === 0) messages.push(`Every partition has a leader and ${copiesText(copiesWanted)}.`)
   if (report.etcdProblem !== undefined)
@@ -112,7 +113,7 @@ export function stallMessages(nodes: ClusterReport['nodes']): string[] {
 export function pairMessages(pair: ClusterReport['pair']): string[] {
   if (pair === undefined) return []
   return [
-    `Node ${pair.copy} keeps a copy and does not vote: writes do not wait for it.`,
+    `Node ${pair.copy} is an asynchronous replica that does not vote: writes do not wait for it.`,
     `If node ${pair.owner} fails, requests wait until it is back. With a third node, any one node can fail.`,
   ]
 }
@@ -132,7 +133,7 @@ export function readSummary({ partition, leader, copies: all }: Omit<Explanation
     record === undefined
       ? 'there is no record with this key'
       : `the record has version ${record.version}${record.timestamp === undefined ? '' : `, written ${new Date(record.timestamp).toISOString()}`}`
-  const messages = [`Node ${leader} leads partition ${partition} and answers for the key: ${recordText}.`]
+  const messages = [`Node ${leader} leads partition ${partition} and serves the key: ${recordText}.`]
   const others = all.filter((replica) => replica !== leaderReplica)
   const addMessage = (what: string, replicas: typeof all) => {
     if (replicas.length > 0) messages.push(`${upperFirst(nodeNames(replicas.map(({ node }) => node)))} ${what}.`)

@@ -28,7 +28,8 @@ export interface ClusterViewOptions {
 }
 
 const strangerMessage =
-  "Another cluster expects one of its members at this node's address, so this node serves no clients."
+  'This node serves no clients, because its address belongs to a member of another cluster. ' +
+  'Its log says what to do.'
 
 /**
  * Builds the cluster reports for operators: cluster status, the slot map, and the replicas of a key. The HTTP cluster

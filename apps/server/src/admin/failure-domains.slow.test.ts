@@ -56,7 +56,7 @@ test.for(['drops packets', 'refuses connections'])('a third node relays where a 
   await run('bucket', 'put', 'cart:', '--kind', 'multi-master', '--read-quorum', '1', '--write-quorum', '3')
   network.split([ends[0]!], how === 'drops packets')
 
-  const link = 'The link between nodes 1 and 2 is broken: their messages go through node 3.'
+  const link = 'The link between nodes 1 and 2 is broken: their messages are relayed by node 3.'
   await expect.poll(() => run('status'), pollOptions).toContain(link)
   for (const node of nodes) await writesAll(node, 'relayed')
   expect(await run('doctor')).toContain(link)
@@ -78,7 +78,7 @@ test('status names the voters and the failures that are tolerated, and the large
   await expect.poll(() => run('status'), pollOptions).toContain('Any one machine can fail, but not every zone.')
   await expect
     .poll(() => run('doctor'), pollOptions)
-    .toContain('There is a zone whose failure would leave some partitions')
+    .toContain('The failure of a single zone would leave some partitions')
 
   await run('replicas', '3', '--confirm', '--wait')
   await expect.poll(() => run('status'), pollOptions).toContain('Any one machine can fail, or any one zone.')

@@ -15,7 +15,7 @@ const reasonTexts: Readonly<Record<UnfitReason, string>> = {
 export function unfitMessages({ node, unfitReasons = [], isSilent }: Member): string[] {
   if (unfitReasons.length === 0) return isSilent === true ? [`Node ${node} does not answer.`] : []
   const reasons = unfitReasons.map((reason) => `${reasonTexts[reason as UnfitReason]} (${reason})`)
-  return [`Node ${node} is unfit: ${reasons.join(', and ')}.`]
+  return [`Node ${node} is unfit to lead: ${reasons.join(', and ')}.`]
 }
 
 export const warmupMessages = ({ node, isWarming }: Member): string[] =>
@@ -44,6 +44,6 @@ export function futureTimeMessages(nodes: readonly Member[]): string[] {
   const duration = durationText(Math.max(...ahead.map(({ storedTimeAheadMs }) => storedTimeAheadMs!)))
   return [
     `The latest timestamp in the data of ${nodeNames(ahead.map(({ node }) => node))} is up to ${duration} in ` +
-      'the future, because a clock was ahead: records may not expire until then.',
+      'the future, because a clock was ahead: records may expire that much too late.',
   ]
 }

@@ -93,7 +93,7 @@ test.each(['node add', '--join'])('%s repeats the warning, and the error names t
   expect(await send(node, listing)).toMatch(/^-.*uses all keys.*--partitions 1/)
   expect((await logged()).slice(1)).toEqual([expect.stringContaining('new cluster with --partitions 1')])
   expect(await send(node, ['EVAL', "redis.call('flushdb')", '0'])).not.toContain('--partitions')
-  expect(await programs(node)).toMatch(/FLUSHDB in a script.*any number of partitions/s)
+  expect(await programs(node)).toMatch(/FLUSHDB in a script.*Fewer partitions would not help/s)
 })
 
 test('a cluster names the prefixes whose scripts span partitions, at each node', async () => {

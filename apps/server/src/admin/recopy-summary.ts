@@ -27,16 +27,16 @@ function recopyMessage(
   const when = inMs < 1000 ? 'now' : `in ${durationText(inMs)}`
   if (phase === 'waiting') return `The partitions of ${nodeText} will be re-replicated ${when}.`
   if (phase === 'maintenance')
-    return `Because of maintenance, the partitions of ${nodeText} will be re-replicated only ${when}.`
+    return `Because of maintenance, the partitions of ${nodeText} will be re-replicated later, ${when}.`
   if (phase === 'copying')
     return `The partitions of ${nodeText} are being re-replicated: ${Math.floor(100 * progress)} % are done.`
   if (phase === 'copied')
-    return `Other nodes have taken over the partitions of ${nodeText}. A node that returns gets its share again.`
-  if (phase === 'returning') return `A share of the partitions goes back to ${nodeText} ${when}.`
+    return `Other nodes have taken over the partitions of ${nodeText}. A node that returns gets partitions again.`
+  if (phase === 'returning') return `Partitions will be moved back to ${nodeText} ${when}.`
   const reason = holdReasons[brake!](brakeNode)
-  if (!isDead) return `No partitions go back to ${nodeText}: ${reason}.`
+  if (!isDead) return `Partitions are not being moved back to ${nodeText}: ${reason}.`
   const which = partitionsLeft === undefined ? 'the partitions' : countOf(partitionsLeft, 'partition')
-  return `No new copies are made for ${which} of ${nodeText}: ${reason}.`
+  return `Re-replication is on hold for ${which} of ${nodeText}: ${reason}.`
 }
 
 const isUnavailable = ({ state, unfitReasons }: ClusterReport['nodes'][number]) =>

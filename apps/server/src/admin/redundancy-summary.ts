@@ -44,7 +44,7 @@ export function toleranceMessages(report: Report, unavailableCount: number): str
 }
 
 export const noRedundancyMessages = ({ replicas }: Report): string[] =>
-  replicas === 1 ? ['There is no redundancy: with one replica, the records on a lost disk are lost.'] : []
+  replicas === 1 ? ['There is no redundancy: with one replica, a disk failure would lose its records.'] : []
 
 /**
  * Returns one sentence for each pair of nodes that communicate only through a relay, whether one or both of them report
@@ -59,7 +59,7 @@ export function linkMessages(nodes: readonly Member[]): string[] {
     }
   return Array.from(relays, ([link, relayNodes]) => {
     const names = nodeNames([...relayNodes].sort((a, b) => a - b))
-    return `The link between ${link} is broken: their messages go through ${names}.`
+    return `The link between ${link} is broken: their messages are relayed by ${names}.`
   })
 }
 
@@ -75,7 +75,7 @@ export function layoutMessages({ replicas, voters = [], nodes, spareMachines = 0
       : `${spareMachines === 0 ? 'No machine' : `Any ${quantity(spareMachines, 'machine')}`} can fail.`
   return [
     `Replication factor: ${replicas}.`,
-    voters.length === 0 ? 'The topology is in etcd.' : `Voters: ${nodeNames(voters)}.`,
+    voters.length === 0 ? 'The cluster topology is stored in etcd.' : `Voters: ${nodeNames(voters)}.`,
     ...(hasDomains(nodes) ? [] : [machinesText]),
   ]
 }

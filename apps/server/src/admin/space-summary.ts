@@ -4,7 +4,8 @@ import { bytesText } from '../number-text.js'
 import { nodeNames } from './node-names.js'
 
 export const pauseAdvice =
-  'Free space or enlarge the disk, and the copies resume by themselves. Or add nodes, or revert the change.'
+  'Free space or enlarge the disk, and the copying resumes automatically. ' +
+  'Or add nodes, or revert the membership change.'
 
 /** Says for each node why the copies to it are paused. */
 export const pauseMessages = (paused: readonly PausedMember[] = []): string[] =>

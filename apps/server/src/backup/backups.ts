@@ -121,7 +121,7 @@ export class Backups {
     if (!validNamePattern.test(name))
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        'a backup name must have at most 100 letters, digits, ".", "_" and "-", and must not be a path, got ' +
+        'a backup name must have at most 100 characters, and only letters, digits, ".", "_" or "-", got ' +
           `${JSON.stringify(name)}`,
       )
     if (this.runningSince !== undefined)
@@ -172,7 +172,7 @@ export class Backups {
     if (existing === undefined || (existing.isDirectory() && (await readdir(path)).includes(unfinishedMarker))) return
     throw new RequestError(
       'CASKADE_BACKUP_EXISTS',
-      `there is already a ${name} in ${this.directory}: choose another name, or omit it for a name with the date`,
+      `${name} already exists in ${this.directory}: choose another name, or omit the name to use the current date`,
     )
   }
 

@@ -79,20 +79,27 @@ export async function loadRestoredBuckets(
   const file = bucketFileOf(directory)
   const node = router.partitions?.node
   const warn = (where: string, reason: string) =>
-    log.warn({ event: 'buckets-not-restored', file: where }, `the buckets of the backup are missing: ${reason}`)
-  if (node === undefined) return warn(file, 'start the node with a free peer port to load them')
+    log.warn(
+      { event: 'buckets-not-restored', file: where },
+      `the buckets of the restored backup were not loaded: ${reason}`,
+    )
+  if (node === undefined) return warn(file, 'to load the buckets, start the node with a --peer-port that is not in use')
   if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
     // Set the file aside, so that a later start cannot overwrite newer values with its records.
     await rename(file, `${file}.unused`)
     await syncDirectory(directory)
-    return warn(`${file}.unused`, 'restore it again, and first start this node without other nodes')
+    return warn(
+      `${file}.unused`,
+      'to load the buckets, restore the backup again and start this node before any other joins it',
+    )
   }
   try {
     await load(router, blocks, log, signal)
   } catch (error) {
     signal?.throwIfAborted()
     throw new ConfigError(
-      `the buckets of the backup cannot be loaded: ${(error as Error).message}. To start without them, move ${file} away`,
+      `the buckets of the backup cannot be loaded: ${(error as Error).message}. ` +
+        `To start without their settings and multi-master keys, move ${file} out of the data directory`,
     )
   }
   await node.syncState()
@@ -127,7 +134,7 @@ async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: A
     if (n > replicas)
       log.warn(
         { event: 'restored-bucket-lowered', prefix, n, replicas },
-        `a bucket had n=${n} in the backup, and is restored with the replication factor of this node, n=${replicas}`,
+        `a bucket had n=${n} in the backup, and is restored with n=${replicas}, which is this node's --replicas`,
       )
   }
 }

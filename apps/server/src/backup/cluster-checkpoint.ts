@@ -200,8 +200,9 @@ export class ClusterCheckpoint {
     if (wallMsOf(latest) - clockMs <= clockLeadMsMax) return
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
-      'a clock is or was wrong: no consistent backup can be made until all clocks have reached ' +
-        `${new Date(wallMsOf(latest)).toISOString()}. Until then, use "caskade export" to copy the records`,
+      `no consistent backup can be made before ${new Date(wallMsOf(latest)).toISOString()}, because a wrong ` +
+        'clock has given writes timestamps up to that time. ' +
+        'Until then, use "caskade export" to copy the records',
     )
   }
 }
@@ -213,7 +214,11 @@ export class ClusterCheckpoint {
 function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array | undefined): void {
   const { type, key, value, tag, expiresAt, version } = change
   if (type === 'reset')
-    throw new RequestError('CASKADE_UNAVAILABLE', 'the cluster may have lost writes during the backup: run it again')
+    throw new RequestError(
+      'CASKADE_UNAVAILABLE',
+      'the backup may be inconsistent, because the cluster reported a possible loss of writes while it ran: ' +
+        'run it again',
+    )
   if (type === 'put' && isOfCollection(tag)) admitCollections({ store, partitions: undefined })
   if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
   else if (listedUpTo !== undefined && Buffer.compare(key, listedUpTo) > 0) return

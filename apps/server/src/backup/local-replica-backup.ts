@@ -15,8 +15,8 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
   if (heldCount < partitions!.count)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',
-      `no backup was made, because this node has only ${heldCount} of the ${partitions!.count} partitions. ` +
-        'Backing up the others needs "caskade upgrade finish". ' +
+      `no backup was made, because this node has only ${heldCount} of the ${partitions!.count} partitions, ` +
+        'and cannot fetch the others until "caskade upgrade finish" has run. ' +
         'Until then, use "caskade export"',
     )
 }
@@ -31,6 +31,7 @@ export async function catchUpWithLeaders(router: Router, { signal }: AbortOption
   if (behindCount > 0)
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
-      `this node lacks writes of ${behindCount} partitions, so no backup was made: try again, or ask another node`,
+      `no backup was made, because this node is behind in ${behindCount} partitions: ` +
+        'try again, or ask another node',
     )
 }

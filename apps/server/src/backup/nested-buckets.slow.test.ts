@@ -168,11 +168,7 @@ test('keys of a base come back only if their bucket is the same at the restored 
   })
   onTestFinished(() => stop.abort())
   await redis.all(...['a:1', 'b:1', 'c:1', 'lock:cart:1', 'lock:x:1', 'lock:x:list'].map((key) => `DEL ${key}`))
-  const changes = [
-    await http.drop('a:'),
-    await http.drop('lock:cart:'),
-    await http.create('b:', { kind: 'strong' }),
-  ]
+  const changes = [await http.drop('a:'), await http.drop('lock:cart:'), await http.create('b:', { kind: 'strong' })]
   changes.push(await http.create('c:'), await http.create('lock:x:'))
   expect(changes.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200])
   await redis.all('SET b:new new', 'SET lock:cart:new new')
@@ -186,7 +182,9 @@ test('keys of a base come back only if their bucket is the same at the restored 
   expect(await restore(target, await connectTo(to))).toMatchObject({ records: 5 })
   expect(await contentOf(to, keys)).toEqual(await contentOf(from, keys))
   expect(await to.redis.last('CASKADE.LOAD c:expired x 8 1')).toBe('+OK')
-  expect(await to.redis.last('CASKADE.LOAD c:alive x 8 0')).toContain('cannot have collections')
+  expect(await to.redis.last('CASKADE.LOAD c:alive x 8 0')).toContain(
+    'cannot store collections (hashes, lists, sets, sorted sets or streams)',
+  )
 })
 
 test('a moment between two records of the settings has the buckets that its strong keys needed', async () => {

@@ -31,12 +31,16 @@ export async function loadRecords(router: Router, puts: readonly Operation[]): P
   let siblings: Operation[] = []
   for (const put of puts) {
     if (kindOf(put.tag) === 'page' && !isPageKey(put.key))
-      throw new RangeError('a record with the tag of a collection page must have the key of such a page')
+      throw new RangeError(
+        'a record is marked as part of a large collection, but its key is not one of a collection page',
+      )
     if (router.multiMasterOf(put.key) === undefined) operations.push(put)
     else if (isOfCollection(put.tag)) {
       // A base backup may have a collection that expired before its key became multi-master.
       if (put.expiresAt === 0 || put.expiresAt > router.store.clock.now())
-        throw new RangeError('a multi-master bucket cannot have collections')
+        throw new RangeError(
+          'a multi-master bucket cannot store collections (hashes, lists, sets, sorted sets or streams)',
+        )
     } else if (siblings[0]?.key.equals(put.key)) siblings.push(put)
     else {
       siblings = [put]

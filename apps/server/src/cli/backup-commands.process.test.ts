@@ -13,7 +13,7 @@ test('back up a running node, restore into a new directory, and go on from there
   expect(await server.caskade('backup', 'one')).toEqual({ code: 0, out: `the backup is in ${path}\n`, err: '' })
   await server.caskade('put', 'a', '2')
   const again = await server.caskade('backup', 'one')
-  expect([again.code, again.err]).toEqual([1, expect.stringContaining('there is already a one')])
+  expect([again.code, again.err]).toEqual([1, expect.stringContaining('one already exists')])
   expect((await server.caskade('backup', '../two')).err).toContain('name must have at most')
   const dated = JSON.parse((await server.caskade('backup', '--keep', '1', '-o', 'json')).out)
   expect(dated.path).toBe(join(directory, 'data-backups', dated.name))

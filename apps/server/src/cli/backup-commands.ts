@@ -40,8 +40,8 @@ export const backup: Command = async ({ config, args, out, err }) => {
   if (!offline && isFlag('backup-dir'))
     throw new CliError(
       exitCode.usage,
-      'a running node writes backups only to its own backup-dir: ' +
-        'restart it with another backup-dir, or use --data-dir for a directory that no node has open',
+      '--backup-dir cannot be changed for a running node: ' +
+        'restart the node with that flag, or stop it and back up its directory with --data-dir',
     )
   const { name, path, removed, omittedBuckets }: BackupResponse = await (offline
     ? backUpDirectory(config, request, err)
@@ -77,8 +77,8 @@ async function checkMember(
   if (missingKeys.length > 0 && !config.boolean('partial'))
     throw new CliError(
       exitCode.failed,
-      'no backup was made, because this directory belongs to a cluster member: ' +
-        `${missingKeys.join('; ')}. ${advice}. To copy what it has, use --partial`,
+      'no backup was made, because this cluster member has only part of the data: ' +
+        `${missingKeys.join('; ')}. ${advice}. To back up that part, use --partial`,
     )
   const all = [...missingKeys, ...caveats]
   if (all.length > 0)
@@ -132,7 +132,7 @@ export const restore: Command = async (context) => {
       throw new CliError(
         exitCode.usage,
         `--${name} works only for a continuous backup, but ${from} is a one-time backup: ` +
-          `leave out --${name}, and restore it to a data directory`,
+          `restore the backup to a data directory, without --${name}`,
       )
   const to = resolve(config.text('data-dir'))
   // Fail early on a non-empty destination. The store checks this too, but only after the slow verification.

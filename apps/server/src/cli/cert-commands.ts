@@ -46,7 +46,8 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   if (!/^\w[\w.-]{0,63}$/.test(name) || name.toLowerCase() === 'ca')
     throw new CliError(
       exitCode.usage,
-      `the name must have at most 64 letters, digits and . _ -, and must not be "ca", got "${name}"`,
+      'the name must have at most 64 characters, only letters, digits, ".", "_" or "-", and must not be ' +
+        `"ca", got "${name}"`,
     )
   const wrong = hosts.find((host) => (isIP(host) ? /^(0\.0\.0\.0|::)$|%/.test(host) : !isHostName(host)))
   if (wrong !== undefined)
@@ -63,7 +64,7 @@ export const issue: Command = async ({ config, args: [name = '', ...hosts], out 
   const { cert: caCert = '', key: caKey = '' } = readMatchingPems({ certFile: path('ca.crt'), keyFile: path('ca.key') })
   const authority = new X509Certificate(caCert)
   if (authority.publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1')
-    throw new CliError(exitCode.failed, `${path('ca.key')} must be a P-256 key, as "caskade cert init" creates them`)
+    throw new CliError(exitCode.failed, `${path('ca.key')} must be a P-256 key: create one with "caskade cert init"`)
   const requested = validFor(config.optionalNumber('valid-days') ?? 365)
   // Cap the expiry at that of the CA certificate. The node's expiry warning, which is based on its own certificate,
   // then comes before the CA expires.

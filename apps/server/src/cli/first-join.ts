@@ -23,8 +23,8 @@ export async function warnBeforeFirstJoin(node: NodeClient, context: CommandCont
   if (report.isFixed || config.boolean('dry-run')) return
   if (!canPrompt(context))
     return warn(err, [
-      'This join makes the number of partitions permanent. ' +
-        'To change it later, restore a backup into a new cluster.',
+      'Once the first node has joined, the number of partitions cannot be changed, except by restoring a ' +
+        'backup into a new cluster.',
     ])
   if (!(await isConfirmed(context, 'This join makes the number of partitions permanent.')))
     throw new CliError(exitCode.failed, 'no node was added')

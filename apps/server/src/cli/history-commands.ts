@@ -67,7 +67,8 @@ function timeOf(text: string, err: Output): number {
     )
   if (!/Z|UT|GMT|[CEMP][DS]T|[+-]\d/i.test(rest) && time.getTimezoneOffset() !== 0)
     warn(err, [
-      `--since has no zone, and is read as ${time.toISOString()}: write a time with its zone, such as ${day}T12:00Z or ${day}T12:00+01:00`,
+      `--since has no time zone, and is read as ${time.toISOString()}: ` +
+        `write a time with its zone, such as ${day}T12:00Z or ${day}T12:00+01:00`,
     ])
   return time.getTime()
 }

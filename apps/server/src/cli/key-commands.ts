@@ -18,8 +18,7 @@ export const newKey: Command = async (context) => {
   if (args.length > 0)
     throw new CliError(
       exitCode.usage,
-      '"caskade key new" takes a directory only with --backup: ' +
-        'without it, the command prints the key and writes no file',
+      'a directory can be given only with --backup: otherwise "caskade key new" prints the key and writes no file',
     )
   const key = newEncryptionKey()
   const [id] = encryptionKeyIds({ keys: [key] })

@@ -69,21 +69,24 @@ export function nodeCount(config: Config): number {
   const requested = requestedNodeCount(config) ?? stored
   if (requested >= stored || isAuto(config)) return Math.max(requested, stored)
   throw new ConfigError(
-    `--nodes is ${requested}, but the data directory has ${stored} nodes. For fewer, remove the last one with ` +
-      `"caskade node remove", then delete ${directoryOf(config.text('data-dir'), stored - 1)}`,
+    `--nodes is ${requested}, but the data directory belongs to ${stored} nodes. To run fewer nodes, remove ` +
+      `the last one with "caskade node remove", then delete ${directoryOf(config.text('data-dir'), stored - 1)}`,
   )
 }
 
 /** Returns the settings of each node that `caskade server --nodes` runs on this machine. */
 export function planMachine(config: Config, count: number): ChildSettings[] {
-  if (config.text('store') !== 'lsm') throw new ConfigError('several nodes need an ordered store: use --store lsm')
+  if (config.text('store') !== 'lsm') throw new ConfigError('running more than one node needs --store lsm')
   const [host, port] = [reachable(config.text('peer-host')), config.number('peer-port')]
-  if (port === 0) throw new ConfigError('several nodes need a fixed --peer-port to find each other after a restart')
+  if (port === 0)
+    throw new ConfigError(
+      'running more than one node needs a fixed --peer-port, so that the nodes find each other after a restart',
+    )
   const members = [0, ...storedNodes(config)].map((index) => addressText({ host, port: portOfChild(port, index) }))
   // Without its data and without `--join`, the first node would bootstrap a second cluster.
   if (members.length > 1 && !config.has('join') && !existsSync(join(config.text('data-dir'), 'CURRENT')))
     throw new ConfigError(
-      `the first node has lost its data. To join the others as a new node, add --join ${members[1]}`,
+      `the first node has lost its data. To let it rejoin the cluster as a new node, add --join ${members[1]}`,
     )
   const plan = Array.from({ length: count }, (_, index) => ({
     ...(index > 0 && { join: members.join(',') }),
@@ -93,7 +96,8 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
   const remaining = plan.filter((settings) => !existsSync(removedMarkerPath(settings)))
   if (remaining.length === 0)
     throw new ConfigError(
-      'the cluster has removed all these nodes: use an empty data directory. To save records from the old one, see docs/runbooks/damaged-member.md#load-saved-records',
+      'the cluster has removed all nodes of this data directory: use an empty one. ' +
+        'To save records from the old directory, see docs/runbooks/damaged-member.md#load-saved-records',
     )
   return remaining
 }
@@ -133,7 +137,7 @@ function checkPorts(plan: readonly ChildSettings[]): void {
   if (wrong === undefined) return
   const problem = wrong > 65_535 ? 'is not a valid port' : 'would be used twice'
   throw new ConfigError(
-    `with --nodes, each further node adds 3 to the port numbers, and the resulting ${wrong} ${problem}: ` +
-      'choose other ports',
+    `${wrong} ${problem}: choose other ports. With --nodes, the ports of each node are 3 higher than those ` +
+      'of the previous node',
   )
 }

@@ -65,7 +65,10 @@ function tlsFor(scheme: string, config: Config): Pems | undefined {
   if (isTls) return readPems(pemPathsOf(config))
   const flag = tlsSettings.find((name) => config.resolved.get(name)?.source === 'flag')
   if (flag === undefined) return undefined
-  throw new CliError(exitCode.usage, `${scheme}:// would not use --${flag}: begin the URL with https:// or caskades://`)
+  throw new CliError(
+    exitCode.usage,
+    `--${flag} needs TLS, but the URL begins with ${scheme}://: use https:// or caskades://`,
+  )
 }
 
 export const httpPortSetting = (tls: Pems | undefined) => (tls ? 'http-tls-port' : 'http-port')

@@ -145,7 +145,8 @@ export class NodeClient {
     if (tls !== undefined) return tls.ports.resp
     throw new CliError(
       exitCode.failed,
-      `the node behind ${this.url.origin} has no Redis port with TLS: give one with caskades://`,
+      `the node at ${this.url.origin} does not advertise a Redis port with TLS: ` +
+        'give that port with --url caskades://HOST:PORT',
     )
   }
 

@@ -89,7 +89,10 @@ export class NodeSupervisor {
     const child = this.#fork(index)
     if (await child.ready) return
     const code = Object.values(exitCode).find((each) => each === child.process.exitCode) || exitCode.failed
-    throw new CliError(code, `the node of ${this.#plan[index]!['data-dir']} did not start, so all nodes have stopped`)
+    throw new CliError(
+      code,
+      `the node with the data directory ${this.#plan[index]!['data-dir']} did not start, so all nodes have stopped`,
+    )
   }
 
   /** Restarts a node whenever it exits. Resolves when the cluster has removed the node. */

@@ -74,7 +74,11 @@ export const get: Command = async ({ config, args, out }) => {
       throw new CliError(exitCode.failed, client.refusal(response))
     if (status === 406) {
       const { type } = JSON.parse((await request('application/json')).body.toString())
-      if (type === undefined) throw new CliError(exitCode.failed, `${args[0]} has just been replaced: try again`)
+      if (type === undefined)
+        throw new CliError(
+          exitCode.failed,
+          `another client replaced the key ${args[0]} while it was being read: try again`,
+        )
       const { printCollection } = await import('./files/collection-export.js')
       await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
       return exitCode.ok

@@ -96,7 +96,8 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   if (isRemoved) node.hurry()
   await closed
   const { readOnlyReason } = node.store.stats()
-  if (readOnlyReason !== undefined) throw new CliError(exitCode.failed, `stopped, but ${readOnlyReason}`)
+  if (readOnlyReason !== undefined)
+    throw new CliError(exitCode.failed, `the node has stopped, and had a failure before: ${readOnlyReason}`)
   out.write('Stopped.\n')
   return exitCode.ok
 }

@@ -27,7 +27,10 @@ function requestsOf(config: Parameters<Command>[0]['config']): Requests {
   const [batch, pipeline] = [config.optionalNumber('batch'), config.number('pipeline')]
   const { source } = config.resolved.get('pipeline')!
   if (source === 'flag' && batch !== undefined && batch !== pipeline)
-    throw new CliError(exitCode.usage, '--batch and --pipeline both set the keys that are sent at once: give only one')
+    throw new CliError(
+      exitCode.usage,
+      '--batch and --pipeline both set the number of keys that are sent at once: give only one',
+    )
   return {
     pipeline: batch ?? (isHttp && source !== 'flag' ? 1 : pipeline),
     protocol: isHttp ? 'http' : 'redis',
@@ -86,7 +89,7 @@ function tooLargeText(workload: Workload, machinesWith: (workload: Workload) => 
 
 export const size: Command = async ({ config, out }) => {
   if (!config.has('keys') || !config.has('ops'))
-    throw new CliError(exitCode.usage, 'give the number of keys with --keys, and the operations a second with --ops')
+    throw new CliError(exitCode.usage, '--keys (the number of keys) and --ops (operations per second) are required')
   const hottestShare = config.number('hottest-share')
   if (hottestShare > 1)
     throw new CliError(
@@ -108,8 +111,8 @@ export const size: Command = async ({ config, out }) => {
   if (machineCount !== undefined && machineCount < workload.replicas)
     throw new CliError(
       exitCode.usage,
-      `${workload.replicas} replicas need as many machines, but --machine-count is ${machineCount}: ` +
-        'raise it, or lower --replicas',
+      `${workload.replicas} replicas need at least ${workload.replicas} machines, but --machine-count is ` +
+        `${machineCount}: raise it, or lower --replicas`,
     )
   /** Returns the number of machines, or `undefined` if the load needs too many nodes. */
   const machinesWith = (load: Workload): number | undefined => {

@@ -114,7 +114,10 @@ export const run: Command = async (context) => {
   const { config, args, err } = context
   const encryption = config.boolean('encryption')
   if (config.has('key-file') !== encryption)
-    throw usage('give either --key-file with the write.key of "caskade key new --backup", or --no-encryption')
+    throw usage(
+      'give either --key-file or --no-encryption. "caskade key new --backup" creates the file write.key for ' +
+        '--key-file',
+    )
   const options = await targetOptions(
     context,
     'stopped before the base backup was complete: run the same command to resume',
@@ -245,7 +248,10 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
     }),
   )
   for (const prefix of result.loweredBuckets ?? [])
-    warn(err, [`the N of the bucket ${prefix || '(default)'} was lowered to the replication factor of this cluster`])
+    warn(err, [
+      `the number of replicas (N) of the bucket ${prefix || '(default)'} was lowered to the replication factor ` +
+        'of this cluster',
+    ])
   if (result.inexactUpTo !== undefined)
     err.write(
       'warning: a clock was wrong, or writes were lost. The restore has all writes up to its moment, and ' +
@@ -263,7 +269,10 @@ export const newKey: Command = async (context) => {
   const paths = { writeKey: join(directory, 'write.key'), restoreKey: join(directory, 'restore.key') }
   for (const path of Object.values(paths))
     if (existsSync(path))
-      throw new CliError(exitCode.failed, `${path} already exists, and backups may need it: choose another directory`)
+      throw new CliError(
+        exitCode.failed,
+        `the key file ${path} already exists, and existing backups may need it: choose another directory`,
+      )
   const keys = newKeys()
   await mkdir(directory, { recursive: true, mode: 0o700 })
   for (const kind of ['restoreKey', 'writeKey'] as const)

@@ -69,7 +69,10 @@ export const verify: Command = async (context) => {
 async function untilHealthy(cluster: WatchedCluster, { err }: CommandContext): Promise<void> {
   err.write('Waiting until all nodes are alive and have their copies.\n')
   if (!(await succeedsWithin(recoveryTimeoutMs, () => cluster.refresh(), pollMs)))
-    throw new CliError(exitCode.failed, 'no verdict, because nodes or copies are missing: see "caskade status"')
+    throw new CliError(
+      exitCode.failed,
+      'the results cannot be verified while nodes or copies are missing: see "caskade status"',
+    )
 }
 
 async function checkReachable(cluster: WatchedCluster): Promise<void> {

@@ -52,7 +52,7 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
       `${path} has only comments: add a line with a secret from "openssl rand -hex 32", the same on all nodes`,
     )
   if (secrets.length < 1 || secrets.length > 2)
-    throw new ConfigError(`${path} has ${secrets.length} lines: it must have one secret, or two during a rotation`)
+    throw new ConfigError(`${path} has ${secrets.length} secrets: it must have one, or two during a rotation`)
   if (secrets.some((secret) => secret.length < secretLengthMin || secret.includes('\uFFFD')))
     throw new ConfigError(
       `each cluster secret in ${path} must be text of at least ${secretLengthMin} characters: ` +
@@ -81,12 +81,13 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
   const warnings: string[] = []
   if (clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret)))
     warnings.push(
-      'a cluster secret contains a space or begins with #: a comment needs its own line that begins with "# "',
+      'a cluster secret contains a space or begins with #, and is used as it is. ' +
+        'If that text is meant as a comment, put it on its own line that begins with "# "',
     )
   if (clusterSecret?.formerSecrets?.some(isHashPrefixedWord))
     warnings.push(
-      'a line of the cluster secret file is a single word that begins with #, so it is ignored as a comment ' +
-        'and is not accepted as a secret: if it is a comment, put a space after the #',
+      'the cluster secret file has a line such as "#word", which is now treated as a comment and no longer ' +
+        'as a secret. To remove this warning, put a space after the #',
     )
   return warnings
 }

@@ -135,7 +135,7 @@ function settingValue(
 /** Treats a setting without a value as unset. Throws if the omission looks accidental, as with an empty password. */
 function emptyValue(setting: Setting, written: string, hasHash: boolean, isJson: boolean): undefined {
   if (written === '' && (setting.secret === true || hasHash))
-    throw new ConfigError('is empty; put a value that begins with # in quotes')
+    throw new ConfigError('is empty. If its value begins with #, put the value in quotes')
   if (setting.secret === true && !isJson) throw new ConfigError('is null: leave it out, or put the value in quotes')
   return undefined
 }
@@ -145,6 +145,8 @@ function textOf({ value, type }: Scalar.Parsed, environment: Environment): strin
   if (text.includes('\uFFFD')) throw new ConfigError('has bytes that are not UTF-8: save the file as UTF-8')
   // A control character usually comes from an unintended escape, such as `\t` in "C:\temp".
   if (type === 'QUOTE_DOUBLE' && /\p{Cc}/u.test(text.replace(/\r?\n$/, '')))
-    throw new ConfigError('has a control character: in double quotes, write a backslash as \\\\')
+    throw new ConfigError(
+      'has a control character, probably from a backslash in double quotes: write the backslash as \\\\',
+    )
   return type === 'QUOTE_SINGLE' ? text : expandVariables(text, environment)
 }

@@ -34,7 +34,7 @@ function keysIn(file: SecretLines, source: string): string[] {
   const wrong = lines.find(({ text }) => !/^[0-9a-f]{64}$/i.test(text))
   if (wrong === undefined && lines.length > 0) return lines.map(({ text }) => text)
   const what = wrong === undefined ? `${source} has no key` : `line ${wrong.number} of ${source} is not a valid key`
-  throw new ConfigError(`${what}: a key must have 64 hexadecimal digits, as "caskade key new" prints them`)
+  throw new ConfigError(`${what}: a key must have 64 hexadecimal digits. "caskade key new" creates one`)
 }
 
 async function outputOf(command: string): Promise<string> {

@@ -21,5 +21,5 @@ test.each([
   [{ etcd: 'http://me:secret@a' }, 'must not have a user'],
   [{ etcd: 'a', 'etcd-user': 'me' }, 'must be given together'],
   [{ etcd: 'a', 'etcd-key': 'key' }, 'must be given together'],
-  [{ etcd: 'http://a', 'etcd-cacert': 'ca' }, 'would not use the certificates'],
+  [{ etcd: 'http://a', 'etcd-cacert': 'ca' }, 'must begin with https://'],
 ])('%j is refused', (flags, message) => expect(read(flags)).rejects.toThrow(message))

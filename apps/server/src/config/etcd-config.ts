@@ -48,6 +48,6 @@ function endpointFrom(text: string, hasCertificates: boolean): string {
   const endpoint = `${scheme}://${host}:${port}`
   if (!URL.canParse(endpoint)) throw new ConfigError(`--etcd must be URLs such as https://10.0.0.1:2379, got "${text}"`)
   if (hasCertificates && scheme === 'http')
-    throw new ConfigError(`--etcd ${text} would not use the certificates: begin it with https://`)
+    throw new ConfigError(`--etcd must begin with https:// if certificates are given, got ${text}`)
   return endpoint
 }

@@ -67,7 +67,7 @@ function checkPassword(password: string, subject: string): void {
     throw new ConfigError(`${subject} has bytes that are not UTF-8: save it as UTF-8, or write random bytes as base64`)
   // Reject control characters, because an HTTP header cannot carry them.
   if (/(?!\t)\p{Cc}/u.test(password))
-    throw new ConfigError(`${subject} contains a line break or another control character: choose one without`)
+    throw new ConfigError(`${subject} must not contain a line break or another control character`)
 }
 
 /**
@@ -87,7 +87,10 @@ export async function passwordWarnings(
       warnings.push(`the ${name} begins or ends with a space, which counts as part of it`)
     else if (/^["'“‘„].*["'”’“]$/.test(password)) warnings.push(`the ${name} is in quotes, which count as part of it`)
     else if (password.startsWith('#') && config.has(`${name}-file`))
-      warnings.push(`the ${name} begins with #: if that line is meant as a comment, put a space after the #`)
+      warnings.push(
+        `the ${name} begins with #, and is used as it is. ` +
+          'If that line of the file is meant as a comment, put a space after the #',
+      )
   }
   return warnings
 }

@@ -44,7 +44,9 @@ export function secretLinesOf(content: string): SecretLines {
 export function readSecretFile(path: string, what: string): SecretLines {
   const topDirectory = /^[\\/]?[^\\/]+[\\/]/.exec(path)?.[0] ?? path
   if (!existsSync(topDirectory))
-    throw new ConfigError(`cannot read ${what}: there is no such file. Give the path of the file, not its content`)
+    throw new ConfigError(
+      `cannot read ${what}: there is no such file. The path is not shown, because it may be the secret itself`,
+    )
   return secretLinesOf(readTextFile(path, what))
 }
 

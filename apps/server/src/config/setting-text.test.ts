@@ -72,9 +72,9 @@ describe('a config file', () => {
   ])('%j', async (content, expected) => expect(await fromFile(content)).toMatchObject(expected))
 
   test.each<[string | Buffer, string]>([
-    ['password: #s3cret', 'password is empty; put a value that begins with # in quotes'],
+    ['password: #s3cret', 'password is empty. If its value begins with #, put the value in quotes'],
     ['etcd-password:\n', 'etcd-password is empty'],
-    ['zone: #s3cret', 'zone is empty; put a value that begins with # in quotes'],
+    ['zone: #s3cret', 'zone is empty. If its value begins with #, put the value in quotes'],
     ['password: null', 'password is null'],
     ['password: "s3cret\n', 'line 1, column 11: this quote is not closed'],
     ['```yaml\npassword: s3cret\n```\n', 'line 1, column 1: remove the lines with ```'],
@@ -93,9 +93,9 @@ describe('a config file', () => {
     ['{password:s3cret}', 'there is no setting "password:…"'],
     ['password: ${NOT_SET}', 'names the variable NOT_SET, which is empty or not set'],
     ['password: ${EMPTY}', 'names the variable EMPTY'],
-    ['password: a${s3cret!}', 'without the name of a variable'],
-    ['password: $CASKADE_SECRET', 'looks like a variable'],
-    ['data-dir: $HOME/data', 'looks like a variable'],
+    ['password: a${s3cret!}', 'is not followed by a variable name'],
+    ['password: $CASKADE_SECRET', 'looks like an environment variable'],
+    ['data-dir: $HOME/data', 'looks like an environment variable'],
     ['data-dir: ~ada/data', 'write the full path'],
     ['data-dir: "C:\\temp"', 'has a control character'],
     [Buffer.from('password: s3cretä', 'latin1'), 'save the file as UTF-8'],
@@ -150,8 +150,8 @@ describe('flags and variables', () => {
   })
 
   test.each([
-    [{ password: '--insecure' }, {}, '--password has no value: the next flag follows it'],
-    [{ password: 'a\nb' }, {}, 'contains a line break'],
+    [{ password: '--insecure' }, {}, '--password has no value, because another flag follows directly'],
+    [{ password: 'a\nb' }, {}, 'must not contain a line break'],
     [{ password: ' ' }, {}, 'the password is empty'],
     [{}, { CASKADE_PASSWORD: '${SECRET}' }, 'CASKADE_PASSWORD contains the name of a variable'],
     [{}, { CASKADE_MACHINE: '$(NODE_NAME)' }, 'CASKADE_MACHINE contains the name of a variable'],

@@ -22,11 +22,12 @@ export const isVerbatim = ({ name }: Setting): boolean =>
 export function expandVariables(text: string, environment: Environment): string {
   const orLiteral = 'if it is meant literally, put it in single quotes'
   if (/^(?:\$[A-Z_][A-Z\d_]*|\$\(\w+\)|\$env:\w+|%\w+%)(?:$|[\\/])/.test(text))
-    throw new ConfigError(`looks like a variable: write that as \${NAME}, or ${orLiteral}`)
+    throw new ConfigError(`looks like an environment variable: write it as \${NAME}, or ${orLiteral}`)
   return text.replace(/\$(\$?)\{([^}]*)\}/g, (match, isEscaped: string, inside: string) => {
     if (isEscaped !== '') return match.slice(1)
     const [, name, fallback] = /^([A-Za-z_]\w*)(?::-(.*))?$/s.exec(inside) ?? []
-    if (name === undefined) throw new ConfigError(`has \${ without the name of a variable: ${orLiteral}`)
+    if (name === undefined)
+      throw new ConfigError(`contains "\${" that is not followed by a variable name: ${orLiteral}`)
     const value = environment[name]?.replace(/[\r\n]+$/, '') || fallback
     if (value === undefined)
       throw new ConfigError(`names the variable ${name}, which is empty or not set; ${orLiteral}`)
@@ -53,7 +54,7 @@ export function normalizeText(setting: Setting, given: string, source: string, w
   // YAML blocks.
   const text = given.replace(/^\uFEFF|[\r\n]+$/g, '')
   if (source === 'flag' && text.startsWith('--') && settingNamed.has(text.slice(2).split('=')[0]!))
-    throw new ConfigError(`${where} has no value: the next flag follows it. Is a shell variable empty?`)
+    throw new ConfigError(`${where} has no value, because another flag follows directly. Is a shell variable empty?`)
   if (source !== 'file' && /^(?:\$\{\w+\}|\$\(\w+\))(?:$|[\\/])/.test(text))
     throw new ConfigError(`${where} contains the name of a variable that was not expanded: give the value itself`)
   if (setting.name === 'encryption-key-command' && /^\s*[\da-f]{64}\s*$/i.test(text))

@@ -53,6 +53,6 @@ export function readTextFile(path: string, what: string, form: keyof typeof byte
         `for ${what}: is this the right file?`,
     )
   if (text.includes('\0'))
-    throw new ConfigError(`${path} contains zero bytes, so it is binary or in an unknown encoding: save it as ${form}`)
+    throw new ConfigError(`${path} contains NUL bytes, so it is binary or in an unknown encoding: save it as ${form}`)
   return text
 }

@@ -36,7 +36,8 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
     if (partitions !== undefined) return partitions.bucketChanges
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'buckets require a node that can join a cluster: start it with --store lsm and a free --peer-port',
+      'buckets need cluster support, which this node lacks: ' +
+        'start it with --store lsm and a --peer-port that is not in use',
     )
   }
 

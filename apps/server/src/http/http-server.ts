@@ -152,7 +152,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     if (isPublic(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
     const caller = logins.authenticateSync(raw) ?? (await logins.logIn(raw))
     if (routeOf(request) === '/' && isSwitchingUser(request.url, caller.user.name))
-      throw new RequestError('CASKADE_UNAUTHORIZED', 'log in as another user')
+      throw new RequestError('CASKADE_UNAUTHORIZED', 'you have logged out: log in as another user')
     return caller
   }
 

@@ -55,6 +55,6 @@ export async function keyOfCursor(
   if (found !== undefined) return found
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
-    '"cursor" refers to a long key that has since been deleted: restart the listing',
+    '"cursor" is no longer valid, because the key that it refers to has been deleted: restart the listing',
   )
 }

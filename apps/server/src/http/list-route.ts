@@ -20,7 +20,8 @@ function partitionsIn(slots: string, router: Router): Set<number> {
   if (first === undefined || last === undefined || first > last || last >= slotCount)
     throw refuse(`"slots" must be a range FIRST-LAST within 0 to ${slotCount - 1}, got ${describeValue(slots)}`)
   const { count, hasBucketJobs } = router.partitions!
-  if (!hasBucketJobs) throw refuse('"slots" requires a finished upgrade of the cluster: run "caskade upgrade finish"')
+  if (!hasBucketJobs)
+    throw refuse('"slots" is not available until all nodes are upgraded and "caskade upgrade finish" has run')
   const width = slotCount / count
   return new Set(
     [...Array(count).keys()].filter((partition) => partition * width >= first && partition * width <= last),
@@ -39,13 +40,13 @@ function onlyBucketOf(
   const table = partitions?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   if (table === undefined || bucket === undefined)
-    throw refuse('"slots" can list only a multi-master bucket: give a "prefix" that lies in one')
+    throw refuse('"slots" works only for multi-master buckets: set "prefix" to a key prefix inside one')
   const hasOthers = bucket.prefix === '' || table.spansIn(rangeUnder(prefix)).some((span) => span.bucket !== bucket)
   // An export of 0.4.0 would go on to list the other keys a second time.
   if (databases && nested === undefined && hasOthers)
     throw refuse(
-      '"nested" must be given with "slots" and "databases", because the bucket is the default bucket or ' +
-        'contains other buckets. If this request comes from "caskade export", upgrade it to a release after ' +
+      'query parameter "nested" is required when "slots" and "databases" are used for the default bucket, or ' +
+        'for a bucket that contains others. If this request comes from "caskade export", use a release after ' +
         '0.4.0',
     )
   return nested === false ? bucket : undefined

@@ -81,8 +81,8 @@ export class Logins {
     }
     throw new RequestError(
       'CASKADE_UNAUTHORIZED',
-      'this node requires a password, and it is missing or wrong: send "Authorization: Bearer <password>", or use Basic ' +
-        'authentication with the name of a user. An unknown name logs in as the user "default"',
+      'the password is missing or wrong: send "Authorization: Bearer <password>", or use Basic ' +
+        'authentication with the name of a user. An unknown name counts as the user "default"',
     )
   }
 }

@@ -25,7 +25,7 @@ const notFound = new RequestError('CASKADE_NOT_FOUND', 'there is no record with 
 const batchKey = Buffer.from('batch')
 const batchNeedsPost = new RequestError(
   'CASKADE_NOT_FOUND',
-  'there is no record with the key "batch". To read the keys in the body, send it with POST /api/v1/kv/batch',
+  'there is no record with the key "batch". For a batch read, use POST /api/v1/kv/batch',
 )
 
 export async function getRecord(
@@ -46,7 +46,7 @@ export async function getRecord(
   if (collection !== undefined)
     throw new RequestError(
       'CASKADE_NOT_ACCEPTABLE',
-      `this key holds a ${collection}, which has no raw value: send "Accept: application/json"`,
+      `this key holds a ${collection}, which can be returned only as JSON: send "Accept: application/json"`,
     )
   reply.header('etag', entityTag(entry.version, isRaw))
   reply.header('vary', 'accept')
@@ -156,7 +156,7 @@ function withHeaders(write: Operation, headers: IncomingHttpHeaders): Operation 
   if (context !== undefined && write.context !== undefined && Buffer.compare(contextFrom(context), write.context) !== 0)
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `the body and the header ${contextHeader} have different contexts: send only one`,
+      `the body and the header ${contextHeader} have different causal contexts: send only one`,
     )
   if (headers['if-match'] === undefined && headers['if-none-match'] === undefined) return write
   return { ...write, conditions: [...headerConditions(headers), ...write.conditions] }

@@ -42,7 +42,8 @@ export class RequestChecks {
     if (this.#options.loopbackHostOnly && !isLoopback(host))
       throw new RequestError(
         'CASKADE_FORBIDDEN_HOST',
-        `Host must be localhost or a loopback address while this node has no password, got ${describeValue(host)}: set a password to use other names`,
+        'the Host header must be localhost or a loopback address while this node has no password, got ' +
+          `${describeValue(host)}: set a password to use other host names`,
       )
     // Allow cross-site requests for `/`, so that links to the admin page work.
     if (isFromOtherSite(request) && route !== '/')

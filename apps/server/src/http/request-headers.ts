@@ -96,7 +96,8 @@ export function checkWriteHeaders(headers: IncomingHttpHeaders, rawHeaders: read
   if (coding !== undefined && !/^(?:identity)?$/i.test(coding))
     throw new RequestError(
       'CASKADE_UNSUPPORTED_MEDIA_TYPE',
-      `"Content-Encoding: ${coding}" is not supported: send the body uncompressed, or omit the header to store the encoded bytes`,
+      `"Content-Encoding: ${coding}" is not supported: ` +
+        'send the body uncompressed. To store compressed bytes as they are, omit the header',
     )
 }
 

@@ -32,5 +32,8 @@ export function checkUnreadInput(request: FastifyRequest, route: string, router:
   if (requestBody !== undefined || isEmptyBody(request.body as Buffer | undefined)) return
   const names = Object.keys((querystring as typeof NoQuery).properties)
   const advice = names.length === 0 ? '' : `: pass ${names.join(', ')} in the query instead`
-  throw new RequestError('CASKADE_BAD_REQUEST', `this request must not have a body, and nothing was changed${advice}`)
+  throw new RequestError(
+    'CASKADE_BAD_REQUEST',
+    `nothing was changed, because this request must not have a body${advice}`,
+  )
 }

@@ -45,7 +45,7 @@ describe('an operation', () => {
     ['{"key":"","value":1}', 'a key must have 1 to 65535 bytes, got 0'],
     [`{"key":"${'k'.repeat(65_536)}","value":1}`, 'got 65536'],
     ['{"key":7,"value":1}', 'a key must be a string or {"base64": "…"}, got a number'],
-    ['{"key":{},"value":1}', 'a key must be a string or {"base64": "…"}, got {}'],
+    ['{"key":{},"value":1}', 'a key must be a string or {"base64": "…"}, got an empty object'],
     ['{"key":{"base64":"!"},"value":1}', 'must be valid base64'],
     ['{"key":{"base64":"YQ==","x":1},"value":1}', 'unknown member "x"'],
     ['{"key":"\\ud800","value":1}', 'lone surrogate'],

@@ -51,7 +51,8 @@ export function readKey(scanner: JsonScanner): Buffer {
       if (name !== 'base64' || key !== undefined) rejectMember(name, 'a key object', ['base64'])
       key = base64Bytes(scanner.string(undefined, '"base64"'), 'the key', 'CASKADE_INVALID_KEY')
     })
-    if (key === undefined) throw new RequestError('CASKADE_INVALID_KEY', `a key must be ${keyForms}, got {}`)
+    if (key === undefined)
+      throw new RequestError('CASKADE_INVALID_KEY', `a key must be ${keyForms}, got an empty object`)
   } else {
     if (scanner.peek() !== 0x22) scanner.fail(keyForms, 'a key')
     key = utf8Of(scanner.bytes, scanner.stringSlice())

@@ -94,9 +94,10 @@ function requiredVersions(ifMatch: string): number[] {
   if (versions.length > 0) return versions
   throw new RequestError(
     'CASKADE_BAD_REQUEST',
-    `If-Match: ${ifMatch} is not the version of a record. If a proxy has changed the ETag, use the "version" ` +
-      'of the response, as in "17" or "condition": {"ifVersion": ' +
-      '17}. "If-None-Match: *" requires that the key does not exist',
+    `If-Match: ${ifMatch} is not the version of a record. If a proxy has changed the ETag, send the ` +
+      '"version" from the response body in quotes, such as "17". ' +
+      'To require that the key does not exist, send "If-None-Match: ' +
+      '*"',
   )
 }
 

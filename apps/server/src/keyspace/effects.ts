@@ -34,7 +34,8 @@ export class Effects {
     this.#bytes += bytes + effectBytes
     if (this.#bytes > heldBytesMax)
       throw new TooManyEffectsError(
-        `a command may cause at most ${heldBytesMax} bytes of messages and notifications: split it`,
+        `the pub/sub messages and keyspace notifications of one command must not exceed ${heldBytesMax} ` +
+          'bytes: split it',
       )
     this.#held.push(effect)
   }

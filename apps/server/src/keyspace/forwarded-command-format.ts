@@ -546,7 +546,7 @@ export function decodeOutcome(reply: Uint8Array, command: Uint8Array): Operation
   if (hasFingerprint && Buffer.compare(fingerprintOf(reply), fingerprintOf(command)) !== 0)
     throw new RequestError(
       'CASKADE_TOKEN_REUSED',
-      'another transaction used this token in the last 10 minutes: give each one a new token',
+      'another transaction used this idempotency token in the last 10 minutes: give each transaction a new token',
     )
   reader.skip(reader.u8())
   const version = reader.varint()

@@ -10,7 +10,7 @@ export function parseIndexValue<T>(name: string, json: Buffer): T {
   } catch {
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      `${name} must be a JSON value, so a string needs its quotes: "c42", 7, true`,
+      `${name} must be a JSON value, such as 7, true or "c42" (a string needs its quotes)`,
     )
   }
 }

@@ -45,7 +45,7 @@ class Cursor {
   }
 }
 
-const damaged = () => new RdbError('a packed list is damaged')
+const damaged = () => new RdbError('a listpack or ziplist is damaged')
 
 function listpackElement(cursor: Cursor, first: number): Buffer {
   if (first < 0x80) return digits(first)

@@ -56,11 +56,11 @@ function openValue(input: RdbInput, code: number, version: number, valueBytesMax
   const hasMetadata = code === opcode.keyMetadata && !isValkey
   if (hasMetadata) skipKeyMetadata(input)
   const type = hasMetadata ? input.byte() : code
-  if (type > typeMax) throw new UnknownTypeError(`the code ${type} is unknown`)
+  if (type > typeMax) throw new UnknownTypeError(`the RDB opcode ${type} is unknown`)
   input.skippedBytes = 0
   const value = new ValueReader(input, type, key ?? input.string(keyBytesMax), valueBytesMax, isValkey)
   if (input.skippedBytes > 0) value.problem = `its name has ${input.skippedBytes} bytes`
-  if (hasMetadata) value.warnings.push('the data that a module has attached to it is not kept')
+  if (hasMetadata) value.warnings.push('the metadata that a Redis module has attached to the key is not imported')
   return value
 }
 
@@ -100,7 +100,7 @@ export function* readRdb(input: RdbInput, valueBytesMax: number): Generator<RdbK
   if (input.offset < input.size)
     throw new RdbError(
       input.byte() === 0x2a
-        ? `commands follow, so it is an append-only file (AOF): ${appendOnlyAdvice}`
+        ? `Redis commands follow the snapshot, so this is an append-only file (AOF): ${appendOnlyAdvice}`
         : 'unexpected bytes follow its end',
     )
 }

@@ -62,8 +62,9 @@ export function* streamCommands(value: ValueReader, version: number): Generator<
   const [length, lastId] = [input.length(), readId()]
   const [, deletedId, added] = version === 1 ? [0n, 0n, length] : [readId(), readId(), input.length()]
   if (lastId < highest) value.markDamaged(damage)
-  if (length !== count) value.warnings.push(`its stored length is ${length}, but the number of its entries is ${count}`)
-  if (added > counterMax) value.warnings.push(`its counter entries-added is lowered to ${counterMax}`)
+  if (length !== count) value.warnings.push(`the stream's stored length is ${length}, but it has ${count} entries`)
+  if (added > counterMax)
+    value.warnings.push(`the stream's counter entries-added is too large, and is lowered to ${counterMax}`)
   if (count === 0) yield ['XADD', key, 'MAXLEN', '0', '0-1', '', '']
   yield [
     'XSETID',

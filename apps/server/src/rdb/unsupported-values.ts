@@ -42,6 +42,6 @@ export function skipArray(input: RdbInput): void {
     const kind = input.length()
     if (kind === elementKind.integer || kind === elementKind.float) input.skip(8)
     else if (kind === elementKind.string || kind === elementKind.shortString) input.string(0)
-    else throw new RdbError('an array is damaged')
+    else throw new RdbError('a value of the Redis type array is damaged')
   }
 }

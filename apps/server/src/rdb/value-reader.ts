@@ -91,7 +91,7 @@ export class ValueReader {
     const type = this.#type
     const isKnown = !this.#isValkey || type <= valueType.hashTtlPreGa
     const name = isKnown ? nameOf(type) : undefined
-    if (name === undefined) throw new UnknownTypeError(`its type ${type} is unknown`)
+    if (name === undefined) throw new UnknownTypeError(`the value has the unknown RDB type ${type}`)
     return name
   }
 

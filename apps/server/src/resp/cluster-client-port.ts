@@ -28,7 +28,10 @@ export async function listenForClusterClients(
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     const port = await resp.listenForClusterClients(0, tls)
-    log.info({ event: 'cluster-client-port-taken', usual, port }, 'Redis Cluster clients are directed to another port')
+    log.info(
+      { event: 'cluster-client-port-taken', usual, port },
+      'the default port for Redis Cluster clients is in use, so they are directed to another port',
+    )
     return port
   }
 }

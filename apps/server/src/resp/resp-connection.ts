@@ -699,10 +699,14 @@ export class RespConnection implements SessionLink {
         // Close the connection without replying. The client's writes may or may not be durable, so neither a success
         // nor an error reply would be correct.
         const reason = error instanceof Error ? error.message : String(error)
-        this.#node.onEvent('error', 'connection closed: its writes may not be durable', {
-          client: this.address,
-          reason,
-        })
+        this.#node.onEvent(
+          'error',
+          'connection closed, because the fsync of its writes failed: they may not be durable',
+          {
+            client: this.address,
+            reason,
+          },
+        )
         this.#meter.failUnwritten()
         this.kill()
       },

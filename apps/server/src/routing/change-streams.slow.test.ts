@@ -105,7 +105,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
     const { url, oldest } = await start()
     const foreign = oldest.replace(/\d{3}$/, (check) => (check === '001' ? '002' : '001'))
     expect(await refusal(url, 'since=yesterday')).toMatch(
-      /^400 CASKADE_BAD_CURSOR .*pass the unchanged cursor of a change/,
+      /^400 CASKADE_BAD_CURSOR .*pass a cursor exactly as the change/,
     )
     expect(await refusal(url, `since=${foreign}`)).toMatch(/^400 CASKADE_BAD_CURSOR .*another database.*snapshot/)
     expect(await refusal(url, 'since=1700000000000')).toMatch(new RegExp(`^410 CASKADE_TOO_OLD .*${oldest}.*snapshot`))
@@ -136,7 +136,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect(await idsOf('XRANGE', stream, a.split('-')[0]!, c.split('-')[0]!, 'COUNT', '2')).toEqual([a, b])
     expect(await redis.call('XREAD', 'STREAMS', 'orders', '0')).toBe('*-1\r\n')
     expect(await redis.call('XREAD', 'STREAMS', stream, 'orders', '0', '0')).toMatch(
-      /^-ERR one command cannot read both/,
+      /^-ERR one XREAD must not mix ordinary stream keys with/,
     )
     expect(await redis.call('XREAD', 'STREAMS', stream, 'x')).toMatch(/^-ERR CASKADE_BAD_CURSOR/)
 

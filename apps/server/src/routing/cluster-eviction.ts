@@ -150,7 +150,7 @@ export class ClusterEviction implements EvictionTarget {
         await runtime.sleep(Math.min(2 + (runtime.nowMs() - beganMs) / 8, pollMsMax))
         await round.pause(0)
       }
-      return [unavailable('the leader of some partitions did not respond')]
+      return [unavailable('the leader of at least one partition did not respond')]
     }
     const byLeader = byPartition(rows.keys(), (partition) => rows[partition]!.at(-1)!.leader ?? 0)
     const results = await Promise.all(Array.from(byLeader, walkAt))

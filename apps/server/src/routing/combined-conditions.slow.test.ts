@@ -196,7 +196,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
         expect(await valuesOf(names)).toEqual(names.map(() => 'later'))
       }
       expect(await byLane(2, 1)).toContain(
-        'the write is out of date: a newer write with the same idempotency token has already been applied',
+        'the retried write was ignored, because this client has already made a newer write with the same idempotency token',
       )
       expect((await transact([{ key: 'a', value: 'other' }], `token ${names}`)).status).toBe(409)
       expect(await valuesOf(names)).toEqual(names.map(() => 'later'))

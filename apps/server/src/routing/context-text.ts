@@ -7,7 +7,8 @@ export const contextText = (context: Uint8Array): string => Buffer.from(context)
 export const badContext = (): RequestError =>
   new RequestError(
     'CASKADE_BAD_REQUEST',
-    'the context is not valid for this key: pass the context of an earlier response for it, unchanged',
+    'the causal context is not valid for this key: ' +
+      'pass the context of an earlier response for the same key, unchanged',
   )
 
 export function contextFrom(text: string): Uint8Array {

@@ -93,7 +93,7 @@ test('it moves no file while its cluster does not work, and goes on after a cras
   mkdirSync(join(data, 'lost/member'), { recursive: true })
   renameSync(join(data, 'CURRENT'), join(data, 'lost/member/CURRENT'))
   const starting = start(0)
-  await untilProbe(0, 'it is waiting for a member')
+  await untilProbe(0, 'it is waiting for any member of its cluster')
   await startOthers()
   expect(await run(await starting, 'GET lock')).toBe('A')
   expect(readdirSync(join(data, 'lost/member'))).toContain('CURRENT')

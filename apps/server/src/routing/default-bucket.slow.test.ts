@@ -104,7 +104,7 @@ test('a node that the setting has made a cluster says why it cannot join another
   const { start, peer } = await fixedNodes({ partitions: 4, defaultBucket })
   const [, second] = await Promise.all([start(0), start(1)])
   const { text } = await clientOf(second).ask('POST', '/api/v1/cluster/join', JSON.stringify({ members: [peer(0)] }))
-  expect(text).toContain('because it was started with --default-bucket multi-master')
+  expect(text).toContain('--default-bucket multi-master has made it a cluster')
 })
 
 test('the command line and the HTTP API create, show and delete the default bucket', async () => {

@@ -22,7 +22,7 @@ test('new nodes with the same --join wait for each other, say so, and found one 
   const { start, peer, peerPort, probe, untilProbe, run } = await fixedNodes()
   const join = [`localhost:${peerPort(0)}`, peer(1), peer(2)]
   const starting = [start(0, { join }), start(1, { join: [...join].reverse() })]
-  await untilProbe(0, `to start and bootstrap a cluster: ${peer(2)} (connect ECONNREFUSED`)
+  await untilProbe(0, `bootstrap a cluster: ${peer(2)} (connect ECONNREFUSED`)
   expect(await probe(0, '/livez')).toBe('200 {"status":"alive"}')
   expect(await probe(0)).toMatch(/^503 /)
   expect(await probe(0, '/api/v1/kv/lock')).toMatch(/^503 .*CASKADE_UNAVAILABLE/)
@@ -52,9 +52,9 @@ test('an emptied node founds nothing while the others are down, and then takes t
   await Promise.all(running.map((node) => node.closeWithCluster()))
   empty(0)
   const starting = start(0, settings)
-  await untilProbe(0, 'it is waiting for a member')
+  await untilProbe(0, 'it is waiting for these addresses of --join to answer')
   await start(1, settings)
-  await untilProbe(0, `it is waiting for a majority of its cluster, to replace node ${former}`)
+  await untilProbe(0, `it is waiting to replace node ${former}`)
   await start(2, settings)
   const again = await starting
   expect(await run(again, 'SET lock B NX GET')).toBe('A')

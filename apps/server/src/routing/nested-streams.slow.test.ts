@@ -72,7 +72,9 @@ test('a cluster without strong keys in database 0 streams its default bucket, an
 test('an index covers only strong keys, whichever of index and bucket comes first', async () => {
   const { http, run, attempt } = await nestedCluster()
   for (const flag of ['', ' --prefix user:', ' --prefix l', ' --prefix lock:', ' --prefix lock:cart:x'])
-    expect((await attempt(`index put refused city${flag}`)).err, flag).toContain('an index needs strong buckets')
+    expect((await attempt(`index put refused city${flag}`)).err, flag).toContain(
+      'multi-master buckets cannot be indexed',
+    )
   await run('index put by-city city --prefix lock:user:')
   for (const key of ['lock:user:1', 'lock:cart:1', 'user:1']) await http.set(key, { city: 'Oslo' })
   expect((await run('query by-city Oslo')).match(/\S*:1/g)).toEqual(['lock:user:1'])

@@ -144,7 +144,8 @@ export class NodeEviction implements EvictingNode {
       if (needsUpgrade)
         throw new RequestError(
           'CASKADE_UPGRADE_NEEDED',
-          `eviction needs protocol ${gates.eviction.protocol}: run all nodes with this release, then run "caskade upgrade finish"`,
+          `eviction needs cluster protocol ${gates.eviction.protocol}: ` +
+            'upgrade all nodes, then run "caskade upgrade finish"',
         )
       await env.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
     }

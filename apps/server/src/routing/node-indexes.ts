@@ -49,8 +49,8 @@ export class NodeIndexes implements StoreIndexes {
       if (isMultiMaster(bucket))
         throw new RequestError(
           'CASKADE_WRONG_BUCKET_KIND',
-          'an index needs strong buckets, but its prefix covers keys of the multi-master ' +
-            `${bucketLabel(bucket)}: ${strongBucketAdvice}`,
+          'multi-master buckets cannot be indexed, but the prefix of the index covers keys of the ' +
+            `multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`,
         )
     }
     return this.#indexes.create(name, definition).catch(asRequestError)

@@ -75,20 +75,19 @@ export async function openRecords(
   const hasOthers = config.join.length > 0 || existsSync(clusterDirectory)
   if (config.store === 'bitcask' && config.encryption !== undefined)
     throw new ConfigError(
-      'a bitcask store cannot be encrypted: use --store lsm, after "caskade convert" if it has records',
+      'a bitcask store cannot be encrypted: use --store lsm. Convert existing data with "caskade convert" first',
     )
   // Check the encryption key of all three directories first, so that a wrong key modifies no file.
   for (const each of [directory, join(clusterDirectory, 'node'), join(clusterDirectory, 'journal')])
     checkEncryption(each, config.encryption)
-  if (config.store === 'bitcask' && hasOthers)
-    throw new ConfigError('a node of a cluster needs an ordered store: use --store lsm')
+  if (config.store === 'bitcask' && hasOthers) throw new ConfigError('a node of a cluster needs --store lsm')
   if (config.join.length > 0 && config.peerPort === undefined)
-    throw new ConfigError('join needs the option peerPort, on which other nodes reach this one')
+    throw new ConfigError('the option join needs the option peerPort, on which other nodes reach this one')
   const needsCluster = config.defaultBucket === 'multi-master'
   if (needsCluster && config.store === 'bitcask')
-    throw new ConfigError('--default-bucket multi-master makes this node a cluster, which needs --store lsm')
+    throw new ConfigError('--default-bucket multi-master needs --store lsm')
   if (needsCluster && config.peerPort === undefined)
-    throw new ConfigError('a multi-master defaultBucket makes this node a cluster, which needs the option peerPort')
+    throw new ConfigError("defaultBucket: 'multi-master' needs the option peerPort")
   if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
     const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
@@ -108,7 +107,10 @@ export async function openRecords(
     // A `RangeError` means that the data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
     if (hasOthers || needsCluster || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    log.warn({ event: 'peer-port-taken', port: config.peerPort }, 'other nodes cannot join this one')
+    log.warn(
+      { event: 'peer-port-taken', port: config.peerPort },
+      'the peer port cannot be opened, so other nodes cannot join this one',
+    )
     const opened = await openStandalone()
     return ownsPeerPort(config) ? withPeerPortWatch(opened, config, deps, log) : opened
   }

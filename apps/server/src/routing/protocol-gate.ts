@@ -12,6 +12,6 @@ export function requireGate({ node }: Partitions, { protocol }: { readonly proto
   if (protocolOf(node.topology) < protocol)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',
-      `${features} need protocol ${protocol}: run all nodes with this release, then run "caskade upgrade finish"`,
+      `${features} need cluster protocol ${protocol}: upgrade all nodes, then run "caskade upgrade finish"`,
     )
 }

@@ -383,7 +383,10 @@ export class Router {
 }
 
 const needsMultiMaster = (what: string) =>
-  new RequestError('CASKADE_WRONG_BUCKET_KIND', `${what} needs a multi-master bucket, but the key is in a strong one`)
+  new RequestError(
+    'CASKADE_WRONG_BUCKET_KIND',
+    `${what} needs a multi-master bucket, but the key is in a strong bucket`,
+  )
 
 function throwIfConditionFailed(operations: readonly Operation[], done: OperationsResult): OperationsResult {
   const { failed } = done

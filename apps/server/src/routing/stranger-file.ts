@@ -39,9 +39,9 @@ export class StrangerFile implements StrangerMark {
     } catch (error) {
       this.#log.error(
         { event: 'stranger-not-noted', err: error },
-        "cannot save that this node has the address of another cluster's member: after a restart it will " +
-          'serve clients until that cluster contacts it again. ' +
-          'Check the free space and the permissions of the data directory',
+        'cannot write the file that keeps this node from serving clients while its address belongs to a ' +
+          'member of another cluster. After a restart, clients of that cluster could reach the wrong data ' +
+          'here. Check the free space and the permissions of the data directory',
       )
     }
   }
@@ -65,7 +65,7 @@ export class StrangerFile implements StrangerMark {
     } catch (error) {
       this.#log.error(
         { event: 'stranger-not-noted', err: error },
-        `delete ${this.#path}, or this node will not serve after a restart`,
+        `cannot delete ${this.#path}: delete it by hand, or this node will refuse all clients after a restart`,
       )
     }
     this.onChange()

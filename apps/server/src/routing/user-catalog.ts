@@ -105,7 +105,9 @@ export class UserCatalog {
     if (users.filter(({ name }) => name !== 'default').length > usersMax)
       throw refusal(`there can be at most ${usersMax} users besides default: delete one first`)
     if (Buffer.byteLength(JSON.stringify(users)) > usersBytesMax)
-      throw refusal(`the rules of all users must fit in ${usersBytesMax} bytes: use fewer or shorter patterns`)
+      throw refusal(
+        `the ACL rules of all users together must fit in ${usersBytesMax} bytes: use fewer or shorter patterns`,
+      )
     return users
   }
 }

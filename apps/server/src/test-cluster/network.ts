@@ -77,7 +77,8 @@ export class Network {
       // Pausing cannot stall a socket that is still in its handshake, because the handshake reads from paused sockets
       // too. Destroy it, so that the node reconnects.
       const isChanged = this.#stalled.has(socket) !== (state === 'silent')
-      if (isChanged && socket.listenerCount('data') === 0) socket.destroy(new Error('the network has changed'))
+      if (isChanged && socket.listenerCount('data') === 0)
+        socket.destroy(new Error('the connection was cut by a simulated network partition'))
       else this.#apply(socket, state)
     }
   }

@@ -80,7 +80,7 @@ export function resolveOptions(options: TestClusterOptions) {
     const reserved = reservedSettings.find((name) => name in nodeConfig)
     if (reserved !== undefined) throw new TypeError(`config must not have ${reserved}: a test cluster sets that itself`)
     if (nodeConfig.store === 'bitcask' && nodes > 1)
-      throw new RangeError('several nodes need the store lsm, not bitcask')
+      throw new RangeError("a test cluster with more than one node must use store: 'lsm', got 'bitcask'")
     return nodeConfig
   }
   return { nodes, partitions, replicas, defaultBucket, configOf }

@@ -164,7 +164,7 @@ test('wrong arguments get an error that says what is right', async () => {
     [{ nodes: 0 }, 'from 1 to 32'],
     [{ partitions: 12 }, 'a power of two'],
     [{ config: { dataDir: '.' } }, 'cannot have dataDir'],
-    [{ nodes: 3, config: { store: 'bitcask' } }, 'need the store lsm'],
+    [{ nodes: 3, config: { store: 'bitcask' } }, "must use store: 'lsm'"],
     [{ nodes: 3, config: (node: number) => (node === 2 ? { memtableBytes: 1 } : {}) }, 'memtableBytes'],
   ] as const)
     await expect(createTestCluster(options as TestClusterOptions)).rejects.toThrow(message)

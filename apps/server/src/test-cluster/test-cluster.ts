@@ -184,7 +184,9 @@ export class TestCluster implements AsyncDisposable {
     const node = this.#newNode({ join: members.map(({ host, peerPort }) => `${host}:${peerPort}`) })
     try {
       if (!members.some((member) => this.#network.areConnected(member, node)))
-        throw new Error('a new node could not join: that needs the store lsm, and a network without a partition')
+        throw new Error(
+          "a new node could not join: check that the store is 'lsm', and that the network is not partitioned",
+        )
       await node.start()
     } catch (error) {
       await node.halt()
@@ -224,7 +226,7 @@ export class TestCluster implements AsyncDisposable {
   advance(ms: number): void {
     checkInteger('the argument of advance', ms, 0, undefined, 'milliseconds')
     if (this.now() + ms >= Date.UTC(lastYear + 1))
-      throw new RangeError(`the clock cannot go beyond the year ${lastYear}`)
+      throw new RangeError(`advance() cannot move the clock beyond the year ${lastYear}`)
     this.#aheadMs += ms
   }
 

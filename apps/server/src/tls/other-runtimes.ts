@@ -12,8 +12,8 @@ const runtimeName = bun === undefined ? `Deno ${deno}` : `Bun ${bun}`
 export async function checkTlsOfRuntime({ clusterSecret, tls }: NodeConfig): Promise<void> {
   if (tls !== undefined && !('setSecureContext' in createServer()))
     throw new ConfigError(
-      `the HTTPS server of ${runtimeName} gives no access to its TLS connections, which --tls-cert-file ` +
-        'needs: run the node with a newer version or with Node.js, or terminate TLS in a proxy',
+      `--tls-cert-file does not work with this version of ${runtimeName}: ` +
+        'use a newer version or Node.js, or terminate TLS in a proxy',
     )
   if (clusterSecret !== undefined && clusterSecret.tls !== 'off' && !(await hasPeerTls()))
     throw new ConfigError(

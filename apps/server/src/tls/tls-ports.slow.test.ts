@@ -260,7 +260,7 @@ test('a client that is set up wrongly is told so', async () => {
   )
   expect(await errorOf(`https://127.0.0.1:${node.http.port}`, ...trust)).toContain('this port does not speak TLS')
   expect(await errorOf(`http://127.0.0.1:${ports.http}`)).toContain('require TLS on this port')
-  expect(await errorOf(`http://127.0.0.1:${node.http.port}`, ...trust)).toContain('would not use --tls-ca-file')
+  expect(await errorOf(`http://127.0.0.1:${node.http.port}`, ...trust)).toContain('--tls-ca-file needs TLS')
   await expect(connectClient('caskade://127.0.0.1:1', { tls: { ca } })).rejects.toThrow('needs a URL that begins with')
   for (const wrong of ['', files.caFile, []])
     await expect(connectClient('caskades://127.0.0.1:1', { tls: { ca: wrong } })).rejects.toThrow(
@@ -324,7 +324,7 @@ test.each<[Partial<NodeConfig>, string[]]>([
   [{ httpHost: '0.0.0.0' }, ['can connect without TLS']],
   [{ respHost: '0.0.0.0', tls: { ...someFiles, clients: 'required' } }, ['and without a certificate']],
   [{ respHost: '0.0.0.0', tls: { ...someFiles, closesPlainPorts: true } }, []],
-  [{ peerHost: '0.0.0.0' }, ['any client can connect as a node']],
+  [{ peerHost: '0.0.0.0' }, ['any client can pose as a node']],
   [{ peerHost: '0.0.0.0', clusterSecret: { secrets: ['a'] } }, []],
   [{ peerHost: '0.0.0.0', clusterSecret: { secrets: ['a'], tls: 'off' } }, ['Nodes communicate without TLS.']],
   [{ clusterSecret: { secrets: ['a'], tls: 'optional' } }, ['--peer-tls optional']],
@@ -340,7 +340,7 @@ test('the log and the doctor tell of a certificate that expires, has expired, or
   for (const [hosts, toDay, level, text] of [
     [['127.0.0.1'], 20, 'warning', 'The certificate expires on'],
     [['127.0.0.1'], -1, 'problem', 'The certificate expired on'],
-    [['db.example'], 365, 'warning', 'The certificate does not name 127.0.0.1'],
+    [['db.example'], 365, 'warning', 'The certificate is not valid for 127.0.0.1'],
   ] as const) {
     install(await issue([...hosts], -300, toDay))
     const logFile = join(directory, `log${toDay}`)

@@ -16,7 +16,7 @@ const warning = (text: string, advice: string): TransitWarning => ({ level: 'war
 
 const dayMs = 24 * 3600_000
 const soonMsMax = 30 * dayMs
-const renew = 'Replace its files, and send SIGHUP to the node.'
+const renew = 'Replace the certificate and key files, and send SIGHUP to the node.'
 
 /**
  * Returns a warning if the certificate is expired or not yet valid, or is in its last 30 days or the last quarter of
@@ -62,8 +62,8 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   if (peerPort === undefined || store === 'bitcask') return undefined
   if (clusterSecret?.tls === 'optional')
     return warning(
-      'With --peer-tls optional, any client can still connect as a node, without TLS.',
-      'When all nodes have the cluster secret, restart one after the other without this setting.',
+      'With --peer-tls optional, any client can still pose as a node, without TLS.',
+      'When all nodes have the cluster secret, restart them one at a time without this setting.',
     )
   if (clusterSecret !== undefined && clusterSecret.secrets.length > 1)
     return warning(
@@ -74,7 +74,7 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   if (isLoopback(peerHost)) return undefined
   if (clusterSecret === undefined)
     return warning(
-      'Nodes communicate without TLS, and any client can connect as a node.',
+      'Nodes communicate without TLS, and any client can pose as a node.',
       'Set --cluster-secret-file: docs/operations/tls.md has the steps for a running cluster.',
     )
   if (clusterSecret.tls !== 'off') return undefined
@@ -91,7 +91,8 @@ function hostNamesWarning(certificate: X509Certificate, advertised: ClientPorts)
   const missing = [...hosts].filter((host) => !isWildcardHost(host) && !isNamed(host))
   if (missing.length === 0) return undefined
   return warning(
-    `The certificate does not name ${missing.join(' or ')}, where clients are sent.`,
-    'Issue one that does, or set --advertise-resp-tls and --advertise-http-tls to a name that it has.',
+    `The certificate is not valid for ${missing.join(' or ')}, which the node advertises to clients.`,
+    'Issue a certificate for those names, or set --advertise-resp-tls and --advertise-http-tls to a name in ' +
+      'the current one.',
   )
 }

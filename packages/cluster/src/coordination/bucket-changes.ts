@@ -169,7 +169,7 @@ export function checkOptions(topology: Topology, { n, r, w, resolution }: Bucket
   if (areSmall({ n, r, w }) && protocolOf(topology) < gates.smallQuorums.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
-      `n=${n} r=${r} w=${w}: r + w must be more than n until all nodes are upgraded`,
+      `n=${n} r=${r} w=${w}: r + w must be more than n until "caskade upgrade finish" has run`,
     )
   if (resolution.rule === 'lww') return
   if (!(Number.isInteger(resolution.siblingsMax) && resolution.siblingsMax >= 1 && resolution.siblingsMax <= 255))

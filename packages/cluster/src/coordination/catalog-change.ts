@@ -18,13 +18,13 @@ export function setCatalog(topology: Topology, { revision, value }: SetCatalog):
   if (protocolOf(topology) < gates.catalog.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
-      `history and indexes need protocol ${gates.catalog.protocol}: run all nodes with this release, then run "caskade upgrade finish". ` +
-        '"caskade upgrade status" names the nodes that are not ready',
+      `history and indexes need cluster protocol ${gates.catalog.protocol}: upgrade all nodes, then run ` +
+        '"caskade upgrade finish". "caskade upgrade status" names the nodes that are not ready',
     )
   if (revision !== (topology.catalog?.revision ?? 0))
     throw new ChangeRefusal(
       'CASKADE_MOVE_CONFLICT',
-      'a concurrent change of the database settings came first: try again',
+      'another client changed the database settings at the same time: try again',
     )
   const bytes = Buffer.byteLength(JSON.stringify(value))
   if (bytes > topologyLimits.catalogBytes)

@@ -244,7 +244,7 @@ function readText(reader: ByteReader, bytesMax: number): string {
   if (bytes.length > bytesMax)
     throw new MalformedFrameError(
       reader.position,
-      `a text has ${bytes.length} bytes, but at most ${bytesMax} are allowed`,
+      `a string field has ${bytes.length} bytes, but at most ${bytesMax} are allowed`,
     )
   return Buffer.from(bytes).toString('utf8')
 }

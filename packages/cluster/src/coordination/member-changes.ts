@@ -43,7 +43,8 @@ export function join(
   if (knownIncarnation !== undefined && knownIncarnation !== newest)
     throw new ChangeRefusal(
       'CASKADE_OTHER_LIFE',
-      `the newest incarnation of node ${node.id} is ${newest}, but the request has ${knownIncarnation}`,
+      `the join request of node ${node.id} is out of date: ` +
+        `it has incarnation ${knownIncarnation}, but the newest is ${newest}`,
     )
   const present = topology.members.filter(({ state }) => state !== 'removed')
   if (present.length >= topologyLimits.members)
@@ -75,7 +76,10 @@ export function leave(topology: Topology, number: MemberNumber, as: 'leaving' | 
   if (['leaving', as].includes(memberOf(topology, number).state)) return topology
   const left = { ...topology, members: withState(topology.members, [number], as) }
   if (!left.members.some(({ state }) => state === 'up') && pairOf(topology) === undefined)
-    throw new ChangeRefusal('CASKADE_LAST_MEMBER', `member ${number} is the only one that is up: add another one first`)
+    throw new ChangeRefusal(
+      'CASKADE_LAST_MEMBER',
+      `member ${number} cannot leave, because it is the only one that is up: add another one first`,
+    )
   return retarget(left)
 }
 

@@ -30,7 +30,10 @@ export function applyMoveStep(
   readyAt = topology.epoch,
 ): Topology {
   if (partitions.length === 0 || new Set(partitions).size !== partitions.length)
-    throw new ChangeRefusal('CASKADE_BAD_REQUEST', 'name at least one partition, and each only once')
+    throw new ChangeRefusal(
+      'CASKADE_BAD_REQUEST',
+      'the list of partitions must not be empty, and must not have duplicates',
+    )
   const moves = new Map(topology.moves.map((move) => [move.partition, move]))
   const claim = [...topology.claim]
   const changedAt = [...(topology.changedAt ?? topology.claim.map(() => 1))]
@@ -38,7 +41,8 @@ export function applyMoveStep(
     if (changedAt[partition]! > readyAt)
       throw new ChangeRefusal(
         'CASKADE_MOVE_CONFLICT',
-        `the move of partition ${partition} has changed since epoch ${readyAt}`,
+        `the request is out of date: the move of partition ${partition} has changed since topology version ` +
+          `${readyAt}`,
       )
     const next = step === 'start' ? startMove(topology, partition) : nextPhase(moveOf(moves, partition), step)
     if (step === 'finish') claim[partition] = moves.get(partition)!.to
@@ -75,7 +79,10 @@ function startMove({ claim, target, moves }: Topology, partition: number): Move 
   if (moves.some((each) => each.partition === partition))
     throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} is already moving`)
   if (sameMembers(to, claim[partition]!))
-    throw new ChangeRefusal('CASKADE_MOVE_CONFLICT', `partition ${partition} already has the replicas it should have`)
+    throw new ChangeRefusal(
+      'CASKADE_MOVE_CONFLICT',
+      `partition ${partition} needs no move: it already has the replicas it should have`,
+    )
   return { partition, to, phase: 'readOld' }
 }
 
@@ -90,7 +97,7 @@ function nextPhase(move: Move, step: Exclude<MoveStep, 'start'>): Move | undefin
   if (move.phase !== needed)
     throw new ChangeRefusal(
       'CASKADE_MOVE_CONFLICT',
-      `partition ${move.partition} is in phase ${move.phase}, which does not allow ${step}`,
+      `the move of partition ${move.partition} is in phase ${move.phase}, which does not allow the step ${step}`,
     )
   return step === 'advance' ? { ...move, phase: 'readNew' } : undefined
 }

@@ -64,7 +64,8 @@ function appoint(configs: PartitionConfigs, { partition, term, leader, owners }:
   if (!next.includes(leader) || new Set(next).size !== next.length || !isValidNextReplicaSet(configs, next))
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
-      `partition ${partition} cannot have the replicas [${next}] and the leader ${leader} after term ${term}`,
+      `partition ${partition} cannot change to the replicas [${next}] and the leader ${leader}: ` +
+        `that is not a valid successor of term ${term}`,
     )
   const config: PartitionConfig = { term: term + 1, leader, owners: next, settled: false }
   return [...configs.filter((each) => each.settled || !sameMembers(each.owners, next)), config]

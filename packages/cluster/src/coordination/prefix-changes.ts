@@ -75,7 +75,10 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
   if (prefixes.some((each) => each.prefix === prefix))
     throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `the bucket ${JSON.stringify(prefix)} already exists`)
   if (wouldNest(prefixes, prefix) && protocolOf(topology) < gates.nestedBuckets.protocol)
-    throw new ChangeRefusal('CASKADE_UPGRADE_NEEDED', 'nested buckets need all nodes to be upgraded')
+    throw new ChangeRefusal(
+      'CASKADE_UPGRADE_NEEDED',
+      'nested bucket prefixes are not available until "caskade upgrade finish" has run',
+    )
   refuseBesideChange(prefixes, prefix)
   if (prefixes.length >= topologyLimits.prefixes)
     throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster can have at most ${topologyLimits.prefixes} buckets`)

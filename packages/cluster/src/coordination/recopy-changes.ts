@@ -103,7 +103,7 @@ function requireProtocol(topology: Topology): void {
   if (protocolOf(topology) < gates.recopy.protocol)
     throw new ChangeRefusal(
       'CASKADE_UPGRADE_NEEDED',
-      'this cluster does not re-replicate automatically until "caskade upgrade finish" has run',
+      'automatic re-replication is not available until "caskade upgrade finish" has run',
     )
 }
 

@@ -267,7 +267,7 @@ function readHasConfigs(reader: ByteReader, partitions: number): boolean {
   if (count !== 0 && count !== partitions)
     throw new MalformedFrameError(
       reader.position,
-      `the topology must have rows for 0 or ${partitions} partitions, got ${count}`,
+      `the topology must describe either no partitions or all ${partitions}, got ${count}`,
     )
   return count > 0
 }
@@ -279,7 +279,10 @@ function readCatalog(reader: ByteReader): TopologyCatalog {
     const value = JSON.parse(text)
     if (typeof value.id === 'string') return { revision, value }
   } catch {}
-  throw new MalformedFrameError(reader.position, 'the catalog must be a JSON object with an id')
+  throw new MalformedFrameError(
+    reader.position,
+    'the database settings in the topology must be a JSON object with an id',
+  )
 }
 
 const readProtocol = (reader: ByteReader): number =>
@@ -512,7 +515,7 @@ function writeNumbers(writer: ByteWriter, numbers: readonly MemberNumber[]): voi
 function readNumbers(reader: ByteReader, max: number, knownMembers: Members | undefined): MemberNumber[] {
   const numbers = list(reader, reader.u8(), max, () => reader.u32())
   if (numbers.some((each, i) => numbers.indexOf(each) < i || knownMembers?.has(each) === false))
-    throw new MalformedFrameError(reader.position, `[${numbers}] has an unknown or duplicate member`)
+    throw new MalformedFrameError(reader.position, `the member list [${numbers}] has an unknown or duplicate member`)
   return numbers
 }
 
@@ -526,7 +529,7 @@ function list<T>(reader: ByteReader, count: number, max: number, read: (reader: 
 function expectAscending(reader: ByteReader, numbers: readonly number[]): void {
   for (let i = 1; i < numbers.length; i++)
     if (numbers[i]! <= numbers[i - 1]!)
-      throw new MalformedFrameError(reader.position, `[${numbers}] must be in ascending order`)
+      throw new MalformedFrameError(reader.position, `the member list [${numbers}] must be in ascending order`)
 }
 
 function atMost(reader: ByteReader, value: number, max: number, what: string): number {

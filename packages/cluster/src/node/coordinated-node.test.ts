@@ -107,7 +107,7 @@ test('a node that restarts with another address updates it in the topology', () 
 
 test('a node refuses to start on the disk of another node', () => {
   const cluster = new CoordinatedCluster(3)
-  expect(() => cluster.start(4, { store: cluster.store(1) })).toThrow(/this disk belongs to node/)
+  expect(() => cluster.start(4, { store: cluster.store(1) })).toThrow(/this data directory belongs to node/)
 })
 
 test('all other nodes find out that a node is dead', () => {

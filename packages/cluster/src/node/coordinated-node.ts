@@ -184,8 +184,8 @@ export class CoordinatedNode {
     const { clusterId, id, member } = this.#identity
     if (clusterId !== options.clusterId || id !== options.id)
       throw new RangeError(
-        `this disk belongs to node ${id} in cluster ${clusterId}, but it was opened as ${options.id} in ` +
-          `${options.clusterId}`,
+        `this data directory belongs to node ${id} in cluster ${clusterId}, but the node was started as ` +
+          `${options.id} in cluster ${options.clusterId}`,
       )
     this.#boot = new BootNumber(store, options.sink.event)
     const reservedTime = options.strong?.storage.reservedTime ?? 0

@@ -161,7 +161,7 @@ function decodeExactly<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T
   const reader = new ByteReader()
   reader.reset(bytes)
   if (reader.u8() !== version)
-    throw new MalformedFrameError(0, 'a message about disk generations has an unknown version')
+    throw new MalformedFrameError(0, "the message that checks a restarted node's disk has an unknown version")
   const decoded = read(reader)
   reader.expectEnd()
   return decoded

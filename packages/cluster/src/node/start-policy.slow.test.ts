@@ -71,7 +71,7 @@ const stepOf = (results: DiscoveryResult[], callers: DiscoveryResult[] = [], joi
   nextStartStep({ nodeInfo: fresh('a', join).nodeInfo, clusterId: undefined, hasListened: true }, results, callers)
 
 test.each([
-  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'to start and bootstrap a cluster: c (refused)'],
+  ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'bootstrap a cluster: c (refused)'],
   ['it is not named', stepOf([fresh('b', ['b', 'c']), fresh('c', ['b', 'c'])], [], ['b', 'c']), 'b (is new)'],
   ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list all of its initial nodes in --join'],
   ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'a different node'],

@@ -106,24 +106,24 @@ export function nextStartStep(
   const newNodes = results.filter(isNew)
   if (clusterId !== undefined)
     return wait(
-      'it is waiting for the cluster that it has begun to join: ' +
-        `${missing.join(', ')}. To join another one, empty its data directory`,
+      'it is waiting to finish joining its cluster, but these nodes do not answer: ' +
+        `${missing.join(', ')}. To join a different cluster, empty the data directory`,
     )
   if (!newNodes.some(({ id }) => id === nodeInfo.self.id))
     return wait(
-      'it is waiting for a member of its cluster: ' +
+      'it is waiting for any member of its cluster to answer: ' +
         `${results.map((each) => `${each.entry} (${problemOf(each)})`).join(', ')}`,
     )
   if (missing.length > 0)
     return wait(
-      'it is waiting for a member of an existing cluster to answer, or for all nodes of --join to start and ' +
-        `bootstrap a cluster: ${missing.join(', ')}`,
+      'it is waiting for these addresses of --join to answer, so that it can join or bootstrap a cluster: ' +
+        `${missing.join(', ')}`,
     )
   if (callers.some(isMember)) return stepForExistingCluster(startingNode, callers.filter(isMember))
   if (callers.length > 0)
     return wait(
-      `it is waiting to join the cluster of ${callers[0]!.entry}, which expects one of its members at this ` +
-        "node's address",
+      `it is waiting to join the cluster of ${callers[0]!.entry}, because this node has the address of one ` +
+        'of its members',
     )
   return stepForFounding(startingNode, newNodes)
 }
@@ -175,9 +175,14 @@ function stepForExistingCluster(
   // Replace the member that used to have this node's address (`former`) only once a majority considers it dead. Until
   // then it may just be slow, or may have moved to an address that the cluster does not know yet.
   if (former !== undefined && !nodeInfo.hasMajority)
-    return wait(`it is waiting for a majority of its cluster, to replace node ${former.number}: start the other nodes`)
+    return wait(
+      `it is waiting to replace node ${former.number}, which needs a majority of the cluster: start the other nodes`,
+    )
   if (former?.isDead === false)
-    return wait(`it is waiting until the cluster notices that node ${former.number}, which had its address, is down`)
+    return wait(
+      `it is waiting to replace node ${former.number}, which had the same address, until the cluster notices ` +
+        'that the old node is down',
+    )
   return { do: 'join', clusterId: nodeInfo.clusterId, seeds, replaces: former?.number }
 }
 
@@ -204,7 +209,7 @@ function stepForFounding(
   // time its disk is wiped.
   if (terms.join.length === 1)
     return wait(
-      'it is waiting for an existing cluster to answer at the only address of --join. ' +
+      'it is waiting for an existing cluster to answer at the address in --join. ' +
         'To bootstrap a new cluster instead, list all of its initial nodes in --join',
     )
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
@@ -217,8 +222,14 @@ function stepForFounding(
   const infos = [...new Map(newNodes.map(({ id, nodeInfo }) => [id, nodeInfo])).values()]
   const endpoints = new Set(newNodes.map(({ entry, id }) => `${entry} ${id}`))
   if (infos.length !== terms.join.length || endpoints.size !== infos.length)
-    return wait(`it is waiting until each address of --join reaches a different node: ${[...endpoints].join(', ')}`)
-  if (!hasListened) return wait('it is waiting briefly, in case an existing cluster expects a member at its address')
+    return wait(
+      `it is waiting, because several addresses of --join lead to the same node: ${[...endpoints].join(', ')}`,
+    )
+  if (!hasListened)
+    return wait(
+      "it is waiting briefly before it bootstraps a cluster, in case this node's address still belongs to an " +
+        'existing one',
+    )
   const founders = infos.map(({ self }) => self).sort((a, b) => (a.id < b.id ? -1 : 1))
   const promises = [own.promise, ...infos.map(({ promise }) => promise)]
   const highest = Math.max(1, ...promises.map((each) => each?.ballot ?? 0))

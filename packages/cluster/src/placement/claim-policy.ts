@@ -36,7 +36,7 @@ export function claimPartitions(
   checkReplicas(n)
   if (previous.length !== 0 && previous.length !== partitions)
     throw new RangeError(
-      `the previous assignment has ${previous.length} partitions, but ${partitions} were requested: ` +
+      `the cluster has ${previous.length} partitions, but ${partitions} were requested: ` +
         'the partition count of a cluster cannot change',
     )
   const builder = new ClaimBuilder(members, partitions, n, previous)

@@ -25,7 +25,8 @@ export function decodeCopyPauseReport(body: Uint8Array): CopyPauseReport {
   const reader = new ByteReader()
   reader.reset(body)
   const state = reader.u8()
-  if (state > 1) throw new MalformedFrameError(reader.position, `the state of a pause must be 0 or 1, got ${state}`)
+  if (state > 1)
+    throw new MalformedFrameError(reader.position, `the flag that pauses rebalancing must be 0 or 1, got ${state}`)
   const report = { isPaused: state === 1, freeBytes: reader.u53(), headroomBytes: reader.u53() }
   reader.expectEnd()
   return report

@@ -85,7 +85,9 @@ export class ClusterCatalog {
     // metadata). Nodes of earlier versions do not understand the request for their catalog revision.
     const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
     if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
-      throw unavailable('this node cannot confirm the current indexes and history settings: try again')
+      throw unavailable(
+        'this node cannot confirm with the cluster which indexes exist and whether history is on: try again',
+      )
   }
 
   /** Answers a peer's request for the catalog revision. Returns `undefined` for any other request. */
@@ -106,7 +108,8 @@ export class ClusterCatalog {
     if (await this.#until(propagationTimeoutMs, holds)) return
     throw new CaskadeError(
       'CASKADE_UNCERTAIN',
-      'the change is stored, but not all live nodes have confirmed it: repeat it to be sure',
+      'the change is stored, but not all live nodes have confirmed it: ' +
+        'repeat the request to make sure that all nodes apply it',
     )
   }
 

@@ -256,8 +256,8 @@ export class ClusterHistory implements StoreHistory {
       return { ...page, end, latest: Math.max(page.latest, end.time) }
     const beginning = new Date(wallMsOf(listed.history!.since)).toISOString()
     throw unavailable(
-      `the history cannot be read yet, because the clock of a node is behind the time ${beginning} at which ` +
-        'it was switched on: try again',
+      `the history was switched on at ${beginning}, and cannot be read until the clocks of all nodes have ` +
+        'reached that time: try again',
     )
   }
 

@@ -117,7 +117,10 @@ export async function setMemberAside(options: DamagedStateOptions, damage: Damag
   const marker = readMemberMarker(directory) ?? { addresses: [], sequence: 0 }
   const addresses = knownAddresses(options.join, marker)
   if (recordsDirectory === undefined || addresses.length === 0)
-    throw new StoreError('CASKADE_CORRUPTION', `${damage.message}, and it knows no other member: ${runbook}`)
+    throw new StoreError(
+      'CASKADE_CORRUPTION',
+      `${damage.message}, and the node knows no other member from which to recover: ${runbook}`,
+    )
   const aside = join(recordsDirectory, 'lost', 'member')
   if (marker.step !== 'moving') {
     sink.event('state-damaged', { message: damage.message })

@@ -33,7 +33,9 @@ export interface Founder {
 export async function foundTogether(founders: readonly Founder[], partitions: number): Promise<void> {
   const { etcd, defaultBucket = 'strong' } = founders[0]!
   if (founders.some((each) => each.etcd !== etcd))
-    throw new RangeError('all nodes of a cluster must use the same etcd, or none')
+    throw new RangeError(
+      'the nodes have different --etcd settings: all nodes of a cluster must use the same etcd, or none',
+    )
   const settings = firstSettings(founders[0]!.replicas)
   if (founders.some((each) => firstSettings(each.replicas).replicas !== settings.replicas))
     throw new RangeError('all nodes that bootstrap a cluster must have the same replication factor')

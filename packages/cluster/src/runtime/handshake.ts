@@ -101,7 +101,7 @@ async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, exp
   // Check the callee's id before sending the proof. Otherwise, whoever listens at the address could relay the proof to
   // another member and impersonate this node.
   if (purpose !== 'question' && purpose !== 'visit' && hello.id !== expectedId)
-    throw new HandshakeError(`another node, ${hello.id}, answers at its address`, undefined, hello)
+    throw new HandshakeError(`a different node (${hello.id}) answers at the peer's address`, undefined, hello)
   socket.write(proofOf(own.secret, 'caller', sent, received))
   const end = await readBytes(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]

@@ -121,7 +121,9 @@ async function openJournal(deps: StrongDiskDeps, options: StrongDiskOptions) {
     throw error
   }
   if (damages.size === 0 && deps.wasMember === true && storage.isEmpty)
-    onDamage(new Error(`${log.directory} is empty, but this node is a member of a cluster`))
+    onDamage(
+      new Error(`${log.directory} is empty, but this node is a member of a cluster, so its journal has been lost`),
+    )
   storage.isDamaged = damages.size > 0
   return { log, storage }
 }
@@ -154,7 +156,7 @@ async function openRecords(
   const records = await open(options)
   if (records.healing?.wasRepaired !== true) {
     storage.isDamaged = true
-    onDamage(new Error('the store contains writes that are missing from the journal'))
+    onDamage(new Error('the journal has been lost or truncated: the store contains writes that are missing from it'))
   }
   return records
 }

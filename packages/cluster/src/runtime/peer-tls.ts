@@ -76,11 +76,11 @@ export function connectWithTls(socket: Duplex, secret: string): Promise<TLSSocke
     rejectUnauthorized: true,
     pskCallback: () => ({ psk: keyOf(secret), identity: identityOf(secret) }),
     // Reject certificates. This is called only if the peer presents one instead of proving the pre-shared key.
-    checkServerIdentity: () => new Error('it presented a certificate, which Caskade nodes never do'),
+    checkServerIdentity: () => new Error('the peer presented a TLS certificate, so it is not a Caskade node'),
   })
   // The cause of a failure is unknown, because a node without TLS just closes the connection.
   return secured(secure, 'secureConnect').catch(() => {
-    throw new PeerTlsError('no TLS connection: the node there has another cluster secret, or uses no TLS')
+    throw new PeerTlsError('no TLS connection: the peer has a different cluster secret, or uses no TLS')
   })
 }
 

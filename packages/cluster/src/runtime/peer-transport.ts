@@ -321,7 +321,7 @@ export class PeerTransport {
     const address = peer.seenAt ?? this.#options.addressOf(id)
     peer.seenAt = undefined
     try {
-      if (address === undefined) throw new Error('its address is not known')
+      if (address === undefined) throw new Error('the address of the peer is not known')
       const purpose = isBulk ? 'bulk' : 'commands'
       const [socket, hello] = await this.#handshake(address, (each, own) => initiateHandshake(each, own, purpose, id))
       peer.isDialing = false

@@ -59,7 +59,8 @@ async function refuseOtherProcess(transport: PeerTransport, address: string | un
   } catch (error) {
     if (error instanceof HandshakeError && error.verdict === 'other process')
       throw new RangeError(
-        `another process already runs as this node, at ${address}. If this is a copy of its data, ${wipeAdvice}`,
+        `another process already runs as this node, at ${address}. ` +
+          `If this data directory is a copy of that node's, ${wipeAdvice}`,
       )
   }
 }

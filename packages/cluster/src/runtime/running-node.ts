@@ -425,7 +425,7 @@ export class RunningNode extends NodeRequests {
           'with an empty data directory, into which "caskade export" and "caskade import" can move the keys',
       )
     const aloneReason = this.#options.staysAlone?.(catalog)
-    if (aloneReason !== undefined) throw refusal(`would turn this node into a cluster, but ${aloneReason}`)
+    if (aloneReason !== undefined) throw refusal(`needs this node to run as a one-node cluster, but ${aloneReason}`)
     await this.#beginJournals()
     while (this.strong === undefined) {
       this.#options.signal?.throwIfAborted()
@@ -439,7 +439,8 @@ export class RunningNode extends NodeRequests {
    */
   async #bootstrap(isNew: boolean): Promise<void> {
     const { join: members, openRecords, stranger, signal, sink } = this.#options
-    if (members.length === 0) throw new RangeError('this node was about to join a cluster: start it with --join')
+    if (members.length === 0)
+      throw new RangeError('this node was stopped while it was joining a cluster: start it again with --join')
     if (isNew) {
       const records = await openRecords({ isMember: true })
       const { sequence } = records.stats()
@@ -793,8 +794,8 @@ export class RunningNode extends NodeRequests {
     if (!this.#isStandalone)
       throw new RangeError(
         this.#options.defaultBucket === 'multi-master' && this.topology?.members.length === 1
-          ? 'this node already forms a cluster of its own, because it was started with --default-bucket ' +
-              'multi-master: start it with an empty data directory and without that flag'
+          ? 'this node cannot join, because --default-bucket multi-master has made it a cluster of its own: ' +
+              'start it with an empty data directory and without that flag'
           : 'this node is already in a cluster',
       )
     if (this.records.stats().sequence > 0) throw new RangeError(hasRecordsMessage)

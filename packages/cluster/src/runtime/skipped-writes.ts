@@ -33,7 +33,8 @@ export class SkippedWrites {
     } catch (error) {
       throw new StoreError(
         'CASKADE_IO',
-        `${file} has a gap, and must be saved before this node can start: ${(error as Error).message}`,
+        `the log file ${file} has a gap, and the node cannot save a copy of it under lost/, which it must do ` +
+          `before it starts: ${(error as Error).message}`,
       )
     }
   }

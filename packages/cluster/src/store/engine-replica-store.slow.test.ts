@@ -229,7 +229,7 @@ describe('damage', () => {
 
 test('a store without order is refused', async () => {
   const engine = await inTemporaryDirectory({ store: 'bitcask' })
-  expect(() => new EngineReplicaStore(engine, silent)).toThrow('must be ordered')
+  expect(() => new EngineReplicaStore(engine, silent)).toThrow('needs the LSM store')
 })
 
 test('accepts keys up to the maximum size', async () => {

@@ -96,7 +96,7 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #criticalMeta = new Map<string, Uint8Array | undefined>()
 
   constructor(store: Store, options: EngineReplicaStoreOptions) {
-    if (!store.capabilities.ordered) throw new RangeError('the store of a node must be ordered: use the LSM store')
+    if (!store.capabilities.ordered) throw new RangeError('a cluster node needs the LSM store')
     this.#store = store
     this.#options = options
     this.#pause = new WritePause(store, () => options.onDurable())
@@ -335,7 +335,8 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   #checkOpen(): void {
-    if (this.#markedClosed) throw new StoreError('CASKADE_READ_ONLY', 'the node has stopped: open its store again')
+    if (this.#markedClosed)
+      throw new StoreError('CASKADE_READ_ONLY', 'the store cannot be used, because its node has stopped')
   }
 
   #readable(partition: number, key: Uint8Array): Uint8Array | undefined {

@@ -104,7 +104,7 @@ export function readBlockReply(reader: ByteReader): BlockReply {
   for (let before = -1; reader.remaining > 0; ) {
     const index = reader.u16()
     if (index <= before)
-      throw new MalformedFrameError(reader.position, 'the per-entry results in the reply to a block are out of order')
+      throw new MalformedFrameError(reader.position, 'the results in the reply to a batch of requests are out of order')
     before = index
     exceptions.push({ index, status: reader.u8(), record: readOptional(reader) })
   }

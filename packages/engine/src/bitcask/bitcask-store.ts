@@ -652,9 +652,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
         checkValue(value)
         const text = Buffer.from(key).toString('latin1')
         if (batch.has(text))
-          throw new RangeError(
-            `ingest() needs keys without duplicates: ${JSON.stringify(text)} came after ${JSON.stringify(text)}`,
-          )
+          throw new RangeError(`ingest() needs keys without duplicates, but got ${JSON.stringify(text)} twice`)
         batch.set(text, {
           type: 'put',
           key: keptCopy(key, 0, key.length),

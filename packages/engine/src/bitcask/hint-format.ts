@@ -154,7 +154,11 @@ export class HintReader {
       dataFile !== undefined &&
       (stored.number !== dataFile.number || stored.salt !== dataFile.salt || stored.end !== dataFile.end)
     )
-      throw new CorruptionError(file, 12, `it belongs to another data file (${stored.number}, end ${stored.end})`)
+      throw new CorruptionError(
+        file,
+        12,
+        `it belongs to another data file (number ${stored.number}, ending at offset ${stored.end})`,
+      )
     this.dataFile = stored
     this.count = view.getUint32(28, true)
     if (hintFileBytes(this.count) !== bytes.length)

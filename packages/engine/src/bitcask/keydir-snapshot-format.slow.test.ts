@@ -109,7 +109,7 @@ test('a snapshot with a flipped bit, one that is cut off and one that is too lon
 
 test('a snapshot other than the one listed is refused', async () => {
   const storage = await written(filled(30, 5))
-  expect(() => new KeydirSnapshotReader(storage, path, { ...listed, salt: 1 })).toThrow(/of another store/)
-  expect(() => new KeydirSnapshotReader(storage, path, { ...listed, number: 8 })).toThrow(/of another store/)
+  expect(() => new KeydirSnapshotReader(storage, path, { ...listed, salt: 1 })).toThrow(/from a different store/)
+  expect(() => new KeydirSnapshotReader(storage, path, { ...listed, number: 8 })).toThrow(/from a different store/)
   expect(storage.openFiles).toBe(0)
 })

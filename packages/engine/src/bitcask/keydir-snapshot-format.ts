@@ -135,7 +135,8 @@ export function decodeSnapshotHead(bytes: Uint8Array, fileLength: number, file: 
   let pinning = at + view.getUint32(32, true) * fileBytes
   for (let i = view.getUint32(32, true); i > 0; i--, at += fileBytes) {
     const index = view.getUint16(at, true)
-    if (index >= fileIndexCount) throw new CorruptionError(file, at, `there is no file index ${index}`)
+    if (index >= fileIndexCount)
+      throw new CorruptionError(file, at, `it refers to the unknown data file index ${index}`)
     const summary = {} as DataSummary
     for (const [field, name] of summaryFields.entries()) summary[name] = view.getFloat64(at + 40 + 8 * field, true)
     const pinnedBy = Array.from({ length: view.getUint32(at + 12, true) }, (_, k) =>

@@ -62,7 +62,11 @@ export class KeydirSnapshotReader {
       this.head = decodeSnapshotHead(bytes, file.size, path)
       const { number, salt } = this.head
       if (listed !== undefined && (number !== listed.number || salt !== listed.salt))
-        throw new CorruptionError(path, 12, `it is keydir ${number} of another store, or of another copy of this store`)
+        throw new CorruptionError(
+          path,
+          12,
+          `it is keydir ${number} from a different store, or from a different copy of this one`,
+        )
       this.#file = file
       this.#at = bytes.length
     } catch (error) {
@@ -81,7 +85,7 @@ export class KeydirSnapshotReader {
       file.read(bytes, 0, bytes.length, this.#at)
       file.read(checksum, 0, checksumBytes, this.#at + bytes.length)
       if (viewOf(checksum).getUint32(0, true) !== tablesChecksum(bytes, this.head.salt, run++))
-        throw new CorruptionError(file.path, this.#at, 'its tables do not match their checksum')
+        throw new CorruptionError(file.path, this.#at, 'its hash tables do not match their checksum')
       this.#at += bytes.length + checksumBytes
     })
   }

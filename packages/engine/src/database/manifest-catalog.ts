@@ -302,8 +302,9 @@ export class ManifestCatalog implements StoreFeatures {
     for (const { tag } of this.#host.store.borrowRange({ ...derivedKeys, limit: 1, keysOnly: true }))
       if (!tagIs.derived(tag))
         throw new RangeError(
-          'this database has keys that begin with "\\0caskade\\0db" and a byte from 32 to 47. ' +
-            'They are reserved for history and indexes: rename those keys first',
+          'history and indexes cannot be used, because this database has keys with their reserved prefix ' +
+            '("\\0caskade\\0db", followed by a byte from 32 to 47): ' +
+            'rename those keys first',
         )
   }
 
@@ -311,7 +312,8 @@ export class ManifestCatalog implements StoreFeatures {
     if (this.#isHandedOver)
       throw new CaskadeError(
         'CASKADE_WRONG_STORE',
-        `this directory holds only one node's share of a cluster: connect to a node to use the ${feature}`,
+        'this directory belongs to a cluster member, and has only part of the records: ' +
+          `connect to a node to use the ${feature}`,
       )
   }
 
@@ -321,7 +323,7 @@ export class ManifestCatalog implements StoreFeatures {
 
   #admitReader(): void {
     if (this.#isHandedOver)
-      throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node is changing from standalone to cluster mode: try again')
+      throw new CaskadeError('CASKADE_UNAVAILABLE', 'this standalone node is becoming a member of a cluster: try again')
     this.#checkOpen()
   }
 

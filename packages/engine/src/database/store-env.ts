@@ -80,10 +80,7 @@ export class StoreEnv implements DatabaseEnv {
   async change(edit: CatalogEdit, isBare = false): Promise<void> {
     const catalog = (isBare ? this.store.bareCatalog : undefined) ?? this.store.catalog
     if (catalog === undefined)
-      throw new CaskadeError(
-        'CASKADE_WRONG_STORE',
-        'this store does not support database-wide settings, such as history and indexes',
-      )
+      throw new CaskadeError('CASKADE_WRONG_STORE', 'history and indexes are not supported by this kind of store')
     const stored = catalog.change(edit)
     if (this.#host === undefined) this.changed()
     await stored

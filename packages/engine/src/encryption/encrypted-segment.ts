@@ -104,7 +104,11 @@ export class EncryptedSegment implements SegmentFile {
 
   #allocateStored(needed: number): void {
     const file = this.#file
-    if (needed > file.capacity) throw new CaskadeError('CASKADE_IO', `cannot write to ${this.path}: it is too short`)
+    if (needed > file.capacity)
+      throw new CaskadeError(
+        'CASKADE_IO',
+        `cannot write to ${this.path}: the write would exceed the size of the segment`,
+      )
     try {
       file.allocate(Math.min(needed + Math.floor(needed / 8), file.capacity))
     } catch (error) {

@@ -67,7 +67,7 @@ export class EncryptedTableWriter implements AppendFile {
   }
 
   append(bytes: Uint8Array): void {
-    if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it is already finished`)
+    if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it has been sealed`)
     for (let at = 0; at < bytes.length; ) {
       const filled = this.length % partBytes
       const chunkBytes = Math.min(partBytes - filled, bytes.length - at)

@@ -56,7 +56,7 @@ export class Descriptor {
       for (let done = start; done < end; ) {
         const length = Math.min(end - done, bytesPerCallMax)
         const written = fs.writeSync(this.fd, bytes, done, length, position + done - start)
-        if (written === 0) throw new Error(`the system wrote 0 of ${length} bytes`)
+        if (written === 0) throw new Error(`write() made no progress: it wrote 0 of ${length} bytes`)
         done += written
       }
     } catch (error) {
@@ -192,7 +192,7 @@ export class Descriptor {
 export function endOfFile(path: string, offset: number, length: number, size: number): CaskadeError {
   return new CaskadeError(
     'CASKADE_IO',
-    `cannot read ${path}: ${length} bytes at offset ${offset} were expected, but the file ends at ${size}: ` +
-      'it was truncated, restore it',
+    `cannot read ${length} bytes at offset ${offset} of ${path}, because the file ends at ${size}. ` +
+      'It was truncated: restore it from a backup',
   )
 }

@@ -152,7 +152,7 @@ function tryLock(file: Descriptor, mode: LockMode, methods: readonly LockMethod[
   }
   throw new CaskadeError(
     'CASKADE_IO',
-    `cannot lock ${file.path}: install koffi (an optional dependency), or one of the commands flock and perl`,
+    `cannot lock ${file.path}: install the optional npm package koffi, or the program flock or perl`,
   )
 }
 

@@ -25,8 +25,8 @@ export class NodeAppendFile implements AppendFile {
       if (size < length) {
         throw new CaskadeError(
           'CASKADE_IO',
-          `cannot append to ${path}: at least ${length} bytes were expected, but it has ${size}: ` +
-            'it was truncated, restore it',
+          `cannot append to ${path}, because it has ${size} bytes instead of at least ${length}. ` +
+            'It was truncated: restore it from a backup',
         )
       }
       if (size > length) file.truncate(length)

@@ -49,7 +49,7 @@ export function createSegmentFile(
   syscalls: SegmentSyscalls,
 ): SegmentFile {
   if (!Number.isSafeInteger(capacity) || capacity < 1) {
-    throw new RangeError(`capacity must be a positive integer number of bytes, got ${capacity}`)
+    throw new RangeError(`the capacity of a segment must be a positive integer number of bytes, got ${capacity}`)
   }
   const { O_RDWR, O_CREAT, O_EXCL } = fs.constants
   const file = new Descriptor('create', path, O_RDWR | O_CREAT | O_EXCL)

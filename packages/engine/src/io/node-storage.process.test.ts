@@ -401,7 +401,7 @@ describe('lock', () => {
   })
 
   test('without any way to lock, the error says what to install', () => {
-    expect(() => lockFile(path, 'exclusive', [() => undefined])).toThrow(/install koffi/)
+    expect(() => lockFile(path, 'exclusive', [() => undefined])).toThrow(/install the optional npm package koffi/)
   })
 })
 

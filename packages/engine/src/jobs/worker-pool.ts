@@ -191,7 +191,7 @@ export class WorkerPool {
     // Jobs catch their own errors, so this event means that the thread has died, for example from running out of
     // memory.
     worker.on('error', (error) => this.#onThreadLost(thread, error))
-    worker.on('exit', () => this.#onThreadLost(thread, new Error('its thread exited')))
+    worker.on('exit', () => this.#onThreadLost(thread, new Error('the worker thread exited')))
     port1.on('message', (response: JobResponse) => this.#onResponse(thread, response))
     port1.unref()
     if (this.#threads.push(thread) === 1) process.on('exit', this.#beforeExit)

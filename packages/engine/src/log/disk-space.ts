@@ -192,6 +192,7 @@ const mebibytes = (bytes: number) => `${Math.round((bytes / (1 << 20)) * 10) / 1
 const refusalOf = (directory: string, free: number, needed: number) =>
   new CaskadeError(
     'CASKADE_DISK_FULL',
-    `the disk of ${directory} has only ${mebibytes(free)} left: writes of values are refused until ` +
-      `${mebibytes(needed)} are free. Deletions still work, and free space`,
+    `the disk of ${directory} has only ${mebibytes(free)} left: ` +
+      `puts are refused until ${mebibytes(needed)} are free. ` +
+      'You can still delete records to free space',
   )

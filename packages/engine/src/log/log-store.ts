@@ -617,7 +617,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.readOnlyReason = new CaskadeError(
       'CASKADE_READ_ONLY',
       error instanceof InvariantError
-        ? `the store is read-only until it is opened again, because of a ${reason}`
+        ? `the store is read-only until it is opened again. The cause is a ${reason}`
         : `the store is read-only because of a failure: ${reason}. Fix its cause, then open the store again`,
       { cause: error },
     )

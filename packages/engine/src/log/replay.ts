@@ -68,7 +68,7 @@ export function replayLog<T>(
           throw new CorruptionError(
             truncatedAfter!,
             0,
-            `its end is missing, but ${path} was written and synced after it`,
+            `it is truncated, and a crash cannot explain that, because the later file ${path} was synced`,
           )
         }
         warn('segment-dropped', { file: path, after: truncatedAfter })
@@ -121,7 +121,11 @@ function openSegment(
     const header = readSegmentHeader(view, file.bytes, path, number)
     if (header === undefined) {
       if (entry?.end !== undefined)
-        throw new CorruptionError(path, 0, `it is blank, but records up to ${entry.end} were synced`)
+        throw new CorruptionError(
+          path,
+          0,
+          `it contains only zeros, although records up to offset ${entry.end} had been synced`,
+        )
       file.close()
       return undefined
     }
@@ -147,7 +151,11 @@ function replaySegment<T>(
     const { end } = built.walk
     const endMin = segment.isTruncated ? Math.min(segment.syncedEnd, segment.limit) : segment.syncedEnd
     if (end < endMin)
-      throw new CorruptionError(segment.path, end, `a record that was synced (up to ${segment.syncedEnd}) is damaged`)
+      throw new CorruptionError(
+        segment.path,
+        end,
+        `a record is corrupt, although the file had been synced up to offset ${segment.syncedEnd}`,
+      )
     return built
   } catch (error) {
     segment.file.close()
@@ -163,7 +171,11 @@ export function openSynced(storage: Storage, path: string, entry: SegmentEntry):
     source.read(page, 0, Math.min(framesStart, source.size), 0)
     const header = readSegmentHeader(viewOf(page), page, path, entry.number)
     if (header === undefined)
-      throw new CorruptionError(path, 0, `it is blank, but records up to ${entry.end} were synced`)
+      throw new CorruptionError(
+        path,
+        0,
+        `it contains only zeros, although records up to offset ${entry.end} had been synced`,
+      )
     checkSalt(path, header.salt, entry)
     return { source, salt: header.salt }
   } catch (error) {
@@ -181,6 +193,6 @@ export function checkSalt(path: string, salt: number, entry: SegmentEntry | unde
     throw new CorruptionError(
       path,
       12,
-      `it is segment ${entry.number} of another store, or of another copy of this store`,
+      `it is segment ${entry.number} from a different store, or from a different copy of this one`,
     )
 }

@@ -104,12 +104,12 @@ export function checkFramesOf(
   for (let position = framesStart; position < limit; ) {
     const end = position + frameHeaderBytes + view.getUint32(position + 4, true)
     if (end > limit || (next < offsets.length && offsets[next]! < end && frameEnd(view, bytes, salt, position) === 0))
-      throw new CorruptionError(file, position, 'a frame that was written is no longer valid')
+      throw new CorruptionError(file, position, 'a frame is corrupt, although it was valid when it was written')
     while (next < offsets.length && offsets[next]! < end) next++
     records += view.getUint32(position + 8, true)
     position = align8(end)
   }
   if (next < offsets.length)
-    throw new CorruptionError(file, offsets[next]!, 'a record that was written is not inside any frame')
+    throw new CorruptionError(file, offsets[next]!, 'a record lies outside of all valid frames')
   return records
 }

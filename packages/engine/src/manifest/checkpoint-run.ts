@@ -135,5 +135,8 @@ async function linkFiles(
 /** Throws if the directory is an unfinished checkpoint. */
 export function refuseUnfinished(storage: Storage, directory: string): void {
   if (storage.size(join(directory, unfinishedName)) === undefined) return
-  throw new CaskadeError('CASKADE_IO', `${directory} is an unfinished checkpoint: create it again, or remove it`)
+  throw new CaskadeError(
+    'CASKADE_IO',
+    `${directory} is an unfinished checkpoint: remove it, and create the checkpoint again`,
+  )
 }

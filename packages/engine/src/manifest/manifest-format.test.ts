@@ -72,6 +72,6 @@ test.each([
   ['names a temporary file', encodeCurrent('MANIFEST-000007.tmp')],
   ['has too few digits', encodeCurrent('MANIFEST-00007')],
 ])('a CURRENT that %s is corrupt', (_, bytes) => {
-  const message = 'C is damaged at offset 0: does not name a manifest, or its checksum does not match'
+  const message = 'C is damaged at offset 0: it does not contain the name of a manifest with a valid checksum'
   expect(() => decodeCurrent(bytes, 'C')).toThrow(message)
 })

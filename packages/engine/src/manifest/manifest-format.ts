@@ -86,6 +86,6 @@ export function decodeCurrent(bytes: Uint8Array, file: string): string {
   const text = new TextDecoder().decode(bytes)
   const name = text.split(' ')[0] ?? ''
   if (!/^MANIFEST-\d{6,}$/.test(name) || text !== new TextDecoder().decode(encodeCurrent(name)))
-    throw new CorruptionError(file, 0, 'does not name a manifest, or its checksum does not match')
+    throw new CorruptionError(file, 0, 'it does not contain the name of a manifest with a valid checksum')
   return name
 }

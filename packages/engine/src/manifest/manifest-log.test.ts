@@ -114,7 +114,7 @@ describe('readManifest', () => {
     const others = ['notes', '000002.log.bak', 'changelog']
     expect(readManifest(new RecordedDisk(...others).storage, '/store')).toBeUndefined()
     expect(() => readManifest(new RecordedDisk(name, ...others).storage, '/store')).toThrow(
-      `/store/CURRENT is damaged at offset 0: it is missing, but 1 data files are here (${name}, …)`,
+      `/store/CURRENT is damaged at offset 0: the file is missing, although the directory has 1 data files (${name}, …)`,
     )
   })
 
@@ -125,9 +125,9 @@ describe('readManifest', () => {
     files.append(path, 'xyz')
     expect(read()).toEqual({ state: log.state, path, tail })
     files.write(path, encodeManifestHeader(1))
-    expect(read).toThrow(`${path} is damaged at offset 16: it contains no complete edit`)
+    expect(read).toThrow(`${path} is damaged at offset 16: it contains no complete manifest record`)
     files.disk.remove(path)
-    expect(read).toThrow(`${path} is damaged at offset 0: CURRENT names it, but it is missing`)
+    expect(read).toThrow(`${path} is damaged at offset 0: the file is missing, although CURRENT refers to it`)
   })
 })
 
@@ -272,14 +272,26 @@ describe('findDamage', () => {
     ['an appended byte', (files, path) => files.append(path, 'x'), 'its end is damaged or missing'],
     ['a lost edit', cutTo(snapshotEnd), `offset ${snapshotEnd}: its end is damaged or missing`],
     ['a cut header', cutTo(3), 'only 3 bytes long'],
-    ['a newer header', (files, path) => files.write(path, encodeManifestHeader(99)), 'its header has changed'],
-    ['an encrypted header', (files, path) => files.write(path, encodeManifestHeader(256)), 'its header has changed'],
+    [
+      'a newer header',
+      (files, path) => files.write(path, encodeManifestHeader(99)),
+      'its header has changed since the store was opened',
+    ],
+    [
+      'an encrypted header',
+      (files, path) => files.write(path, encodeManifestHeader(256)),
+      'its header has changed since the store was opened',
+    ],
     [
       'a missing CURRENT',
       (files) => files.disk.remove('/store/CURRENT'),
-      'CURRENT is damaged at offset 0: it does not name',
+      'CURRENT is damaged at offset 0: it does not contain the name',
     ],
-    ['another manifest', (files) => files.writeManifest({ nextFile: 200 }), 'it does not name the manifest in use'],
+    [
+      'another manifest',
+      (files) => files.writeManifest({ nextFile: 200 }),
+      'it no longer refers to the manifest that the open store uses',
+    ],
   ])('finds %s, in its own manifest and in an adopted one', (_, damage, text) => {
     const { files, log, path } = recorded()
     log.append({ sequence: 1 })

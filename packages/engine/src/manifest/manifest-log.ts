@@ -34,13 +34,18 @@ export function readManifest(storage: Storage, directory: string): LoadedManifes
   if (storage.size(current) === undefined) {
     const files = storage.list(directory).filter((name) => /\.(sst|log|data)$/.test(name))
     if (files.length === 0) return undefined
-    throw new CorruptionError(current, 0, `it is missing, but ${files.length} data files are here (${files[0]}, …)`)
+    throw new CorruptionError(
+      current,
+      0,
+      `the file is missing, although the directory has ${files.length} data files (${files[0]}, …)`,
+    )
   }
   const path = join(directory, decodeCurrent(readWhole(storage, current), current))
-  if (storage.size(path) === undefined) throw new CorruptionError(path, 0, 'CURRENT names it, but it is missing')
+  if (storage.size(path) === undefined)
+    throw new CorruptionError(path, 0, 'the file is missing, although CURRENT refers to it')
   const bytes = readWhole(storage, path)
   const { version, edits, end } = decodeManifest(bytes, path)
-  if (edits.length === 0) throw new CorruptionError(path, end, 'it contains no complete edit')
+  if (edits.length === 0) throw new CorruptionError(path, end, 'it contains no complete manifest record')
   const state = { ...emptyState(), format: version }
   for (const edit of edits) applyEdit(state, edit)
   return { state, path, tail: { offset: end, bytes: bytes.length - end } }
@@ -279,11 +284,15 @@ export class ManifestLog {
     } catch (error) {
       if (error instanceof CorruptionError) return error
       if (!(error instanceof NewerFormatError || error instanceof WrongKeyError)) throw error
-      return new CorruptionError(this.#path, 0, 'its header has changed')
+      return new CorruptionError(this.#path, 0, 'its header has changed since the store was opened')
     }
     if (this.#torn) return undefined
     if (read?.path !== this.#path)
-      return new CorruptionError(join(this.#directory, currentName), 0, 'it does not name the manifest in use')
+      return new CorruptionError(
+        join(this.#directory, currentName),
+        0,
+        'it no longer refers to the manifest that the open store uses',
+      )
     const { offset, bytes } = read.tail
     const isComplete =
       this.#file === undefined ? this.#storage.size(this.#path) === this.#resumedBytes : offset === this.#file.length

@@ -35,7 +35,7 @@ describe('salvageManifest', () => {
     const path = files.writeManifest(listed)
     const damage = ['000001.sst', '000002.data', '000003.log'].map(missing)
     expect(salvage(files)).toEqual({ state, isComplete: true, dropped, damage })
-    const torn = { file: path, offset: files.disk.size(path), message: 'an edit does not match its checksum' }
+    const torn = { file: path, offset: files.disk.size(path), message: 'a manifest record does not match its checksum' }
     files.append(path, 'x')
     expect(salvage(files)).toEqual({ state, isComplete: false, dropped, damage: [...damage, torn] })
   })
@@ -48,7 +48,7 @@ describe('salvageManifest', () => {
     log.append({ dropSegments: [2, 3] })
     log.append({ addSegments: [{ number: 3, salt: 1 }] })
     files.write('/store/CURRENT', 'garbage')
-    const damage = [damageOf('/store/CURRENT', 'does not name a manifest')]
+    const damage = [damageOf('/store/CURRENT', 'does not contain the name of a manifest')]
     expect(salvage(files)).toEqual({ state: log.state, isComplete: false, dropped: new Set([1, 2]), damage })
   })
 

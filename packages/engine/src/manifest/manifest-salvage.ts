@@ -54,7 +54,12 @@ export function salvageManifest(storage: Storage, directory: string): SalvagedMa
     // An invalid last edit is normally a harmless torn write. But files are deleted only after the edit that drops them
     // is fsynced. If listed files are missing, the last edit must therefore have been durable, and was corrupted later.
     const torn = read !== undefined && read.tail.bytes > 0 && missing.length > 0
-    if (torn) damage.push({ file: read.path, offset: read.tail.offset, message: 'an edit does not match its checksum' })
+    if (torn)
+      damage.push({
+        file: read.path,
+        offset: read.tail.offset,
+        message: 'a manifest record does not match its checksum',
+      })
     return { state, isComplete: !torn, dropped: new Set(), damage }
   } catch (error) {
     recordDamage(error instanceof CorruptionError ? error.file : directory, error)

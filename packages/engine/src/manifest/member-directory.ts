@@ -22,6 +22,6 @@ export function memberRefusal(storage: Storage, directory: string): CaskadeError
   return new CaskadeError(
     'CASKADE_READ_ONLY',
     `${directory} belongs to a member of a cluster, and only that node may write there: ` +
-      'start it and connect to caskade://HOST:7379, or make a standalone copy with "caskade backup"',
+      'start the node and connect to caskade://HOST:7379, or make a standalone copy with "caskade backup"',
   )
 }

@@ -40,7 +40,7 @@ describe('readDirectory', () => {
 
   test('refuses an unfinished checkpoint', () => {
     expect(() => read(new RecordedDisk('UNFINISHED'))).toThrow(
-      failure('CASKADE_IO', '/store is an unfinished checkpoint: create it again, or remove it'),
+      failure('CASKADE_IO', '/store is an unfinished checkpoint: remove it, and create the checkpoint again'),
     )
   })
 
@@ -85,7 +85,7 @@ describe('readDirectory', () => {
     for (const name of ['000001.sst', '000004.log']) files.disk.remove(`/store/${name}`)
     expect(() => read(files)).toThrow(`${where}: files it lists are missing: /store/000001.sst, /store/000004.log`)
     files.append(path, 'x')
-    expect(() => read(files)).toThrow(`${where}: an edit does not match its checksum`)
+    expect(() => read(files)).toThrow(`${where}: a manifest record does not match its checksum`)
   })
 })
 

@@ -78,7 +78,7 @@ function requireFiles(storage: Storage, directory: string, { state, path, tail }
   for (const { number, end = 0, merged = false } of state.segments.values())
     check(dataPath(directory, number, merged), end, false)
   if (missing.length === 0) return
-  if (tail.bytes > 0) throw new CorruptionError(path, tail.offset, 'an edit does not match its checksum')
+  if (tail.bytes > 0) throw new CorruptionError(path, tail.offset, 'a manifest record does not match its checksum')
   throw new CorruptionError(path, tail.offset, `files it lists are missing: ${missing.join(', ')}`)
 }
 

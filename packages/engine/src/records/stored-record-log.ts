@@ -309,7 +309,7 @@ export class StoredRecordLog implements RecordLog {
 
   #noRecord(position: number): Error {
     if (this.#closing !== undefined) return closedError()
-    return new RangeError(`there is no record at ${position}: it was dropped, or never written`)
+    return new RangeError(`there is no record at log position ${position}: it was trimmed, or never written`)
   }
 
   *records(from = 0): Generator<PlacedRecord, undefined> {
@@ -472,7 +472,7 @@ export class StoredRecordLog implements RecordLog {
     this.#refusal = new CaskadeError(
       'CASKADE_READ_ONLY',
       error instanceof InvariantError
-        ? `the log is read-only until it is opened again, because of a ${reason}`
+        ? `the log is read-only until it is opened again. The cause is a ${reason}`
         : `the log is read-only because of a failure: ${reason}. Fix its cause, then open the log again`,
       { cause: error },
     )

@@ -65,7 +65,7 @@ async function expectBroken(store: Store, rule: string | RegExp, reopen: () => P
   const refusal = {
     code: 'CASKADE_READ_ONLY',
     message:
-      `the store is read-only until it is opened again, because of a broken invariant: ${broken}. ` +
+      `the store is read-only until it is opened again. The cause is a broken invariant: ${broken}. ` +
       'This is a bug in Caskade: please report it with this message',
     cause: expect.any(InvariantError),
   }
@@ -385,7 +385,7 @@ test('a record log becomes read-only after an invalid manifest edit, and reopens
   const [rule] = takeBrokenRules()
   expect(rule).toMatch(/^the next file number must not go back from \d+ to 1$/)
   expect(() => log.append(bytes('second'), 0, 6)).toThrow(
-    `the log is read-only until it is opened again, because of a broken invariant: ${rule}.`,
+    `the log is read-only until it is opened again. The cause is a broken invariant: ${rule}.`,
   )
   await log.close()
   const reopened = await openInlineRecordLog(disk)

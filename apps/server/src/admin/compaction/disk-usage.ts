@@ -76,7 +76,7 @@ export class DiskUsage {
       if (bytes?.length === 0 && protocolOf(partitions.node.topology!) < gates.diskUsage.protocol)
         throw new RequestError(
           'CASKADE_UPGRADE_NEEDED',
-          `node ${node} cannot report its disk usage: it must run a release after 0.4.0, and have finished starting`,
+          `node ${node} cannot report its disk usage: it is still starting, or runs release 0.4.0 or earlier`,
         )
       if (bytes === undefined || bytes.length === 0)
         throw new RequestError(

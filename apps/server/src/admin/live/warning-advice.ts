@@ -6,8 +6,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^verdict (dead|left)$|^peer-not-reached$/,
     'Could not reach {node}.',
-    'If it is still dead, check its machine and its log, and start it with the same data directory. ' +
-      'It then catches up on the writes that it has missed.',
+    'If the node is down, check its machine and its log, and start it with the same data directory. ' +
+      'The node then catches up on the writes that it has missed.',
   ],
   [
     /^(peer|join|frame)-refused$/,
@@ -16,13 +16,14 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^peer-tls-refused$/,
-    'A connection to the peer port was refused: it uses no TLS, or another cluster secret.',
-    'Give all nodes the same --cluster-secret-file. While you migrate a running cluster, add --peer-tls optional.',
+    'A connection to the peer port was refused, because it did not use TLS or had a different cluster secret.',
+    'Give all nodes the same --cluster-secret-file. ' +
+      'While you switch a running cluster to TLS, add --peer-tls optional.',
   ],
   [
     /^tls-refused$/,
     'A client was refused at a TLS port.',
-    'The log has the reason and the address. Check that the client uses TLS, and its certificates.',
+    'The log has the reason and the address. Check that the client uses TLS, and that its certificates are valid.',
   ],
   [
     /^certificate-not-reloaded$/,
@@ -32,7 +33,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^etcd-unusable$/,
     'The node could not use etcd. Until it can, a dead leader is not replaced.',
-    'Check etcd, and restart no node until it works. "caskade status" shows the reason.',
+    'Check etcd, and do not restart any node until etcd works. "caskade status" shows the reason.',
   ],
   [
     /^peer-port-taken$/,
@@ -46,7 +47,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^(few-open-files|clients-refused|clients-closed)$/,
-    'The limit of open files allows too few client connections.',
+    'The limit of open files is too low for the client connections.',
     'Raise it (ulimit -n, or LimitNOFILE with systemd), or look for a program that leaks connections.',
   ],
   [
@@ -57,7 +58,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^read-only$|CASKADE_READ_ONLY|may not be durable/,
     'A write to the disk has failed.',
-    'Check the disk, then restart the node. Until then it may only answer reads.',
+    'Check the disk, then restart the node. Until then the node may refuse all writes.',
   ],
   [
     /^(strong-storage-failed|strong-not-started|topology-not-stored|cluster-not-begun|segment-not-prepared)$/,
@@ -66,44 +67,48 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^space-not-reclaimed$/,
-    'A compaction of deleted records has failed.',
-    'It is tried again. Check the free space, and run "caskade check --cluster".',
+    'A compaction that reclaims the space of deleted records has failed.',
+    'The node retries it automatically. Check the free space, and run "caskade check --cluster".',
   ],
   [
     /^copies-not-replaced$/,
     'The replicas of a partition differ, and the scrub could not repair them.',
-    'Run "caskade check --cluster", and write or delete the keys that it names.',
+    'Run "caskade check --cluster". For each key that it lists, write the correct value again or delete the ' +
+      'key, which replaces it on all replicas.',
   ],
   [
     /^(store-damaged|journal-damaged|repaired|copies-differ|scrub-ended)$/,
-    'Damage was found. The damaged node fetches its records again from the other replicas, if there are any.',
-    'Check its disk. Stop no other node until "caskade status" shows all copies.',
+    'Corrupt data was found on this node. It fetches the records again from the other replicas, if there are any.',
+    'Check its disk. Do not stop another node until "caskade status" reports no missing copies.',
   ],
   [
     /^state-(damaged|set-aside)$/,
-    'The cluster state of the node was damaged. It joins again as a new member.',
-    'Check its disk. Delete lost/member in its data directory when "caskade status" shows all copies.',
+    "The files with this node's cluster membership were damaged, so the node rejoins as a new member.",
+    'Check its disk. Once "caskade status" reports no missing copies, delete the folder lost/member in its ' +
+      'data directory.',
   ],
   [
     /^records-kept$/,
     'The node has saved its records under lost/, because they may include writes that the cluster has lost.',
-    'Load what is missing, then delete the directory. The runbook for a damaged member has the steps.',
+    'Follow the runbook for a damaged member to load the missing records into the cluster. ' +
+      'Then delete the directory.',
   ],
   [
     /^records-not-kept$/,
-    'The node cannot save its records under lost/, which it must do before they are replaced. ' +
-      'Its partitions wait.',
+    'The node cannot save a copy of its records under lost/ before a repair overwrites them, so the repair ' +
+      'of its partitions is blocked.',
     'Check the free space and the permissions of its data directory.',
   ],
   [
     /^store-behind$/,
     'The store had lost its newest writes. They were applied again from the journal.',
-    'Check the disk, unless the machine has lost power.',
+    'This is expected after a power loss. Otherwise, check the disk.',
   ],
   [
     /^backlog-dropped$/,
-    'The writes that an absent node has missed are no longer kept. It will need full snapshots of its partitions.',
-    'Expect it to take longer to catch up. For the next time, raise backlog-bytes-max or free disk space.',
+    'A node has been down for so long that the writes it missed are no longer kept. ' +
+      'That node will need full snapshots of its partitions.',
+    'Expect it to take longer to catch up. To avoid this, raise backlog-bytes-max or free disk space.',
   ],
   [
     /^(only-copy-damaged|damage-not-removed)$/,
@@ -112,19 +117,19 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^history-not-trimmed$/,
-    'Old changes could not be removed from the history. The node tries again.',
+    'Old entries could not be removed from the history of change streams. The node tries again.',
     'Check the free space of the data directory. In a cluster, also check that a majority of the nodes is alive.',
   ],
   [
     /^(index-not-built|pages-not-removed|keys-not-evicted)$/,
     'A background task has failed. The node tries again.',
-    'See its last error under Storage. Check the free disk space. ' +
-      'In a cluster, also check that a majority of the nodes is alive.',
+    'The Storage tab of the admin page shows its last error. ' +
+      'Check the free disk space. In a cluster, also check that a majority of the nodes is alive.',
   ],
   [
     /^lfu-runs-as-lru$/,
-    'An LFU eviction policy is set, but the least recently used keys are evicted.',
-    'Set maxmemory-policy to allkeys-lru or volatile-lru, which do the same.',
+    'An LFU eviction policy is set, but Caskade does not support LFU and uses LRU instead.',
+    'To remove this warning, set maxmemory-policy to allkeys-lru or volatile-lru.',
   ],
   [
     /^scrub-not-noted$/,
@@ -135,17 +140,17 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^records-discarded$/,
     'Damaged records of a multi-master bucket were discarded, and are fetched from the other replicas.',
-    'Check the disk. Records of which this node had the only copy are lost.',
+    'Check the disk. A record is lost if no other node had a copy of it.',
   ],
   [
     /^deleted-values-removed$/,
-    'Damage had made deleted values of a multi-master bucket reappear. They were removed again.',
+    'Deleted values of a multi-master bucket reappeared because of disk corruption. They were removed again.',
     'Check the disk.',
   ],
   [
     /^collection-stopped$/,
-    'A node is down, so deleted and expired records of multi-master buckets stay on disk.',
-    'Start it, or run "caskade node remove". After --away-max-seconds it is removed automatically.',
+    'Tombstones of multi-master buckets cannot be collected while a node is down, so they stay on disk.',
+    'Start that node, or run "caskade node remove". After --away-max-seconds the node is removed automatically.',
   ],
   [
     /^recopy-held$/,
@@ -154,8 +159,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^copies-paused$/,
-    'The disk is nearly full, so the node accepts no more copies of partitions. Client writes still work.',
-    'Free space or enlarge the disk, and the copies resume by themselves.',
+    'The disk is nearly full, so the transfer of partitions to this node is paused. Client writes still work.',
+    'Free space or enlarge the disk, and the transfer resumes automatically.',
   ],
   [
     /^away-too-long$/,
@@ -164,23 +169,24 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^(tail-cut|segment-dropped)$/,
-    'The end of the log was incomplete, and was removed at the start.',
+    'The write-ahead log ended with an incomplete record, which was removed at startup.',
     'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.',
   ],
   [
     /^records-corrupt$/,
-    'Two different writes in a multi-master bucket have the same write id (dot). Only the later one is kept.',
+    'Two different writes in a multi-master bucket have the same write id. Only the later one is kept.',
     'Check whether a node runs on a copy of a data directory. If none does, report this as a bug.',
   ],
   [
     /^writes-may-be-lost$/,
-    'The latest writes of a partition may be lost.',
-    'Check the latest writes of your application. With --durability sync they survive a power cut of several machines.',
+    'The latest acknowledged writes of a partition may have been lost. The log has the cause.',
+    "Check whether your application's latest writes are still there. " +
+      'With --durability sync, writes survive a power cut of several machines.',
   ],
   [
     /^old-copy-detected$/,
     'This node has started on an old copy of its disk. It fetches what it has missed from the other nodes.',
-    'Writes that no other node has are lost: "caskade status" says whether there may be any.',
+    'A write is lost if no other node has it. "caskade status" reports whether that may have happened.',
   ],
   [
     /^repaired-time-withdrawn$/,
@@ -191,7 +197,8 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   [
     /^nodes-given-up$/,
     'An operator has abandoned lost nodes with "caskade node give-up". Acknowledged writes may be lost with them.',
-    'The log of this node lists the partitions. Keep the old machines switched off, and add new nodes.',
+    'The log of this node lists the affected partitions. ' +
+      'Keep the machines of the abandoned nodes switched off, and add new nodes.',
   ],
   [
     /^warmup-failed$/,
@@ -204,7 +211,7 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     /^node-unfit$/,
     'This node is unfit to lead because of its disk, CPU, clock or repeated crashes, and transfers its ' +
       'leadership to other nodes.',
-    '"caskade status" names the reason. Stop no other node meanwhile.',
+    '"caskade status" names the reason. Do not stop another node until this one has recovered.',
   ],
   [
     /^link-broken$/,
@@ -213,23 +220,23 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^clock-differs$/,
-    'The clock of this node differs from those of the others, so records may expire at wrong times. ' +
-      '"caskade status" says whether the node uses their time instead.',
+    'The clock of this node differs from the clocks of the other nodes, so records may expire at wrong times.',
     'Stop the node, set the clock of its machine, and start it again.',
   ],
   [
     /^(keydir|hint)-unusable$/,
-    'A saved index could not be used, and was rebuilt.',
+    'A Bitcask hint or keydir file could not be used, and was rebuilt.',
     'No record is lost. If it happens again, check the disk.',
   ],
   [
     /CASKADE_UNAVAILABLE/,
-    'A request was not run: its key had no leader or was locked for too long, or a node was too busy.',
+    'A request was not run, because its partition had no leader, its key was locked for too long, or a node ' +
+      'was too busy.',
     'If nodes are dead, start them. The client can send the request again.',
   ],
   [
     /CASKADE_UNCERTAIN/,
-    'A write got no answer. It may or may not have been applied.',
+    'The leader did not answer a write, so the write may or may not have been applied.',
     'Look for dead nodes. The client should read the key before it writes again.',
   ],
   [
@@ -249,18 +256,20 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
   ],
   [
     /^users-without-secret$/,
-    'This cluster has users, but whoever knows the password can join it as a node.',
-    'Start all nodes with --cluster-secret-file, and without --peer-tls optional.',
+    'This cluster has users with limited permissions, but any client that knows the --password can still ' +
+      'join it as a node and read all data.',
+    'Start all nodes with --cluster-secret-file, and remove --peer-tls optional.',
   ],
   [
     /^default-user-unlocked$/,
-    'The default user is unlocked, and has full access on this node.',
+    'The default user has full access on this node, because of --unlock-default-user.',
     'When an administrator can log in again, start the node without --unlock-default-user.',
   ],
   [
     /^needs-one-partition$/,
-    'A client uses scripts or commands that span partitions, which a cluster refuses or runs much more slowly.',
-    '"caskade doctor" names the feature, and the remedy: a hash tag, or --partitions 1.',
+    'A client uses scripts or commands that span partitions. ' +
+      'A cluster refuses some of them, and runs the others much more slowly.',
+    '"caskade doctor" lists them, with the remedy: a hash tag, or --partitions 1.',
   ],
   [
     /^background save failed$/,

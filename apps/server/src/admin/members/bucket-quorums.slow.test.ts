@@ -38,7 +38,7 @@ async function create(): Promise<void> {
   cluster = await createTestCluster({ nodes: 5, partitions: 8, config: { requestTimeoutMs: pollOptions.timeout } })
   await ok(1, 'bucket put cart: --kind multi-master')
   await writeAll(1, 'tea')
-  expect(await ok(1, 'replicas 5 --wait')).toContain('keeps n=3: "caskade replicas 5 --raise-buckets" raises it too')
+  expect(await ok(1, 'replicas 5 --wait')).toContain('keeps n=3. To raise it, run "caskade replicas 5 --raise-buckets"')
 }
 
 test('two lost machines stop a bucket with N=3 of five: status says so, remove is refused, and give-up frees it', async () => {

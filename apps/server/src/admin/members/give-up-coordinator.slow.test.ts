@@ -57,7 +57,7 @@ test('two nodes of five go on, and lose only the partitions that the report name
   await writeAll(1, 'before')
   const lost = topologyAt(1).rows[0]![0]!.owners
   const [a, b] = all.filter((number) => !lost.includes(number)) as [number, number]
-  await expect(giveUp(a, lost, true)).rejects.toThrow('only dead nodes')
+  await expect(giveUp(a, lost, true)).rejects.toThrow('give-up works only for dead nodes')
   await expect(giveUp(a, [9], true)).rejects.toThrow('there is no node 9')
   await stop(...lost)
   const planned = await plan(a, lost)

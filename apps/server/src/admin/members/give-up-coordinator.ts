@@ -78,7 +78,7 @@ export class GiveUpCoordinator {
     // be reconstructed afterwards.
     this.#onGivenUp(report)
     const result = await node.change(change, stepTimeoutMs)
-    if (result.status !== 'ok') throw unfinishedError('the other nodes did not agree in time')
+    if (result.status !== 'ok') throw unfinishedError('the other nodes did not confirm the new membership in time')
     if (result.epoch <= topology.epoch + 1) return report
     // Another change came first, and may have finished moves to the lost nodes.
     const corrected = reportOf(withMovesFinished(topology), change, true)
@@ -141,17 +141,18 @@ export class GiveUpCoordinator {
 const notLostError = (nodes: readonly number[]) =>
   new RequestError(
     'CASKADE_BAD_REQUEST',
-    `only dead nodes can be given up, but the cluster considers ${nodeNames(nodes)} alive. Nothing was changed`,
+    `give-up works only for dead nodes, but the cluster considers ${nodeNames(nodes)} alive. Nothing was changed`,
   )
 
 const noResponseError = (nodes: readonly number[]) =>
   new RequestError(
     'CASKADE_UNAVAILABLE',
-    `no answer from ${nodeNames(nodes)}: each node must either run or be given up. Nothing was changed`,
+    `no answer from ${nodeNames(nodes)}: start each node that does not answer, or add it to the give-up ` +
+      'command. Nothing was changed',
   )
 
 const unfinishedError = (reason: string) =>
-  new RequestError('CASKADE_UNCERTAIN', `the command may be incomplete: ${reason}. Then run it again`)
+  new RequestError('CASKADE_UNCERTAIN', `give-up may not have finished: ${reason}. Run it again`)
 
 function reportOf(topology: Topology, change: GiveUp, done: boolean): GiveUpReport {
   const slots = slotCount / topology.partitions

@@ -71,17 +71,17 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   await fill(a.redis, 2000)
   const endCounting = countUp(a.redis)
 
-  expect(await a.ok(`node add ${b.url} --dry-run`)).toContain('This needs 16 new copies of partitions')
+  expect(await a.ok(`node add ${b.url} --dry-run`)).toContain('The change needs 16 new copies of partitions')
   expect([a, b].map(({ node }) => node.partitions!.isClustered)).toEqual([false, false])
   await a.ok(`node add ${b.url} --wait`)
-  expect(await b.ok('status')).toMatch(/a leader and 2 copies.\sNode 2 keeps a copy and does not vote/)
+  expect(await b.ok('status')).toMatch(/a leader and 2 copies.\sNode 2 is an asynchronous replica that does not vote/)
 
   expect(await a.ok(`node add ${c.url} --wait`)).toContain('Any node may end')
   const { sentBytes } = await a.moves()
   const plan = JSON.parse(await b.ok(`node add ${d.url} --wait -o json`))
   expect(plan.nodes[3]).toEqual({ node: 4, before: 0, gets: 12, after: 12 })
   expect(((await a.moves()).sentBytes - sentBytes) / (0.75 * 2000 * 1008)).toBeLessThan(1.1)
-  expect(await a.ok(`node add ${d.url}`)).toContain('This needs no new copies.')
+  expect(await a.ok(`node add ${d.url}`)).toContain('The change needs no new copies of partitions.')
 
   await a.ok('node drain 1 --wait')
   expect(await a.ok('status')).toMatch(/1 +drained /)
@@ -92,12 +92,14 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   expect(c.node.partitions!.node.overview!.members[2]!.leads).toBe(0)
   await c.node.close()
   await a.ok(`node replace 3 ${e.url} --wait`)
-  expect(await a.ok(`node replace 3 ${e.url}`)).toContain('This needs no new copies.')
+  expect(await a.ok(`node replace 3 ${e.url}`)).toContain('The change needs no new copies of partitions.')
 
   const ended = Promise.all(
     [b, d, e].map(({ node, redis }) => Promise.all([redis.untilClosed(), node.removed]).then(node.close)),
   )
-  expect(await b.ok('node remove 2 4 5 --wait')).toContain('Afterwards only one node has the records.')
+  expect(await b.ok('node remove 2 4 5 --wait')).toContain(
+    'Afterwards the cluster has only one copy of each record, on one node.',
+  )
   await ended
   await endCounting()
   expect(await a.redis.call('DBSIZE')).toBe(':2050\r\n')

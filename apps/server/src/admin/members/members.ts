@@ -87,8 +87,8 @@ export class Members {
     const { dryRun = false, join = [], replaces } = request
     if (!dryRun && (join.length > 0 || replaces !== undefined))
       throw refusal(
-        '"join" and "replaces" are allowed only with "dryRun". ' +
-          'To really add a node, send POST /api/v1/cluster/join to the new node',
+        '"join" and "replaces" are allowed only with "dryRun", to plan a change. ' +
+          'To add a node, send POST /api/v1/cluster/join to the new node',
       )
     const { node, count } = this.#partitions
     const topology = node.topology ?? loneTopology(this.#location, count, node.settings)
@@ -182,9 +182,7 @@ export class Members {
 
   async maintenance({ nodes, forMs }: MaintenanceRequest): Promise<MaintenanceReport> {
     if (this.#partitions.node.isAlone)
-      throw refusal(
-        'this node is standalone, so maintenance has no effect: no other node would re-replicate its partitions',
-      )
+      throw refusal('maintenance postpones re-replication, so it has no effect on a standalone node')
     if (nodes.length === 0) throw refusal('at least one node must be given')
     if (forMs > maintenanceMaxMs)
       throw refusal('maintenance may last at most 30 days: for a longer absence, drain the node')

@@ -62,7 +62,7 @@ test('five machines lose two, one after the other, with all features on. One ret
   // With node 3 stopped, only two of five members run. They are still a majority of the three members that hold
   // partitions.
   await nodes[3]!.halt()
-  await says('No new copies are made for the partitions of node 3: every live machine already has a copy.')
+  await says('Re-replication is on hold for the partitions of node 3: every live machine already has a copy.')
   await says('only 2 copies, because node 3 is dead.')
   await ok('index list')
   expect((await ok('query by-round 3 -o ndjson')).trim().split('\n')).toHaveLength(40)
@@ -97,7 +97,7 @@ test('maintenance holds the copies off until it is ended, and the metrics say so
   await says('Maintenance until')
 
   await nodes[4]!.halt()
-  await says('Because of maintenance, the partitions of node 4 will be re-replicated only in 5 h.')
+  await says('Because of maintenance, the partitions of node 4 will be re-replicated later, in 5 h.')
   const metrics = await probe(1, '/metrics')
   expect(metrics).toContain('caskade_cluster_recopy_nodes{phase="maintenance",brake=""} 1')
   expect(metrics).toMatch(/caskade_cluster_recopy_wait_seconds 1[78]\d\d\d/)

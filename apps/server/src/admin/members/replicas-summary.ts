@@ -6,7 +6,7 @@ import { quorumsText } from '../bucket-status.js'
 import { nodeNames } from '../node-names.js'
 
 export const standaloneMessage =
-  'This node is standalone and has the only copy. The factor applies once other nodes join it.'
+  'This node is standalone and has the only copy. The replication factor applies once other nodes join it.'
 
 export function factorMessage(replicas: number, before: number = replicas): string {
   return replicas === before
@@ -20,7 +20,7 @@ export function factorMessage(replicas: number, before: number = replicas): stri
  */
 export function fewerNodesMessages(replicas: number, copies: number): string[] {
   if (copies >= replicas) return []
-  return [`Only ${countOf(copies, 'node')} can hold partitions: add ${replicas - copies} for ${replicas} copies.`]
+  return [`Only ${countOf(copies, 'node')} can hold partitions: add ${replicas - copies} more for ${replicas} copies.`]
 }
 
 /**
@@ -38,7 +38,10 @@ export function bucketMessages(before: Topology, after: Topology = before): stri
     if (old === undefined || next === undefined) return []
     if (next.n !== old.n) return `The ${bucketLabel(bucket)} changes from ${quorumsText(old)} to ${quorumsText(next)}.`
     if (next.n >= replicas) return []
-    return `The ${bucketLabel(bucket)} keeps n=${next.n}: "caskade replicas ${replicas} --raise-buckets" raises it too.`
+    return (
+      `The ${bucketLabel(bucket)} keeps n=${next.n}. ` +
+      `To raise it, run "caskade replicas ${replicas} --raise-buckets".`
+    )
   })
 }
 
@@ -50,18 +53,22 @@ export function singleCopyMessages(topology: Topology, dead: readonly number[]):
   const losses = departing.length === 0 ? [] : bucketLosses(topology, departing)
   const prefixes = losses.filter(({ mayLoseWrites }) => mayLoseWrites.length > 0).map(({ name }) => name)
   if (prefixes.length === 0) return []
-  return [`In ${bucketNames(prefixes)}, acknowledged writes may be lost with dead ${nodeNames(departing)}.`]
+  return [
+    `In ${bucketNames(prefixes)}, acknowledged writes may be lost if they exist only on dead ` +
+      `${nodeNames(departing)}.`,
+  ]
 }
 
 /** Says how many copies a change needs. `bytes` is the size of them all. */
 export function copiesMessages(copies: number, bytes: number, bucketCopies: number): string[] {
-  if (copies + bucketCopies === 0) return ['This needs no new copies.']
+  if (copies + bucketCopies === 0) return ['The change needs no new copies of partitions.']
   const size = bucketCopies === 0 ? `, about ${bytesText(bytes)}` : ''
   return [
-    ...(copies > 0 ? [`This needs ${countText(copies)} new copies of partitions${size}.`] : []),
+    ...(copies > 0 ? [`The change needs ${countText(copies)} new copies of partitions${size}.`] : []),
     ...(bucketCopies > 0
       ? [
-          `Multi-master buckets need ${countText(bucketCopies)} new copies on nodes that already hold the partition.`,
+          `The multi-master records of ${countText(bucketCopies)} partition replicas must also be copied, to ` +
+            'nodes that already have the strong records.',
           `All copies together take about ${bytesText(bytes)}.`,
         ]
       : []),
@@ -72,6 +79,6 @@ export function copiesMessages(copies: number, bytes: number, bucketCopies: numb
 export function replicasAfterMessage(copies: number, holders: number): string {
   if (copies > 1) return `Afterwards each partition has ${copies} copies.`
   return holders === 1
-    ? 'Afterwards only one node has the records.'
+    ? 'Afterwards the cluster has only one copy of each record, on one node.'
     : 'Afterwards each partition has one copy: there is no redundancy, and a lost disk loses its records.'
 }

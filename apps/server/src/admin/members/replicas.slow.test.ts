@@ -77,7 +77,7 @@ test('a standalone node shows its flag, and gives it to the cluster that it begi
 
   await a.ok('bucket put cart: --kind multi-master')
   expect(JSON.parse(await a.ok('bucket list -o json')).buckets).toMatchObject([{ n: 1, r: 1, w: 1 }])
-  expect(await a.ok('replicas 5 --wait')).toContain('Only 2 nodes can hold partitions: add 3 for 5 copies.')
+  expect(await a.ok('replicas 5 --wait')).toContain('Only 2 nodes can hold partitions: add 3 more for 5 copies.')
   await a.node.close()
   expect(factorOf((await start('a', { dataDir: a.node.config.dataDir, replicas: 1 })).node)).toBe(5)
 })
@@ -91,7 +91,7 @@ test('other factors are refused with the reason', async () => {
   expect(await size('--replicas 4')).toMatchObject({ code: 2, err: expect.stringContaining('no more failures than 3') })
   expect(await size('--replicas 5 --machine-count 4')).toMatchObject({
     code: 2,
-    err: expect.stringContaining('need as many machines'),
+    err: expect.stringContaining('replicas need at least'),
   })
   await expect(createTestCluster({ replicas: 2 })).rejects.toThrow(RangeError)
   expect(await a.post({ replicas: 7 })).toMatchObject(refusal('at most five voters'))
@@ -180,7 +180,7 @@ test('five nodes go from three replicas to five, one and three under writes, and
   const lowered = await a.run('replicas 1 --wait', { isTerminal: true, answer: 'y' })
   // The remaining replica has the strong records, but need not be the one that has the bucket.
   const copies =
-    /to 1.\n(This needs no new copies|Multi-master buckets need \d new copies .*\nAll copies together take about .*).\nAfterwards/
+    /to 1.\n(The change needs no new copies of partitions|The multi-master records of \d partition replicas must also be copied, to .*\nAll copies together take about .*).\nAfterwards/
   expect(lowered).toMatchObject({ code: 0, out: expect.stringMatching(copies) })
   await expectReplicas(1, 1)
 

@@ -22,7 +22,9 @@ export function blockerMessages(nodes: Nodes, targetProtocol: number): string[] 
     )
   if (silent.length > 0)
     messages.push(
-      `${named(silent)} ${silent.length === 1 ? 'does not answer: start it, or take it' : 'do not answer: start them, or take them'} out with "caskade node remove".`,
+      `${named(silent)} ` +
+        `${silent.length === 1 ? 'does not answer: start it, or remove it' : 'do not answer: start them, or remove them'} ` +
+        'with "caskade node remove".',
     )
   return messages
 }

@@ -92,7 +92,8 @@ export class Upgrade {
     )
     if (result.status === 'error') {
       const { code, message } = result
-      if (code === 'CASKADE_UNCERTAIN') throw unfinishedError(code, 'the change was not confirmed in time')
+      if (code === 'CASKADE_UNCERTAIN')
+        throw unfinishedError(code, 'the new protocol was not confirmed by the other nodes in time')
       throw unfinishedError(code === 'CASKADE_UPGRADE_NEEDED' ? code : 'CASKADE_UNAVAILABLE', message)
     }
     // Wait briefly for all nodes to use the new protocol, so that they report the same status. A node that misses the

@@ -21,7 +21,10 @@ export function damageMessages({ node, state, damagedPartitions = 0, lastingDama
   if (state === 'dead') return []
   if (lastingDamage !== '') return [`Node ${node} has damage that it cannot repair automatically: ${lastingDamage}.`]
   if (damagedPartitions === 0) return []
-  return [`Node ${node} was damaged, and is fetching ${countOf(damagedPartitions, 'partition')} again from the others.`]
+  return [
+    `Node ${node} had damaged data, and is fetching ${countOf(damagedPartitions, 'partition')} again from the ` +
+      'other replicas.',
+  ]
 }
 
 /** Explains why a live node does not count towards redundancy: it has corrupt data, or it is catching up. */
@@ -39,7 +42,8 @@ export function lossMessages({ node, partitionsWithLosses = 0, keptRecords = [] 
   )
   if (partitionsWithLosses === 0) return savedMessages
   return [
-    `Since its start, node ${node} has found that writes may be lost in ${countOf(partitionsWithLosses, 'partition')}.`,
+    `Node ${node} has reported since its last start that writes may have been lost in ` +
+      `${countOf(partitionsWithLosses, 'partition')}.`,
     ...savedMessages,
   ]
 }

@@ -242,7 +242,7 @@ test('status, doctor and the metrics show a damaged node until it has healed', a
   cluster.partition(2, { silent: true })
   await expect(async () => [...cluster.node(2).server.store.scan()]).rejects.toThrow('is damaged')
   await expect.poll(() => metricsOf(cluster.node(2)), pollOptions).toMatch(/^caskade_cluster_partitions_damaged 8/m)
-  const expectedSummary = 'Node 2 was damaged, and is fetching 8 partitions again from the others.'
+  const expectedSummary = 'Node 2 had damaged data, and is fetching 8 partitions again from the other replicas.'
   for (const command of ['status', 'doctor'])
     expect((await caskade([command, '--url', cluster.node(2).url])).out).toContain(expectedSummary)
   cluster.heal()
@@ -267,7 +267,7 @@ test('on five nodes under writes, the check finds copies that differ although al
   expect(code).toBe(4)
   expect(out).toMatch(
     new RegExp(
-      `^The copies of node ${leader.number} were wrong in 1 partition.\n.*1 key: "key:7".\n.*\nThe damage has been repaired`,
+      `^Node ${leader.number} had records that differed from the majority in 1 partition.\n.*1 key: "key:7".\n.*\nThe damage has been repaired`,
     ),
   )
   expect(await wrongKeys(cluster.node(1))).toEqual([])
@@ -280,7 +280,9 @@ test('a check without an answer of each node does not end with 0', async () => {
   await cluster.stop(3)
   const { code, out } = await check(cluster.node(1))
   expect(code).toBe(1)
-  expect(out).toContain('Not checked, because there was no answer: node 3.\nNot compared: the copies of 8 partitions.')
+  expect(out).toContain(
+    'Not checked, because there was no answer: node 3.\nThe replicas of 8 partitions could not be compared.',
+  )
 })
 
 test('the scrub in the background finds damage in a running node that no client reads', async () => {
@@ -343,8 +345,10 @@ describe('a multi-master bucket', () => {
     await cluster.stop(3)
     await damage(cluster, 2, flipBuckets())
     expect(await wrongKeys(cluster.node(2), 'redis', own)).toEqual([])
-    await expect.poll(summary, pollOptions).toContain('node 2 has found that writes may be lost')
-    await expect.poll(summary, pollOptions).not.toContain('is learning')
+    await expect
+      .poll(summary, pollOptions)
+      .toContain('Node 2 has reported since its last start that writes may have been lost')
+    await expect.poll(summary, pollOptions).not.toContain('is fetching')
     await cluster.restart(3)
     await expect.poll(summary, pollOptions).not.toContain('may be lost')
   })
@@ -379,7 +383,12 @@ describe('a multi-master bucket', () => {
     }
     const { code, out } = await check(cluster.node(2))
     expect(code).toBe(4)
-    for (const text of ['The copies of node 1 were wrong in 1 partition.', '"m:1"', '"m:2"', 'Still different'])
+    for (const text of [
+      'Node 1 had records that differed from the majority in 1 partition.',
+      '"m:1"',
+      '"m:2"',
+      'still differ',
+    ])
       expect(out).toContain(text)
     const client = bucketClient(cluster.node(1))
     const statuses = ['m:1', 'm:2'].map(async (key) => (await client.get(`${key}?consistency=all`)).status)

@@ -40,7 +40,7 @@ test('the scrub names differing keys, keeps what it replaces, and changes nothin
     const before = [first, last].map(replicaValues)
     const out = await check()
     expect(out).toContain(`Nothing was changed, because ${reason}`)
-    expect(out).toMatch(/Still different.*\n$/)
+    expect(out).toMatch(/still differ.*\n$/)
     expect([first, last].map(replicaValues)).toEqual(before)
     await setBoth()
   }

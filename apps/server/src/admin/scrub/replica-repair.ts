@@ -112,10 +112,7 @@ export class ReplicaRepair {
       const nodeDifferences = decided.filter(({ nodes }) => nodes.includes(node))
       const partitions = nodeDifferences.map(({ partition }) => partition)
       if ((await this.#options.callNode(node, 'distrust', { partitions, areKept: true })) !== true)
-        throw new Error(
-          `the repair of node ${node} did not start, because it could not mark its differing replicas for ` +
-            'replacement',
-        )
+        throw new Error(`node ${node} did not accept the request to replace its differing replicas`)
       for (const difference of nodeDifferences) difference.isReplaced = true
     }
   }

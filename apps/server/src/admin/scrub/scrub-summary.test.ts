@@ -7,5 +7,7 @@ test('damage is not said to have healed if a node has reported a loss', () => {
     ...{ differences: [], uncheckedNodes: [], uncheckedPartitions: 0, damagedNodes: [] },
   }
   expect(scrubSummary(report).at(-1)).toBe('The damage has been repaired.')
-  expect(scrubSummary({ ...report, nodesWithLosses: [2] }).at(-1)).toMatch(/writes may be lost: see the log of node 2/)
+  expect(scrubSummary({ ...report, nodesWithLosses: [2] }).at(-1)).toMatch(
+    /writes may have been lost: see the log of node 2/,
+  )
 })

@@ -36,25 +36,28 @@ export function scrubSummary(report: ScrubStats, showsKeys = true): string[] {
   const messages = damage.map(({ node, message }) => `Node ${node}: ${message}.`)
   for (const node of new Set(differences.flatMap(({ nodes }) => nodes))) {
     const count = differences.filter(({ nodes }) => nodes.includes(node)).length
-    messages.push(`The copies of node ${node} were wrong in ${countOf(count, 'partition')}.`)
+    messages.push(`Node ${node} had records that differed from the majority in ${countOf(count, 'partition')}.`)
   }
   messages.push(...differenceMessages(differences, showsKeys))
   const losses = differences.filter(({ mayLoseWrites, isReplaced }) => mayLoseWrites && isReplaced).length
-  if (losses > 0) messages.push(`Writes may be lost in ${countOf(losses, 'partition')}.`)
+  if (losses > 0) messages.push(`Writes may have been lost in ${countOf(losses, 'partition')}.`)
   if (failure !== undefined) messages.push(`The check stopped early: ${failure}.`)
   if (uncheckedNodes.length > 0)
     messages.push(`Not checked, because there was no answer: ${nodeNames(uncheckedNodes)}.`)
   if (uncheckedPartitions > 0)
-    messages.push(`Not compared: the copies of ${countOf(uncheckedPartitions, 'partition')}.`)
+    messages.push(`The replicas of ${countOf(uncheckedPartitions, 'partition')} could not be compared.`)
   messages.push(`Verified ${bytesText(bytes)} of files, and compared ${countText(records)} copies of records.`)
   if (step !== 'ended') return messages
   const left = differences.filter(({ isReplaced }) => !isReplaced).length
   if (left > 0)
     messages.push(
-      `Still different: the copies of ${countOf(left, 'partition')}. Write or delete these keys, and check again.`,
+      `The replicas of ${countOf(left, 'partition')} still differ. ` +
+        'Write the listed keys again or delete them, and check again.',
     )
   if (damagedNodes.length > 0)
-    messages.push(`Still damaged: ${nodeNames(damagedNodes)}. "caskade status" says what happens, or what to do.`)
+    messages.push(
+      `Still damaged: ${nodeNames(damagedNodes)}. "caskade status" shows the progress of the repair, or what to do.`,
+    )
   else if (left === 0) messages.push(conclusion(report, losses > 0))
   return messages
 }
@@ -64,8 +67,11 @@ function conclusion(report: ScrubStats, mayHaveLost: boolean): string {
     return isComplete(report) ? 'No damage was found.' : 'No damage was found in what could be checked.'
   if (!isComplete(report)) return 'Damage was found, and the check is incomplete: run it again.'
   if (!mayHaveLost && report.nodesWithLosses !== undefined)
-    return `The copies agree again, but writes may be lost: see the log of ${nodeNames(report.nodesWithLosses)}.`
+    return (
+      'The replicas agree again, but writes may have been lost: ' +
+      `see the log of ${nodeNames(report.nodesWithLosses)}.`
+    )
   return mayHaveLost
-    ? 'The copies agree again, without the writes that only a minority had.'
+    ? 'The replicas agree again. Writes that only a minority of them had were discarded.'
     : 'The damage has been repaired.'
 }

@@ -18,7 +18,7 @@ export function* bucketFindings(report: ClusterReport): Generator<Finding> {
   const smaller = buckets.filter((bucket) => (bucket.change?.to ?? bucket).n < replicas).map(({ prefix }) => prefix)
   if (smaller.length > 0)
     yield warning(
-      `The replication factor is ${replicas}, but N is smaller in ${bucketNames(smaller)}.`,
+      `The replication factor is ${replicas}, but there are fewer replicas (N) in ${bucketNames(smaller)}.`,
       `Unless that is intended, run "caskade replicas ${replicas} --raise-buckets".`,
     )
 }

@@ -42,13 +42,13 @@ test.each([
 
 test.each([
   ['a1 b2 c3', { spareMachines: 1, spareZones: 1 }, []],
-  ['a1 b2 c3', { spareNodes: 0, spareMachines: 0, spareZones: 0 }, ['There is a machine whose failure']],
+  ['a1 b2 c3', { spareNodes: 0, spareMachines: 0, spareZones: 0 }, ['The failure of a single machine']],
   ['a1 a2 b3', { spareMachines: 1, spareZones: 0 }, ['The nodes are in 2 zones.']],
   ['a1 a1 a2', { spareMachines: 0, spareZones: 0 }, ['The nodes are on 2 machines.']],
   ['a1 a1 a1', { replicas: 1, spareNodes: 0 }, []],
   ['a1 a2 a3', { replicas: 1, spareNodes: 0 }, ['one replica']],
   ['a1 b2 c3', { replicas: 5, spareMachines: 1, spareZones: 1 }, ['only 3 nodes']],
-  ['a1 a1 a1 a2 a3', { replicas: 5, spareMachines: 0, spareZones: 0 }, ['There is a machine whose failure']],
+  ['a1 a1 a1 a2 a3', { replicas: 5, spareMachines: 0, spareZones: 0 }, ['The failure of a single machine']],
 ])('the layout %s with %o gets the warnings %o', (layout, overrides, warnings) => {
   const nodes = layout.split(' ').map(([zone, machine], i) => ({ node: i + 1, state: 'alive', zone, machine }))
   const report = { nodes, withoutLeader: 0, withFewerCopies: 0, spareNodes: 1, ...overrides } as ClusterReport
@@ -82,7 +82,7 @@ test('wrong addresses and a wrong clock are found', async () => {
   })
   const { code, out } = await caskade(['doctor', '--url', url, '-o', 'json'])
   expect(JSON.parse(out).findings.slice(0, 3)).toMatchObject([
-    { text: expect.stringMatching(/cluster client address.*another node or program/) },
+    { text: expect.stringMatching(/cluster client address.*a different node or program/) },
     { text: expect.stringMatching(/127.0.0.1:1,.*ECONNREFUSED/), advice: expect.stringContaining('--advertise-http') },
     { topic: 'clocks', level: 'problem', text: expect.stringContaining('behind') },
   ])

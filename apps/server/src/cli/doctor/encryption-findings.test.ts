@@ -11,6 +11,6 @@ const findingsOf = (...nodes: (boolean | undefined)[]) =>
 test('warns only if some nodes encrypt their files and others do not; a node of an earlier release does not tell', () => {
   expect([findingsOf(true, true), findingsOf(false, undefined)]).toEqual([[], []])
   expect(findingsOf(true, undefined, true)).toEqual([
-    'The files of node 2 are not encrypted, while those of the others are.',
+    'The files of node 2 are not encrypted, but the files of the other nodes are.',
   ])
 })

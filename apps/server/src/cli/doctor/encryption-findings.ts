@@ -11,7 +11,9 @@ export function* encryptionFindings(checkups: readonly Checkup[]): Generator<Fin
   if (plain.length > 0 && plain.length < checkups.length)
     yield {
       level: 'warning',
-      text: `The files of ${nodeNames(plain)} are not encrypted, while those of the others are.`,
-      advice: 'One node at a time: stop it, run "caskade key rewrite", and start it with --encryption-key-file.',
+      text: `The files of ${nodeNames(plain)} are not encrypted, but the files of the other nodes are.`,
+      advice:
+        'To encrypt them, take one node at a time: stop it, run "caskade key rewrite", and start it with ' +
+        '--encryption-key-file.',
     }
 }

@@ -44,7 +44,7 @@ export function findingsOf(
         refusal
           ? [
               problem(
-                'The node serves no clients, because another cluster expects a member at its address.',
+                'The node serves no clients, because its address belongs to a member of another cluster.',
                 `In full: ${refusal}.`,
               ),
             ]
@@ -82,9 +82,11 @@ function* slotMapFindings(checkups: readonly Checkup[]): Generator<Finding> {
   if (times.length === 0) return
   const day = new Date(Math.max(...times)).toISOString().slice(0, 10)
   yield warning(
-    `rueidis or valkey-go uses the Redis port in cluster mode, where it panics at MGET across slots, and SCAN can miss the keys of other nodes. Last seen on ${day}.`,
-    'Set ForceSingleClient in the program, or start all nodes with --resp-slot-map off. Before you do the ' +
-      'latter, move programs that need cluster mode or have several addresses to the cluster client port.',
+    'A Go client (rueidis or valkey-go) uses the Redis port in cluster mode. In that mode it panics at an ' +
+      'MGET across slots, and its SCAN can miss the keys of other nodes. ' +
+      `Last seen on ${day}.`,
+    'Set ForceSingleClient in that client. Alternatively, point all cluster-mode clients at the cluster ' +
+      'client port, and then start all nodes with --resp-slot-map off.',
   )
 }
 
@@ -97,9 +99,12 @@ function* clusterFindings({
   replicas,
   buckets = [],
 }: ClusterReport): Generator<Finding> {
-  if (nodes.length === 0) yield problem(summary.join(' '), 'Check its --join and its password, and read its log.')
+  if (nodes.length === 0) yield problem(summary.join(' '), "Check the node's --join and password, and read its log.")
   if (etcdProblem !== undefined)
-    yield problem(`Leaders cannot change: ${etcdProblem}.`, 'Check etcd, and the settings that begin with --etcd.')
+    yield problem(
+      `New leaders cannot be elected: ${etcdProblem}.`,
+      'Check etcd, and the settings that begin with --etcd.',
+    )
   const dead = nodes.filter(({ state }) => state === 'dead')
   const giveUp = `caskade node give-up ${dead.map(({ node }) => node).join(' ')}`
   for (const { node, machine, peers } of dead)
@@ -108,24 +113,26 @@ function* clusterFindings({
       // `node remove` would never finish while partitions lack a majority, so advise `node give-up`, which forces a
       // reconfiguration to the surviving nodes.
       withoutLeader > 0
-        ? `Start it with its data directory. If the dead nodes are lost and partitions stay without a leader: ${giveUp}`
+        ? 'Start the node with its data directory. If the dead nodes are permanently lost and partitions stay ' +
+            `without a leader, run: ${giveUp}`
         : buckets.some(({ needsGiveUp }) => needsGiveUp)
-          ? `Start it with its data directory. If the dead nodes are lost, a bucket may lose writes: ${giveUp}`
-          : `Start it with its data directory. If that is lost: caskade node remove ${node}`,
+          ? 'Start the node with its data directory. If the dead nodes are permanently lost, and you accept ' +
+            `that a bucket may lose writes, run: ${giveUp}`
+          : `Start the node with its data directory. If the directory is lost, run: caskade node remove ${node}`,
     )
   if (withoutLeader > 0)
     yield problem(
       `There is no leader for ${countOf(withoutLeader, 'partition')}.`,
-      `If this lasts for more than a few seconds, ${replicas === 1 ? 'their' : 'most of their'} nodes are ` +
-        'dead or cut off: bring them back.',
+      `If this lasts for more than a few seconds, ${replicas === 1 ? 'the' : 'most of the'} replicas are ` +
+        'dead or cut off: bring those nodes back.',
     )
   for (const text of stallMessages(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
   for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitMessages))
-    yield problem(text, 'The runbook for an unfit node has the steps.')
+    yield problem(text, 'See "A node is unfit" in the runbooks.')
   if (withFewerCopies > 0 && dead.length === 0)
     yield warning(
       `Copies of ${countOf(withFewerCopies, 'partition')} are missing.`,
-      'Stop no node until "caskade status" shows all copies.',
+      'Do not stop any node until "caskade status" reports no missing copies.',
     )
   for (const node of nodes) {
     const advice = 'Check its disk. The runbook for a damaged member has the steps.'
@@ -174,7 +181,8 @@ function* addressFindings(
   }
   if (ports.resp !== undefined && ports.clusterClient === ports.resp)
     yield warning(
-      `Node ${node} sends Redis Cluster clients to its Redis port, where they do not learn of new leaders.`,
+      `Node ${node} advertises its ordinary Redis port to Redis Cluster clients, so they are not redirected ` +
+        'when leaders change.',
       `If you use such clients, set --advertise-cluster-client${suffix}.`,
     )
 }
@@ -192,11 +200,11 @@ function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
   for (const text of futureFenceMessages(nodes))
     yield warning(
       text,
-      'Keep all clocks correct, and finish any upgrade. ' +
-        'No write is lost, and timestamps return to normal after twice the offset shown.',
+      'Keep all clocks correct. If an upgrade is in progress, finish it. ' +
+        'No write is lost, and the timestamps return to normal by themselves within twice that duration.',
     )
   for (const text of futureTimeMessages(nodes))
-    yield warning(text, 'Wait for the clocks to catch up, or see "A clock is wrong" in the runbooks.')
+    yield warning(text, 'Wait until the clocks have reached that timestamp, or see "A clock is wrong" in the runbooks.')
 }
 
 function* diskFindings({
@@ -224,8 +232,8 @@ function* diskFindings({
   }
   if (syncMs > syncMsMax)
     yield warning(
-      `An fsync takes ${countText(syncMs)} ms on node ${node}. ` +
-        'New leaders, and writes with durability sync, wait for it.',
+      `An fsync takes ${countText(syncMs)} ms on node ${node}, which slows down failovers, and writes with ` +
+        '--durability sync.',
       'Look for other programs that use the disk, or use a faster one.',
     )
 }
@@ -235,12 +243,14 @@ function* openFileFindings({ node, openFilesMax, maxClients, connections }: Chec
   const needed = Math.max(maxClients + filesBesidesClients, limitFor(maxClients, connections?.ownFiles ?? 0))
   if (connections !== undefined && connections.open >= connections.max)
     yield problem(
-      `Node ${node} refuses new clients: ${countText(connections.open)} connections have used up their share of its ${countText(openFilesMax)} open files.`,
+      `Node ${node} refuses new clients: with ${countText(connections.open)} connections, it is too close to ` +
+        `its limit of ${countText(openFilesMax)} open files.`,
       'Look for a program that leaks connections, or raise the limit (ulimit -n, or LimitNOFILE with systemd).',
     )
   else if (openFilesMax < needed)
     yield warning(
-      `Node ${node} may open ${countText(openFilesMax)} files, which may be too few for its store and ${countText(maxClients)} clients.`,
+      `Node ${node} has a limit of ${countText(openFilesMax)} open files, which may be too low for its store ` +
+        `and ${countText(maxClients)} clients.`,
       `Raise the limit to ${needed} or more (ulimit -n, or LimitNOFILE with systemd), or lower --max-clients.`,
     )
 }

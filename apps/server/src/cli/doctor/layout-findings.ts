@@ -40,20 +40,23 @@ export function* layoutFindings(report: ClusterReport): Generator<Finding> {
   const exposed = machines >= 3 && spareMachines === 0 ? 'machine' : zones >= 3 && spareZones === 0 ? 'zone' : undefined
   if (exposed !== undefined)
     yield warning(
-      `There is a ${exposed} whose failure would leave some partitions without a quorum.`,
+      `The failure of a single ${exposed} would leave some partitions without a quorum.`,
       adviceFor(report, exposed),
     )
 }
 
 function adviceFor({ replicas = 3, voters = [], nodes }: ClusterReport, kind: 'machine' | 'zone'): string {
-  const buckets = 'Check N, R and W of the multi-master buckets.'
+  const buckets = 'Check whether the quorums (N, R and W) of the multi-master buckets tolerate that failure.'
   if (replicas > 3)
     return `Add machines${kind === 'zone' ? ' to the small zones' : ''}, so that no ${kind} holds three of five replicas. ${buckets}`
   const voting = nodes.filter(({ node }) => voters.includes(node))
   const isCrowded = voting.some(
     (voter) => 2 * voting.filter((each) => countDomains([voter, each], kind) === 1).length >= voting.length,
   )
-  return isCrowded ? 'It holds half of the cluster\'s voters or more. "caskade upgrade finish" spreads them.' : buckets
+  return isCrowded
+    ? 'Half or more of the nodes that vote on the topology are in one place. ' +
+        '"caskade upgrade finish" spreads them out.'
+    : buckets
 }
 
 const isSettled = (node: ClusterReport['nodes'][number]): boolean =>

@@ -36,7 +36,7 @@ export async function inspectNode(member: Member, access: NodeAccess, isSeed: bo
     try {
       if (ports === undefined) throw new Error(isTls ? 'the node has no TLS ports' : 'the node has only TLS ports')
       const address = ports[listener]
-      if (address === undefined) throw new Error('the node has not announced it yet')
+      if (address === undefined) throw new Error('the node has not announced this address yet')
       return await run(address)
     } catch (error) {
       failures[listener] = failureReason(error as Error)
@@ -59,7 +59,8 @@ async function probeHttp(access: NodeAccess, { node, peers }: Member) {
     JSON.parse(`${(await client.ask({ method, path })).body}`)
   try {
     const checkup: Checkup = await request('POST', '/api/v1/checkup')
-    if (checkup.node !== node || (checkup.peers ?? peers) !== peers) throw new Error('another node answers there')
+    if (checkup.node !== node || (checkup.peers ?? peers) !== peers)
+      throw new Error('a different node answers at this address')
     const [localMs, startMs] = [Date.now(), performance.now()]
     const { clockMs } = await request('GET', '/api/v1/status')
     return {
@@ -74,5 +75,5 @@ async function probeHttp(access: NodeAccess, { node, peers }: Member) {
 async function probeResp(address: string, access: NodeAccess, node: number, runId = ''): Promise<void> {
   const reply = await tcpExchange(address, `${authText(access)}CLUSTER MYID\r\nINFO server\r\nQUIT\r\n`, access.tls)
   if (reply.includes(idOf({ number: node })) && reply.includes(runId)) return
-  throw new Error(/^-([ -~]{1,100})/.exec(reply)?.[1] ?? 'another node or program answers there')
+  throw new Error(/^-([ -~]{1,100})/.exec(reply)?.[1] ?? 'a different node or program answers at this address')
 }

@@ -95,7 +95,7 @@ test('a node of 0.3.0 gets the lines without the parameter replace, with one war
   const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], {
     input: linesOf(3, 1),
   })
-  expect([code, err.match(/earlier release/g)?.length]).toEqual([0, 1])
+  expect([code, err.match(/older release/g)?.length]).toEqual([0, 1])
   expect(await exported(cluster.url)).toBe(linesOf(3, 1))
 })
 

@@ -100,11 +100,12 @@ export function collectionChunkOf(
   if (unknown !== undefined)
     throw new RecordError(
       unknown.at,
-      `a line of a ${type} must not have the member "${unknown.name.slice(0, 40)}"${didYouMean(unknown.name, known)}`,
+      `a line with the type ${type} must not have the field ` +
+        `"${unknown.name.slice(0, 40)}"${didYouMean(unknown.name, known)}`,
     )
   // The output of a key scan has collection lines without members. Reject such a line, because importing it would
   // delete the key.
-  if (!hasItems(members)) throw new RecordError(0, `a line of a ${type} must have "members"`)
+  if (!hasItems(members)) throw new RecordError(0, `a line with the type ${type} must have the field "members"`)
 
   function read<T>(name: string, parse: (value: unknown) => T, parseItem?: (item: unknown) => unknown): T {
     const member = named(name)

@@ -150,7 +150,7 @@ test('bad lines of collections are named, and later pieces of their keys are not
   writeFileSync(path, lines.map((line) => JSON.stringify(line)).join('\n'))
   expect(await run('import', path)).toMatchObject({
     code: 1,
-    err: expect.stringContaining('line 1, column 1: a line of a list must have "members"'),
+    err: expect.stringContaining('line 1, column 1: a line with the type list must have the field "members"'),
   })
   const { code, err } = await run('import', path, '--skip-bad-lines')
   expect([code, err.match(/line \d(?=, column)/g)]).toEqual([0, [1, 2, 3, 4, 5].map((line) => `line ${line}`)])

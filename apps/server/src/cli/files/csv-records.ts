@@ -73,7 +73,7 @@ function recordMembers(names: readonly string[], { warn, valueBytesMax }: Import
   const columns = known.map((name) => columnOf(names, name))
   const [key = 0, value = 0, encoding = 0, keyEncoding = 0, expiresAt = 0, ttlSeconds = 0] = columns
   const others = names.filter((name, at) => name !== '' && !columns.includes(at))
-  if (others.length > 0) warn(`these columns are left out: ${quoted(others)}. With --key, whole rows are stored`)
+  if (others.length > 0) warn(`these columns are not imported: ${quoted(others)}. To store whole rows, use --key`)
   return (cells) => {
     // An export puts an apostrophe before text that a spreadsheet would misread. Strip it only in exported files, which
     // are recognised by their `encoding` column.
@@ -113,7 +113,7 @@ function documentMembers(names: readonly string[], fields: readonly string[], va
   const starts = names.flatMap((name, at) => (name === '' ? [] : [{ at, start: `${JSON.stringify(name)}:` }]))
   return (cells) => {
     const empty = keys.find((at) => cells[at]!.trim() === '')
-    if (empty !== undefined) throw new RecordError(empty, 'the cell with the key is empty')
+    if (empty !== undefined) throw new RecordError(empty, 'the key column is empty in this row')
     let length = 0
     for (const { at } of starts) {
       length += cells[at]!.length
@@ -211,7 +211,10 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
     const { key } = last.operation
     if (!hasGuards && !hasPaddedKey && (key[0] === 0x20 || key.at(-1) === 0x20)) {
       hasPaddedKey = true
-      warn(`line ${line}: the key begins or ends with a space, which is kept. Later such keys are not reported`)
+      warn(
+        `line ${line}: the key begins or ends with a space, and is imported with that space. ` +
+          'This warning is shown only once',
+      )
     }
     return last
   }

@@ -53,7 +53,8 @@ export async function exportDirectory(context: CommandContext, path: string, for
   if (!existsSync(state))
     throw new CliError(
       exitCode.failed,
-      `${directory} has no multi-master records, because ${state} does not exist. For strong records, see ${runbook}`,
+      `${directory} has no multi-master records, because ${state} does not exist. ` +
+        `For the records of strong buckets, see ${runbook}`,
     )
   const toFile = path !== '-'
   const limit = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
@@ -96,7 +97,7 @@ export async function exportDirectory(context: CommandContext, path: string, for
   }
   const warning = formatter.warning?.()
   if (warning !== undefined) warn(err, [warning])
-  warn(err, [`the export has only this node's multi-master records. For its strong records, see ${runbook}`])
+  warn(err, [`the export has only this node's multi-master records. For the records of strong buckets, see ${runbook}`])
   if (toFile) report(context, path, records, bytes, started)
   if (!isDamaged) return exitCode.ok
   throw new CliError(

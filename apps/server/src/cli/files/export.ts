@@ -160,7 +160,7 @@ export const exportFile: Command = async (context) => {
         else if (format === 'csv')
           throw new CliError(
             exitCode.failed,
-            `CSV cannot hold a ${collection.type}: export as NDJSON, or with a --prefix that has no collections`,
+            `CSV cannot hold a ${collection.type}: export as NDJSON, or select only plain values with --prefix`,
           )
         else
           for await (const collectionLine of collectionLines(link, collection)) {

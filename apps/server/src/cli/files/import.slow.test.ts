@@ -71,7 +71,7 @@ describe('files give the same records as clean ones', () => {
     ['empty rows and columns', ',,,\n,key,value,\n,a,1,\n,,,\n,b,"two, too",\n,,,\n', ''],
     ['other names and order', '"Value ","KEY"\n"1","a"\n"two, too","b"', ''],
     ['a title', 'All "our" keys; values,\n\nkey,value\na,1\nb,"two, too"\n', 'the header is line 3'],
-    ['another column', 'key,value,ttl\na,1,5\nb,"two, too",\n', 'these columns are left out: "ttl"'],
+    ['another column', 'key,value,ttl\na,1,5\nb,"two, too",\n', 'these columns are not imported: "ttl"'],
   ])('CSV with %s', async (_how, text, warning) => {
     const { code, err, records } = await importOne('table.csv', text)
     expect([code, records]).toEqual([0, { a: '1', b: 'two, too' }])
@@ -179,15 +179,19 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.ndjson', '{"key": "é😀", "value": x}', 'line 1, column 24: '],
     ['a.ndjson', latin1('\n{"key": "a", "value": "café"}'), 'line 2, column 27: the text is not UTF-8'],
     ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1, column 24: the text is not UTF-8'],
-    ['a.ndjson', '{"id": "u1", "name": "Ada"}', 'name the field with their key: --key FIELD'],
+    ['a.ndjson', '{"id": "u1", "name": "Ada"}', 'name the field that identifies them'],
     ['a.ndjson', '{"value": 1, "key": ""}', 'column 21: a key must have 1 to'],
-    ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: a key must be a string or plain digits'],
+    ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: the key field "key" must be a string or a whole number'],
     [
       'a.ndjson',
       '{"key": "a", "value": 1, "ttlSeconds": "1h"}',
       'column 40: "ttlSeconds" must be a number, got a string (CASKADE_INVALID_JSON)',
     ],
-    ['a.ndjson', '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}', 'column 39: expiresAt must be whole milli'],
+    [
+      'a.ndjson',
+      '{"key": "a", "value": 1, "expiresAt": "2100-01-01 00:00"}',
+      'column 39: expiresAt must be whole milli',
+    ],
     [
       'a.ndjson',
       '{"key": "a", "value": 1, "expiresAt": "2100-02-30T00:00Z"}',
@@ -199,7 +203,12 @@ test('a message names the line, the column and the cause, and nothing of a small
       'line 1, column 1: the document has no field "id" (--key): its fields are "name"',
       id,
     ],
-    ['a.ndjson', '{"id": null}', 'line 1, column 8: a key must be a string or plain digits, but "id" is null', id],
+    [
+      'a.ndjson',
+      '{"id": null}',
+      'line 1, column 8: the key field "id" must be a string or a whole number, got null',
+      id,
+    ],
     [
       'a.ndjson',
       `// users\n${ab}`,
@@ -221,7 +230,7 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.csv', 'key,value,expiresAt\na,1,4.10244E+12\n', 'line 2, column 3 (expiresAt): expiresAt must be whole'],
     ['a.csv', 'key,value,encoding\na,"1,""type"":""delete""",json\n', 'column 2 (value): the cell is not JSON'],
     ['a.csv', 'id,n,n\nu1,1,2\n', 'line 1, column 3 (n): two columns have this name', id],
-    ['a.csv', 'id,n\n,1\n', 'line 2, column 1 (id): the cell with the key is empty', id],
+    ['a.csv', 'id,n\n,1\n', 'line 2, column 1 (id): the key column is empty in this row', id],
     ['commands.aof', '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n', 'redis-cli -p 7379 --pipe'],
     ['a.xlsx', 'PK\x03\x04', 'save the sheet as "CSV UTF-8"'],
     ['a.gz', gzipSync(ab).subarray(0, -9), 'the compressed data is truncated or damaged'],

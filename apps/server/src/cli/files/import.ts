@@ -278,9 +278,12 @@ export const importFile: Command = async (context) => {
   if (path === undefined && (config.has('from') || config.boolean('finish'))) return importRedis(context)
   const isFlag = (name: 'from' | 'follow' | 'finish') => config.resolved.get(name)?.source === 'flag'
   if (path === undefined || isFlag('from') || isFlag('follow') || isFlag('finish'))
-    throw new CliError(exitCode.usage, 'import needs either a file, or --from redis://HOST with or without --follow')
+    throw new CliError(
+      exitCode.usage,
+      'import needs exactly one source: a file, or --from redis://HOST. --follow works only with --from',
+    )
   if (/^(?:redis|valkey)s?:\/\//.test(path))
-    throw new CliError(exitCode.usage, 'write --from before the address of a server')
+    throw new CliError(exitCode.usage, 'the argument is the address of a server, not a file: give it with --from')
   const text = await openText(path, input)
   if (isRdb(text.head) || config.optionalText('format') === 'rdb') return importRedis(context, text)
   let client: NodeClient | undefined

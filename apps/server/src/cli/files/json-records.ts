@@ -77,9 +77,9 @@ function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMembe
 const notARecordError = (at: number, cause: string, members: readonly JsonMember[]): RecordError =>
   new RecordError(
     at,
-    `${cause}: a record must have key and value, and may have encoding and expiresAt or ttlSeconds. ` +
-      'To store whole objects, name the field with their key: ' +
-      `--key FIELD. This one has ${namesOf(members)}`,
+    `${cause}: a record must have key and value, and may have encoding and expiresAt or ttlSeconds. To store ` +
+      'whole objects instead, use --key FIELD to name the field that identifies them. ' +
+      `This object has ${namesOf(members)}`,
   )
 
 const namesOf = (members: readonly JsonMember[]) =>
@@ -94,7 +94,10 @@ function keyText({ name, json, at }: JsonMember): string {
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
   const [inner] = json.startsWith('{') ? selectMembers(Buffer.from(json)) : []
   const advice = inner === undefined ? '' : `; --key ${name}.${inner.name} names a field inside`
-  throw new RecordError(at, `a key must be a string or plain digits, but "${name}" is ${json.slice(0, 40)}${advice}`)
+  throw new RecordError(
+    at,
+    `the key field "${name}" must be a string or a whole number, got ${json.slice(0, 40)}${advice}`,
+  )
 }
 
 /**
@@ -166,8 +169,8 @@ function dynamoMembers(bytes: Buffer, fields: readonly string[] | undefined): Js
   if (fields === undefined)
     throw new RecordError(
       0,
-      'this is a DynamoDB export: name its partition key with --key FIELD, or with a sort key --key ' +
-        `FIELD,FIELD. The item has ${namesOf(selectMembers(document))}`,
+      'this is a DynamoDB export: name its partition key with --key FIELD. If the table has a sort key, use ' +
+        `--key FIELD,FIELD. The item has ${namesOf(selectMembers(document))}`,
     )
   // Report errors at offset 0, because offsets in the converted document do not match those in the file.
   try {

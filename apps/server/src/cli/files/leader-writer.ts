@@ -55,8 +55,8 @@ export class LeaderWriter {
       if (response.status !== 400 || !/unknown .*parameter "replace"/.test(client.refusal(response))) return response
       this.#oldNodes.add(client)
       this.#warn?.(
-        'the node runs an earlier release: in buckets with the rule siblings, imported values become ' +
-          'additional siblings instead of replacing the existing ones',
+        'the node runs an older release than this command: in buckets that keep siblings, imported values ' +
+          'become additional siblings instead of replacing the existing ones',
       )
       this.#warn = undefined
     }

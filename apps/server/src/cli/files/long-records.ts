@@ -38,6 +38,6 @@ export function offsetBeyond(json: Buffer | string, lengthMax: number): number |
 export const tooLargeError = (at: number, what: string, valueBytesMax: number): RecordError =>
   new RecordError(
     at,
-    `${what} is too long: a value must have at most ${valueBytesMax} bytes, by the setting value-bytes-max ` +
-      '(CASKADE_TOO_LARGE)',
+    `${what} is too long: a value must have at most ${valueBytesMax} bytes, which the setting ` +
+      'value-bytes-max changes (CASKADE_TOO_LARGE)',
   )

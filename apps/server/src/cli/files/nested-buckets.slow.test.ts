@@ -62,7 +62,7 @@ test('slots divide a listing of nested buckets, with or without the nested keys'
   expect(await listed('nested=false&databases=true&')).toEqual(keys.filter((key) => !/^(a|lock):/.test(key)))
   expect(await listed('prefix=a:&databases=true&')).toEqual(keys.filter((key) => key.startsWith('a:')))
   for (const [query, message] of [
-    ['prefix=lock:&slots=0-5', '"prefix" that lies in one'],
+    ['prefix=lock:&slots=0-5', '"prefix" to a key prefix inside one'],
     ['slots=0-5&databases=true', 'a release after 0.4.0'],
     ['nested=false', 'requires "slots"'],
   ])

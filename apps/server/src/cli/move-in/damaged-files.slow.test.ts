@@ -71,7 +71,7 @@ test.for(files)(
     expect([...reasons]).toEqual(
       expect.arrayContaining([
         'its type N is unknown',
-        'a packed list is damaged',
+        'a listpack or ziplist is damaged',
         'a stream is damaged',
         'it is truncated, or a length is wrong',
       ]),

@@ -91,7 +91,11 @@ export class FollowRun {
 
   async #checkBegun(): Promise<void> {
     const stored = await this.#storedPositions(this.#deps.openNode())
-    if (stored.length === 0) throw new CliError(exitCode.failed, 'the node has no unfinished import with --follow')
+    if (stored.length === 0)
+      throw new CliError(
+        exitCode.failed,
+        'there is nothing to finish: no import with --follow was interrupted on this node',
+      )
     const warning = stored.includes(incompleteMarker)
       ? 'keys of the source are missing'
       : 'the last writes of the source may be missing'
@@ -106,15 +110,15 @@ export class FollowRun {
     if (stored.length === 0 && !this.#isEmptying && !(await scanKeys(node).next()).done)
       throw new CliError(
         exitCode.failed,
-        '--follow needs an empty node, because it deletes all keys whenever it must load the source again',
+        '--follow needs an empty node, because the import deletes all keys of the node whenever it must ' +
+          'start over',
       )
     const [, watched] = await node.tryPipeline([['SELECT', '0'], ['WATCH', positionKey(0)], ['UNWATCH']])
     if (watched instanceof RedisError && watched.message.startsWith('WRONGBUCKET'))
       throw new CliError(
         exitCode.failed,
-        '--follow needs strong buckets, because it applies writes in transactions, but the key ' +
-          `${positionKey(0)}, where it saves its position, is multi-master: ` +
-          'stop the writers, and leave out --follow',
+        `--follow needs a strong bucket for its transactions, but its progress key ${positionKey(0)} is ` +
+          'multi-master: stop all writes to the source, and import without --follow',
       )
     const sources = await openSources()
     retrier.markConnected()
@@ -174,7 +178,7 @@ export class FollowRun {
       throw new CliError(
         exitCode.failed,
         'the import has stopped, because the source is empty now, and this node may have the only copy of ' +
-          'its keys. To delete them here too, run the command with --restart',
+          'the keys. If you want to delete all keys on this node and start over, add --restart',
       )
     const savePositions = () =>
       node.pipeline([
@@ -206,7 +210,7 @@ export class FollowRun {
         exitCode.failed,
         `${source.name} refuses INFO, which is needed to measure the lag: give its user +info`,
       )
-    if ((await source.slots()) !== slots) throw new ConnectionError(`the slots of ${source.name} have changed`)
+    if ((await source.slots()) !== slots) throw new ConnectionError(`the slot assignment of ${source.name} has changed`)
     return offset
   }
 

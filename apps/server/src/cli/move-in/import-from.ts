@@ -53,7 +53,7 @@ async function scan(source: RedisSource, loader: KeyLoader, rules: LoadRules): P
         if (payload === null || time === -2) continue
         try {
           const value = parseDumpPayload(payload, key, rules.valueBytesMax)
-          if (value === undefined) throw new RdbError('the checksum of its DUMP is wrong')
+          if (value === undefined) throw new RdbError('the DUMP of the key has a wrong checksum')
           await loader.load({ database, expiresAt: time < 0 ? undefined : time, value })
         } catch (error) {
           if (!(error instanceof RdbError)) throw error

@@ -62,7 +62,7 @@ test('a file of Redis 8.8 has what its commands write, and the rest is named', a
 test('any version is read, and an unknown type is not called damage', async () => {
   const { load, link } = await importing()
   for (const [text, reason] of [
-    ['REDIS0020\0\x01a\x011\x63\x01b?', 'in the key "b": its type 99 is unknown'],
+    ['REDIS0020\0\x01a\x011\x63\x01b?', 'in the key "b": the value has the unknown RDB type 99'],
     ['REDIS0020\0\x01a\x011\xe0\xbf', 'after the key "a": the code 224 is unknown'],
     ['VALKEY081\x1c\x01b\0\0', 'its type 28 is unknown'],
   ])
@@ -75,12 +75,14 @@ test('any version is read, and an unknown type is not called damage', async () =
   expect(await load(`REDIS0020${metadata}\0\x01a\x011\x1a\x01s${stream([1n], 1, 1n)}\x01\x01\0\0\0`)).toEqual({
     code: 0,
     out: 'imported 2 keys (1 stream, 1 string)\n',
-    err: 'warning: the key "a": the data that a module has attached to it is not kept\n',
+    err: 'warning: the key "a": the metadata that a Redis module has attached to the key is not imported\n',
   })
   await load('VALKEY081\0\x01b\x012')
   const restore = (value: string) => ['RESTORE', 'c', '0', withChecksum(`${value}\x14\0`), 'REPLACE']
   const replies = await link.tryPipeline([`${metadata}\0\x013`, '\x63?', '\x1c\0\0'].map(restore))
-  expect(`${replies}`).toMatch(/^OK,.*cannot be stored: its type 99 is unknown,.*cannot be stored: it is an array$/)
+  expect(`${replies}`).toMatch(
+    /^OK,.*cannot be stored: the value has the unknown RDB type 99,.*cannot be stored: it is an array$/,
+  )
   expect(`${await link.call('MGET', 'a', 'b', 'c')}`).toBe('1,2,3')
 })
 
@@ -88,7 +90,7 @@ test('an odd key stops no file', async () => {
   const { load, link } = await importing()
   expect(await load(`REDIS0010\x13\x01m${stream([1n], 2, 1n)}\x13\x01f${stream([1n, 2n], 1, 2n)}`)).toMatchObject({
     code: 0,
-    err: expect.stringContaining('warning: the key "m": its stored length is 2, but the number of its entries is 1'),
+    err: expect.stringContaining(`warning: the key "m": the stream's stored length is 2, but it has 1 entries`),
   })
   expect(await link.run('XLEN m', 'XLEN f', 'DEL m f')).toEqual([1, 2, 2])
   const odd = [

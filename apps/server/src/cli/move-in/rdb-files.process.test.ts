@@ -102,7 +102,9 @@ describe.for(sourcePrograms)('$name', ({ name: server, program, isInstalled }) =
     const { caskade, respPort } = await nodeWithCommands()
     expect(await caskade('import', await save())).toMatchObject({
       code: 0,
-      err: expect.stringMatching(/"s": its counter entries-added is lowered to 4503599627370496/),
+      err: expect.stringMatching(
+        /"s": the stream's counter entries-added is too large, and is lowered to 4503599627370496/,
+      ),
     })
     const entries = [
       ['1-0', ['a', 'b']],

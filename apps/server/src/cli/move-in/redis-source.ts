@@ -95,7 +95,7 @@ export class RedisSource extends RedisConnection {
     if (!this.#isInCluster) return 'all'
     const line = /^\S+ \S+ myself,.*/m.exec(`${await this.call('CLUSTER', 'NODES')}`)?.[0] ?? ''
     const slots = line.split(' ').slice(8).join()
-    if (slots.includes('[')) throw new ConnectionError(`${this.name} is moving slots`)
+    if (slots.includes('[')) throw new ConnectionError(`${this.name} is being resharded`)
     return createHash('sha256').update(slots).digest('hex').slice(0, 16)
   }
 
@@ -122,7 +122,8 @@ export class RedisSource extends RedisConnection {
     if (reply instanceof RedisError && !reply.message.startsWith('NOPERM'))
       throw new CliError(
         exitCode.failed,
-        `${this.name} answers: ${reply.message}. Give the login in its URL, or with --from-password-file`,
+        `${this.name} answers: ${reply.message}. Give the user and password in the URL, or use ` +
+          '--from-password-file',
       )
   }
 

@@ -132,7 +132,7 @@ export class WriteApplier {
       ['WATCH', key],
       ['GET', key],
     ])
-    const changed = () => new ConnectionError(`another client has changed ${key}`)
+    const changed = () => new ConnectionError(`another client has changed the import's progress key ${key}`)
     if (`${current}` !== master.stored) throw changed()
     const commands: (readonly Argument[])[] = [['SET', key, text]]
     const indexes = writes.map(({ database, argv }, i) => {

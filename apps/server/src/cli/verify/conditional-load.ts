@@ -190,7 +190,7 @@ export class ConditionalLoad implements Load {
   async #readAll(): Promise<void> {
     for (const key of this.#keys)
       if (!(await succeedsWithin(recoveryMsMax, async () => (await this.#read(0, key, 'all')).outcome === 'unchanged')))
-        throw new Error(`${key.name} cannot be read at all replicas`)
+        throw new Error(`some replicas did not answer the final read of ${key.name}`)
   }
 
   /** Sends a request, and adds it to the key's history. A read has no `intent`. */

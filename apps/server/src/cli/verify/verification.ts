@@ -136,7 +136,8 @@ export class Verification {
       }
       return true
     })
-    if (switchesOn && this.#changeStream === undefined) throw new Error('history could not be switched on')
+    if (switchesOn && this.#changeStream === undefined)
+      throw new Error('the history could not be switched on, which the check of change streams needs')
   }
 
   /** Stops all workloads, and resolves when no request is in flight. */

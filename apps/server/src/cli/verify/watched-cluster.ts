@@ -102,7 +102,7 @@ export class WatchedCluster implements Target {
       if (resp !== undefined && http !== undefined) this.#nodes.set(node.node, { number: node.node, resp, http })
     }
     if (this.#nodes.size === 0)
-      throw new CliError(exitCode.failed, `no node has announced ports ${this.tls ? 'with' : 'without'} TLS`)
+      throw new CliError(exitCode.failed, `no node advertises ${this.tls ? 'TLS' : 'plaintext'} ports`)
     this.partitions = partitions
     this.isHealthy = withoutLeader + withFewerCopies === 0 && nodes.every(({ state }) => state === 'alive')
   }

@@ -151,7 +151,7 @@ function log({ node, user, link }: Session, args: CommandArguments, out: ReplyWr
 }
 
 const noAclFile = (_: Session, __: CommandArguments, out: ReplyWriter) =>
-  out.error('ERR This Redis instance is not configured to use an ACL file. Each change of users is stored at once.')
+  out.error('ERR This Redis instance is not configured to use an ACL file. Changes to users are saved immediately.')
 
 const help = [
   'CAT [<category>]',

@@ -43,7 +43,7 @@ const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'res
 function selectionOf({ database, node }: Session, args: CommandArguments, at: number): HistoryRequest {
   const name = streamNameAt(args, at)
   if (name === undefined)
-    throw new RangeError(`one command cannot read both change streams (${streamName}PREFIX) and keys`)
+    throw new RangeError(`one XREAD must not mix ordinary stream keys with change streams (${streamName}PREFIX)`)
   const prefix = storedKey(database, args.view(at), name.length)
   const multiMaster = database === 0 && (name === wideStreamName || node.router.history.hasOnlyMultiMaster(prefix))
   return { database, prefix, multiMaster }

@@ -55,7 +55,7 @@ function hello(session: Session, args: CommandArguments, out: ReplyWriter): Prom
     if (Number.isNaN(version)) return undefined
     if (version < 2 || version > 3) return void out.error('NOPROTO unsupported protocol version')
     if (version === 2 && session.tracking !== undefined)
-      return void out.error('ERR RESP2 cannot carry invalidations: send CLIENT TRACKING OFF first')
+      return void out.error('ERR cannot switch to RESP2 while client tracking is on: send CLIENT TRACKING OFF first')
   }
   let userAt: number | undefined
   let name: string | undefined

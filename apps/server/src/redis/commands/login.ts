@@ -33,8 +33,7 @@ export function logIn(
     then(writer)
   }
   const isSlow = name !== 'default' && users.hasOthers
-  if (isSlow && session.inExecOrScript)
-    return void out.error('ERR only the user default can log in inside a transaction')
+  if (isSlow && session.inExecOrScript) return void out.error('ERR inside MULTI, only the user "default" can log in')
   const user = users.named(name)
   const password = args.view(at)
   if (user !== undefined && users.admitsWithoutHashing(user, password)) return void finish(user, out)

@@ -141,7 +141,8 @@ export function runOnKeys(
     // The next two errors mean that data must first be fetched from another partition or from disk. A script may catch
     // the error reply and continue. That is harmless, because this execution of the script has no effect and is
     // repeated.
-    if (error === notLent) return void out.error('ERR the key is in another partition')
+    if (error === notLent)
+      return void out.error('ERR the key is in a different partition than the declared keys of the script')
     if (error === pageNotLoaded)
       return void out.error('ERR a page of the collection must first be read from disk, so the script is run again')
     // The command read corrupt data, and will run again on another replica.

@@ -44,7 +44,15 @@ export function partitionWarnings({ isFixed, notes }: NodeNotes): PartitionWarni
   const commands = notes.filter(({ kind }) => kind !== 'spanning')
   const flushes = commands.filter(({ name }) => name.startsWith('FLUSH'))
   const listings = commands.filter((note) => !flushes.includes(note))
-  warn(listings, `${refuses} ${commandsIn(listings)}.`, `Send such a command by itself. ${onePartition}`)
-  warn(flushes, `${refuses} ${commandsIn(flushes)}.`, 'Send such a command by itself, with any number of partitions.')
+  warn(
+    listings,
+    `${refuses} ${commandsIn(listings)}.`,
+    `Send these commands outside of MULTI and scripts. ${onePartition}`,
+  )
+  warn(
+    flushes,
+    `${refuses} ${commandsIn(flushes)}.`,
+    'Send these commands outside of MULTI and scripts. Fewer partitions would not help.',
+  )
   return warnings
 }

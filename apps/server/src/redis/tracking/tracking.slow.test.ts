@@ -351,7 +351,7 @@ test('options are checked, and reported', async () => {
     ['CLIENT CACHING YES', '+OK'],
     ['CLIENT TRACKINGINFO', '%3 flags ~4 on optin caching-yes noloop redirect :0 prefixes *0'],
     ['CLIENT INFO', / flags=t .* redir=0 /],
-    ['HELLO 2', /^-ERR RESP2 cannot carry invalidations/],
+    ['HELLO 2', /^-ERR cannot switch to RESP2/],
     ['CLIENT TRACKING ON', '+OK'],
     ['CLIENT TRACKINGINFO', '%3 flags ~1 on redirect :0 prefixes *0'],
     ['CLIENT TRACKING ON OPTOUT', '+OK'],

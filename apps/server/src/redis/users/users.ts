@@ -97,7 +97,10 @@ export class Users {
     this.#catalog = new UserCatalog(router, hasOwnSecret, (users) => this.#adopt(users))
     this.#adopt(this.#catalog.users)
     if (unlocksDefault)
-      log?.warn({ event: 'default-user-unlocked' }, 'the default user is unlocked, and has full access on this node')
+      log?.warn(
+        { event: 'default-user-unlocked' },
+        'the default user has full access on this node, because of --unlock-default-user',
+      )
     if (this.#catalog.isExposed) log?.warn({ event: 'users-without-secret' }, sharedSecretProblem)
   }
 
@@ -211,7 +214,7 @@ export class Users {
   #change(by: User, command: string, edit: UsersEdit): Promise<void> {
     return this.#catalog.change((users) => {
       if (by.denial(this.commands.named(command)!, noAclChecks) === undefined) return edit(users)
-      throw new RequestError('CASKADE_FORBIDDEN', `the user ${by.name} may no longer change users`)
+      throw new RequestError('CASKADE_FORBIDDEN', `the user ${by.name} has lost the permission to manage users`)
     })
   }
 

@@ -144,7 +144,7 @@ export class BucketChanges {
     if (aloneReason !== undefined)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
-        `creating a bucket would turn this node into a cluster, but ${aloneReason}`,
+        `buckets need this node to run as a one-node cluster, but ${aloneReason}`,
       )
     await this.#partitions.node.beginCluster()
     await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })

@@ -47,7 +47,8 @@ export class BucketListing {
     if (range.reverse)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
-        `the keys of the multi-master ${bucketLabel(buckets[0]!)} have no order, so they cannot be listed in reverse: ${strongBucketAdvice}`,
+        `the multi-master ${bucketLabel(buckets[0]!)} cannot be listed in reverse, because its keys are not ` +
+          `sorted across partitions: ${strongBucketAdvice}`,
       )
     const table = this.#partitions.buckets!.stored
     const hasStrongKeys = this.hasStrongKeys(range)

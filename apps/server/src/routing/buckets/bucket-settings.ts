@@ -59,7 +59,8 @@ export function changedSettings(bucket: KeyBucket, requested: BucketSettings): B
     if (current[name] !== undefined && (requested[name] ?? current[name]) !== current[name])
       throw new RequestError(
         'CASKADE_BUCKET_EXISTS',
-        `the ${bucketLabel(bucket)} has the ${name} ${current[name]}, which cannot change: delete the bucket first`,
+        `the ${name} of the ${bucketLabel(bucket)} is ${current[name]}, and cannot be changed: ` +
+          'delete the bucket first',
       )
   const { n, r, w, ...others } = current
   if (n === undefined || r === undefined || w === undefined) return { ...current, ...requested }
@@ -101,11 +102,11 @@ export function replicationOf(settings: BucketSettings, replicas: number): Bucke
     const name = Object.keys(replicationMembers).find((each) => each in settings)
     if (name === undefined) return undefined
     throw refusal(
-      `${name} applies only to multi-master buckets: all strong buckets share the leaders and replicas of ` +
-        'the partitions, and differ only in their default TTL',
+      `${name} applies only to multi-master buckets: the only setting of a strong bucket is its default TTL`,
     )
   }
-  if (rule === 'lww' && siblingsMax !== undefined) throw refusal('siblingsMax applies only to the rule siblings')
+  if (rule === 'lww' && siblingsMax !== undefined)
+    throw refusal('siblingsMax applies only to a bucket whose rule is "siblings"')
   const quorumFor = (other = n) => Math.max(majority(n), n + 1 - other)
   const { r = quorumFor(settings.w), w = quorumFor(settings.r) } = settings
   if (n > replicas || r > n || w > n)

@@ -38,7 +38,7 @@ describe('over HTTP', () => {
     const third = (await ask('PUT', { value: 3, context })).body
     expect(third.siblings).toBeUndefined()
     await a.set('s:body', 4)
-    expect((await ask('DELETE', { context }, { 'caskade-context': first })).text).toContain('different contexts')
+    expect((await ask('DELETE', { context }, { 'caskade-context': first })).text).toContain('different causal contexts')
     expect((await ask('DELETE', { condition: { ifVersion: 1 } })).status).toBe(412)
     expect((await ask('DELETE', { context: third.context })).status).toBe(200)
     expect(await a.get('s:body')).toMatchObject({ status: 200, body: { value: 4 } })
@@ -250,7 +250,9 @@ test('listings have each key once, and FLUSHALL deletes all', async () => {
   const range = { gte: Buffer.from('s:3'), lt: Buffer.from('s:6') }
   const { entries } = await b.node.partitions!.scans.page(range)
   expect(entries.map(({ key }) => Buffer.from(key).toString()).sort()).toEqual(['s:3', 's:4', 's:5'])
-  await expect(b.node.partitions!.scans.page({ ...range, reverse: true })).rejects.toThrow('no order')
+  await expect(b.node.partitions!.scans.page({ ...range, reverse: true })).rejects.toThrow(
+    'cannot be listed in reverse',
+  )
   const scanned: string[] = []
   let cursor = '0'
   do {

@@ -63,8 +63,8 @@ export class StoreChange {
     if (index === undefined) return
     throw new RequestError(
       'CASKADE_WRONG_BUCKET_KIND',
-      `the index ${index.name} covers keys of this prefix, and a multi-master bucket cannot have an index: ` +
-        'drop the index first',
+      `the multi-master bucket cannot be created, because the index ${index.name} covers its keys, and such ` +
+        'a bucket cannot be indexed: drop the index first',
     )
   }
 
@@ -93,8 +93,8 @@ export class StoreChange {
     if (unreachable !== undefined)
       throw new RequestError(
         'CASKADE_UNAVAILABLE',
-        `node ${unreachable} is unreachable, and may have keys of the ${bucketLabel(source)}: ` +
-          'start it or remove it first',
+        `the bucket cannot be changed while node ${unreachable} is unreachable, because that node may have ` +
+          `keys of the ${bucketLabel(source)}: start it or remove it first`,
       )
     return bucketKeys.find(
       source,

@@ -51,7 +51,7 @@ export function readMarkedRecords(body: Uint8Array, partitions: number): MarkedR
   while (reader.remaining > 0) {
     const [partition, key] = [reader.u16(), reader.shortBytes().slice()]
     if (partition >= partitions || key.length < keyHeadBytes)
-      throw new MalformedFrameError(reader.position, 'a record of a pending change-stream event has an invalid key')
+      throw new MalformedFrameError(reader.position, 'an entry in the queue of unpublished changes has an invalid key')
     records.push({ partition, key, high: reader.u32() | 0, low: reader.u32() | 0, bytes: reader.u32() })
   }
   return records

@@ -91,7 +91,10 @@ export function decodePullRequest(body: Uint8Array): PullRequest {
     after: reader.shortBytes(),
   }))
   if (!message.indexes.every((index) => isTreeNode(message.level, index)))
-    throw new MalformedFrameError(0, `a repair message names unknown nodes on level ${message.level} of a hash tree`)
+    throw new MalformedFrameError(
+      0,
+      `a repair message refers to positions that do not exist on level ${message.level} of a Merkle tree`,
+    )
   return message
 }
 

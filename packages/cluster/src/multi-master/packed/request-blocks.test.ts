@@ -151,7 +151,7 @@ describe.each(['get', 'put'] as const)('the reply to a %s', (type) => {
   })
 
   test.each<[string, Exception[]]>([
-    ['a reply refers to entry 1, but its block has only 1', [[1, 'ok']]],
+    ['a reply refers to entry 1, but the request has only 1', [[1, 'ok']]],
     [
       'out of order',
       [

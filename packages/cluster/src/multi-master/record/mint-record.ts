@@ -109,7 +109,8 @@ export function acceptContext(
   if (!clock.observe(context.stampMs, context.stampLogical, wallMs))
     throw new RecordError(
       'CASKADE_CLOCK_SKEW',
-      `the context is ${context.stampMs - wallMs} ms ahead of this node's clock: synchronize the clocks of the nodes`,
+      `the timestamp in the causal context is ${context.stampMs - wallMs} ms ahead of this node's clock: ` +
+        'synchronize the clocks of the nodes',
     )
   return context
 }
@@ -144,7 +145,8 @@ export function mintState(
   if (kept.length >= resolution.siblingsMax)
     throw new RecordError(
       'CASKADE_TOO_MANY_SIBLINGS',
-      `the write would exceed siblingsMax, because the key already has ${kept.length} other siblings`,
+      `the write would exceed siblingsMax, because the key already has ${kept.length} siblings that it does ` +
+        'not replace',
     )
   return { history, siblings: [...kept, sibling].sort(compareDots) }
 }

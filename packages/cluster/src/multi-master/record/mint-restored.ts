@@ -48,7 +48,8 @@ export function mintRestored(
   if (kept.length > 0 && exceedsMergeLimits([...kept, ...values], params.resolution))
     throw new RecordError(
       'CASKADE_TOO_MANY_SIBLINGS',
-      `the write would exceed siblingsMax, because the key already has ${kept.length} other siblings`,
+      `the write would exceed siblingsMax, because the key already has ${kept.length} siblings that it does ` +
+        'not replace',
     )
   const { clock, actor } = params
   const restored = values.toReversed().map(({ value, expiresAt }, index): Sibling => {

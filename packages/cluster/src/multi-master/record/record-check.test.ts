@@ -34,8 +34,8 @@ test.each<[string, Uint8Array]>([
 })
 
 test.each<[string, (value: number) => unknown, number, string]>([
-  ['counter', (counter) => checkMintable(counter, 1), counterMax, 'forged context'],
-  ['minted history', (entries) => checkMintable(1, entries), 1 << 14, 'forged context'],
+  ['counter', (counter) => checkMintable(counter, 1), counterMax, 'invalid causal context'],
+  ['minted history', (entries) => checkMintable(1, entries), 1 << 14, 'invalid causal context'],
   ['merged history', (entries) => writeRecordHeader(new Uint8Array(5), entries, 1), 0xffff, 'too many entries (65536)'],
   ['member number', (member) => actorOf(member, 0), memberNumberMax, 'a member number must'],
   ['minting epoch', (epoch) => actorOf(1, epoch), mintingEpochMax, 'a minting epoch must'],

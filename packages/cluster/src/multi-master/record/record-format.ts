@@ -114,8 +114,8 @@ export function writeRecordHeader(bytes: Uint8Array, historyEntries: number, sib
   if (historyEntries > historyEntriesMax)
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
-      `the vector clock of this key has too many entries (${historyEntries}): ` +
-        'it was written with a forged context',
+      `the vector clock of this key has too many entries (${historyEntries}), because a client has sent an ` +
+        'invalid causal context',
     )
   bytes[0] = recordMagic
   bytes[historyCountAt] = historyEntries >>> 8
@@ -234,6 +234,6 @@ export function checkMintable(counter: number, historyEntries: number): void {
   if (counter > counterMax || historyEntries > mintedEntriesMax)
     throw new RecordError(
       'CASKADE_BAD_CONTEXT',
-      'the vector clock of this key is too long: it was written with a forged context',
+      'the vector clock of this key is too long, because a client has sent an invalid causal context',
     )
 }

@@ -125,7 +125,7 @@ export class RequestBlocks<Item> {
     if (last !== undefined && last.index >= block.items.length)
       throw new MalformedFrameError(
         0,
-        `a reply refers to entry ${last.index}, but its block has only ${block.items.length} entries`,
+        `a reply refers to entry ${last.index}, but the request has only ${block.items.length} entries`,
       )
     this.#sent.delete(id)
     return block

@@ -43,7 +43,7 @@ export class GrpcConnection {
       stream.on('data', (chunk: Buffer) => {
         pushChunk(chunks, chunk)
         length += chunk.length
-        if (length > responseBytesMax) stream.destroy(new Error('its response is too long'))
+        if (length > responseBytesMax) stream.destroy(new Error('the response from etcd is too long'))
       })
       stream.on('error', (error) => reject(error.cause ?? error))
       stream.on('close', () => {

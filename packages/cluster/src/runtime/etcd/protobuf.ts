@@ -59,4 +59,4 @@ export class Message {
   }
 }
 
-const malformed = () => new Error('its response is not a valid etcd message')
+const malformed = () => new Error('the response is not a valid etcd message')

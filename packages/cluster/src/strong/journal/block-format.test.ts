@@ -75,5 +75,5 @@ test.each<[string, number, (entry: Buffer) => void, boolean]>([
   const check = (): void =>
     new BlockCursor().begin(Buffer.concat([Buffer.from(entryHex, 'hex'), second.subarray(0, length)])).check()
   if (isValid) expect(check).not.toThrow()
-  else expect(check).toThrow(new MalformedFrameError(40, 'a block has an invalid entry'))
+  else expect(check).toThrow(new MalformedFrameError(40, 'a batch of journal entries has an invalid entry'))
 })

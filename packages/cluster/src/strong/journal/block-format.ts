@@ -129,7 +129,7 @@ export class BlockCursor {
         view.getUint8(at + typeAt) !== blockEntryType ||
         view.getUint32(at + timeAt + 4, true) >= 0x20_0000
       )
-        throw new MalformedFrameError(at, 'a block has an invalid entry')
+        throw new MalformedFrameError(at, 'a batch of journal entries has an invalid entry')
       at += paddedBytes(bytes)
     }
   }

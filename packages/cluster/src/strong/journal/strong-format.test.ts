@@ -182,7 +182,7 @@ test.each([
   ['00 01 03 05 06 00 00 00 00', 'a delta-encoded number is negative'],
   ['00 01 03 05 00 06 00 00 00', 'a delta-encoded number is negative'],
   ['00 01 03 05 00 00 04 00 00', 'a delta-encoded number is negative'],
-  ['13 03 03 04', 'a list claims more items than it has bytes'],
+  ['13 03 03 04', 'the item count of a list exceeds the remaining bytes'],
 ])('the bytes %s are malformed: %s', (hex, reason) => {
   expect(() => read(Buffer.from(hex.replaceAll(' ', ''), 'hex'))).toThrow(reason)
 })

@@ -323,7 +323,7 @@ function readBlock(reader: ByteReader): Block {
 function readCount(reader: ByteReader): number {
   const count = reader.varint()
   if (count > reader.remaining)
-    throw new MalformedFrameError(reader.position, 'a list claims more items than it has bytes')
+    throw new MalformedFrameError(reader.position, 'the item count of a list exceeds the remaining bytes')
   return count
 }
 

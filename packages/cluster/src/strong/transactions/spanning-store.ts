@@ -200,7 +200,8 @@ export class SpanningStore implements PartitionStore {
     const fetched = this.#find(keyText(source, start, end), source, start, end, false)
     if (fetched === undefined) return this.#home.borrow(source, start, end)
     const { record, isRead, isWritten } = fetched
-    if (!isRead && !isWritten) throw new Error('a transaction read a key that it declared as write-only')
+    if (!isRead && !isWritten)
+      throw new Error('internal error: a transaction read a key that was not fetched for reading')
     // Check expiry only for the command's own writes. A fetched record was already checked against its own partition's
     // clock.
     const hasExpired = isWritten && record !== undefined && record.expiresAt !== 0 && record.expiresAt <= this.nowMs

@@ -177,7 +177,7 @@ test('the record of a key that is only overwritten is not sent', () => {
   const keys = [a, b].map((key) => ({ key: bytes(key), isRead: false }))
   const reading = (store: PartitionStore) => {
     write(store, b, 'new')
-    expect(() => read(store, a)).toThrow('declared as write-only')
+    expect(() => read(store, a)).toThrow('was not fetched for reading')
     write(store, a, 'new')
     return read(store, a)
   }

@@ -180,7 +180,7 @@ const fetchedPagesMax = 4096
 const noRunner: LargeRunner = {
   keysOf: () => undefined,
   begin() {
-    throw new Error('this node does not support large commands')
+    throw new Error('this node has no worker thread for commands that are too large for the event loop')
   },
 }
 

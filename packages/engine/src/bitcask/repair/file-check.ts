@@ -105,10 +105,14 @@ function saltOf(
       throw new CorruptionError(
         path,
         12,
-        `it is data file ${number} of another store, or of another copy of this store`,
+        `it is data file ${number} from a different store, or from a different copy of this one`,
       )
     if (header === undefined && listed?.end !== undefined)
-      throw new CorruptionError(path, 0, `it is blank, but records up to ${listed.end} were synced`)
+      throw new CorruptionError(
+        path,
+        0,
+        `it contains only zeros, although records up to offset ${listed.end} had been synced`,
+      )
     return { salt: listedSalt ?? header?.salt ?? hintedSalt(storage, hint, number), damage: undefined }
   } catch (damage) {
     if (!(damage instanceof CorruptionError)) throw damage

@@ -46,6 +46,7 @@ export function decodeMemberCursor(text: string): MemberCursor {
   }
   throw new CaskadeError(
     'CASKADE_BAD_CURSOR',
-    'invalid cursor: pass "next" or "previous" from a page of members, or no cursor for the first page',
+    'invalid cursor: pass the value of "next" or "previous" from an earlier response, or no cursor for the ' +
+      'first page',
   )
 }

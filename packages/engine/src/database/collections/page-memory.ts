@@ -276,7 +276,7 @@ export class PageMemory {
   #grow(size: number): number {
     const old = this.bytes
     if (old.length + size > pageMemoryBytesMax)
-      throw new LimitError('one command can use at most 2 GiB of a collection: split the command into smaller ones')
+      throw new LimitError('one command can load at most 2 GiB of a collection: split the command into smaller ones')
     this.bytes = new Uint8Array(Math.min(2 * old.length + size, pageMemoryBytesMax))
     this.bytes.set(old)
     this.view = viewOf(this.bytes)

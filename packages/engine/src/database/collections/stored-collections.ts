@@ -12,7 +12,7 @@ import { damagedCollection, decodeHead, inSpace, pagesPrefix } from './collectio
  */
 
 const refuse = (): never => {
-  throw new TypeError('this collection is read-only')
+  throw new TypeError('this collection was opened for reading only')
 }
 
 /**

@@ -186,6 +186,7 @@ export class Commits implements CommitHook {
 function refuseDerived(source: Uint8Array, start: number, end: number): void {
   if (isDerivedKey(source, start, end))
     throw new RangeError(
-      'keys that begin with "\\0caskade\\0db" and a byte from 32 to 47 are reserved for history and indexes',
+      'keys that begin with "\\0caskade\\0db", followed by a byte from 32 to 47, are reserved for history ' +
+        'and indexes',
     )
 }

@@ -98,7 +98,7 @@ export function positionOf(id: string, since: string | number): HistoryPosition 
     throw new CaskadeError(
       'CASKADE_BAD_CURSOR',
       `${JSON.stringify(String(since).slice(0, 60))} is not a cursor: ` +
-        'pass the unchanged cursor of a change, such as 1798761600000-33554432417',
+        'pass a cursor exactly as the change stream returned it, such as 1798761600000-33554432417',
     )
   if (parsed.isTime) return positionBefore(parsed.position)
   if (parsed.check !== checkDigitsOf(id)) throw foreignCursorError(String(since))

@@ -182,7 +182,9 @@ export class DerivedWrites {
       for (; end < this.#length && endOfWrite(bytes, end) - start <= recordBytesMax; last++)
         end = endOfWrite(bytes, end)
       if (last >= commitWritesMax - 1)
-        throw new RangeError(`while history is on, a commit must have fewer than ${commitWritesMax} writes: split it`)
+        throw new RangeError(
+          `while history is on, a batch or transaction must have fewer than ${commitWritesMax} writes: split it`,
+        )
       this.#write(time, mark, start, end, first, end === this.#length ? -1 : last)
       start = end
       first = last + 1

@@ -152,7 +152,7 @@ export class HistoryFeed {
       const { end, latest } = await this.#newest()
       if (position.time > latest) return undefined
       if (position.time > end.time && this.#runtime.nowMs() >= deadlineMs)
-        throw new CaskadeError('CASKADE_UNAVAILABLE', 'this node has not reached the cursor yet: try again')
+        throw new CaskadeError('CASKADE_UNAVAILABLE', 'the history on this node is behind the cursor: try again')
     }
   }
 

@@ -66,7 +66,7 @@ function checkPath(path: string): void {
   if (names.includes('') || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
     throw new RangeError(
       `${JSON.stringify(path)} is not a valid path: use field names separated by dots, as in "customer.id". ` +
-        'A path may end at an array, without brackets, but cannot pass through one',
+        'Only the last field may be an array, and it is written without brackets',
     )
 }
 

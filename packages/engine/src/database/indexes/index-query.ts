@@ -30,7 +30,8 @@ export function checkIndexQuery(query: IndexQuery): void {
   checkOptionsObject('query', query)
   for (const name in query) if (!optionNames.includes(name)) throw unknownOption('query', name, optionNames)
   const { eq = [], startsWith = '', reverse, limit = 0, cursor = '' } = query
-  if (!Array.isArray(eq)) throw typeError('eq', 'an array with one value for each leading path of the index', eq)
+  if (!Array.isArray(eq))
+    throw typeError('eq', "an array of values, one for each of the index's paths from the first on", eq)
   for (const value of eq) checkValue('an element of eq', value)
   for (const name of boundNames) if (query[name] !== undefined) checkValue(name, query[name])
   if (typeof startsWith !== 'string') throw typeError('startsWith', 'a string', startsWith)
@@ -103,8 +104,8 @@ export class IndexRange {
     const conditionCount = eq.length + Number(bounds.some((bound) => bound !== undefined))
     if (conditionCount > index.paths.length)
       throw new RangeError(
-        `the query has conditions for ${conditionCount} paths, but the index ${index.name} has only ` +
-          `${index.paths.join(', ')}: each value of eq uses one path, and the bounds use one more`,
+        `the query has conditions for ${conditionCount} fields, but the index ${index.name} has only ` +
+          `${index.paths.join(', ')}. Each value of eq counts as one field, and so does a range`,
       )
     this.#shape = IndexShape.of(index)
     this.#query = query

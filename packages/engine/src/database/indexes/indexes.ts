@@ -131,7 +131,7 @@ export class Indexes implements StoreIndexes {
     if (index.building === undefined) return index
     throw new CaskadeError(
       'CASKADE_INDEX_NOT_READY',
-      `the index ${name} is being built, and has ${index.building.scanned} records so far: try again later`,
+      `the index ${name} is being built, with ${index.building.scanned} records indexed so far: try again later`,
     )
   }
 

@@ -79,7 +79,7 @@ function writeSorted({ job, segment, offsets, rangeTombstones }: Flush, output: 
 
 function verifiedOffsets(segment: SegmentBytes, job: FlushJob, steps: FlushSteps): Uint32Array {
   const header = readSegmentHeader(segment.view, segment.bytes, job.segment, job.segmentNumber)
-  if (header === undefined) throw new CorruptionError(job.segment, 0, 'the segment header is blank')
+  if (header === undefined) throw new CorruptionError(job.segment, 0, 'the segment header contains only zeros')
   if (align8(segment.bytes.length) < job.end)
     throw new CorruptionError(job.segment, segment.bytes.length, 'it is truncated')
   const offsets = new OffsetSet(job.end)
@@ -112,7 +112,8 @@ function addOlderVersions({ view }: SegmentBytes, file: string, offsets: OffsetS
   for (let newer of offsets.ascending())
     while (newer !== 0) {
       const older = view.getUint32(newer + previousAt, true)
-      if (older >= newer) throw new CorruptionError(file, newer, 'a record that was written is no longer valid')
+      if (older >= newer)
+        throw new CorruptionError(file, newer, 'a record is corrupt, although it was valid when it was written')
       offsets.add(older)
       newer = older
     }

@@ -298,7 +298,11 @@ class Repair {
         const header = readSegmentHeader(segment.view, file.bytes, path, number)
         if (header !== undefined) checkSalt(path, header.salt, listed)
         if (header === undefined && listed?.end !== undefined)
-          throw new CorruptionError(path, 0, `it is blank, but records up to ${listed.end} were synced`)
+          throw new CorruptionError(
+            path,
+            0,
+            `it contains only zeros, although records up to offset ${listed.end} had been synced`,
+          )
         salt ??= header?.salt
       } catch (error) {
         headerDamage = error

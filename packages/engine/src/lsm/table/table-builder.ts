@@ -108,11 +108,11 @@ export class TableBuilder {
    * positive number.
    */
   #validate(fields: RecordFields): number {
-    if (this.#finished) throw new Error('this table is finished: add records to another one')
+    if (this.#finished) throw new Error('this table has been sealed: add records to another one')
     checkLimits(fields)
     const order = this.#entries === 0 ? 1 : this.#compareToLast(fields)
     if (order < 0 || (order === 0 && fields.sequence >= this.#lastSequence)) {
-      throw new RangeError('records of a table must have ascending keys, and descending sequences under one key')
+      throw new RangeError('records of a table must be sorted by ascending key, and then by descending sequence number')
     }
     if (this.#entries++ === 0) this.#properties.smallestKey = keptCopy(fields.keyBytes, fields.keyStart, fields.keyEnd)
     this.#lastSequence = fields.sequence
@@ -180,7 +180,7 @@ export class TableBuilder {
   finish(rangeTombstones: RangeTombstones = noRangeTombstones): TableSummary {
     const properties = this.#properties
     if (this.#finished || this.#entries === 0) {
-      throw new Error(this.#finished ? 'this table is finished' : 'a table must have at least one record')
+      throw new Error(this.#finished ? 'this table has been sealed' : 'a table must have at least one record')
     }
     if (this.#sample !== undefined) this.#endSample()
     properties.largestKey = this.#block.count > 0 ? new Uint8Array(this.#block.lastKey) : new Uint8Array(this.#lastKey)
@@ -257,6 +257,6 @@ function checkLimits(fields: RecordFields): void {
     throw new RangeError(`expiresAt must be from 0 to 2^53 - 1, got ${fields.expiresAt}`)
   }
   if (!(fields.stamp >= 0 && fields.stamp <= versionMax)) {
-    throw new RangeError(`stamp must be from 0 to 2^53 - 1, got ${fields.stamp}`)
+    throw new RangeError(`the record's timestamp must be from 0 to 2^53 - 1, got ${fields.stamp}`)
   }
 }

@@ -202,5 +202,5 @@ test('a table with a dictionary larger than the file is refused before memory is
   const { properties } = parts(table)
   new DataView(table.buffer, table.byteOffset).setUint32(properties.offset + 64, 2 ** 31, true)
   reseal(table, partProperties, properties.offset, properties.length)
-  expect(() => openTable(table, true)).toThrow('the properties are malformed')
+  expect(() => openTable(table, true)).toThrow("the table's properties section is malformed")
 })

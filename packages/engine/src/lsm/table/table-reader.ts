@@ -384,6 +384,6 @@ export class TableReader {
   }
 
   #closedError(): CaskadeError {
-    return new CaskadeError('CASKADE_CLOSED', `${this.#file.path} is closed: reads need the table to be open`)
+    return new CaskadeError('CASKADE_CLOSED', `cannot read the table ${this.#file.path}: it is closed`)
   }
 }

@@ -53,7 +53,7 @@ export function readSections(file: ReadFile, fileNumber: number): TableSections 
     file.size,
   )
   if (properties === undefined || blocksStart(properties.dictionaryBytes) > footer.filter.offset) {
-    throw new CorruptionError(file.path, footer.properties.offset, 'the properties are malformed')
+    throw new CorruptionError(file.path, footer.properties.offset, "the table's properties section is malformed")
   }
   const filter = readSection(file, footer.filter, partFilter, checksum, 'filter')
   if (filter.length % filterLineBytes !== 0 || (filter.length === 0) !== (properties.filterProbes === 0)) {

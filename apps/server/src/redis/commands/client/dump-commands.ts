@@ -65,7 +65,9 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
 
 function partitionsIn(digits: Buffer, count: number): Set<number> {
   if (digits.length !== count || !/^0*1[01]*$/.test(digits.toString('latin1')))
-    throw new RangeError(`PARTITIONS must have a 0 or 1 for each of the ${count} partitions, and at least one 1`)
+    throw new RangeError(
+      `PARTITIONS must be a string of ${count} digits, each 0 or 1, that selects at least one partition`,
+    )
   return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
 }
 
@@ -123,7 +125,8 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     if (!knowsNesting && hasEnclosingBucket(buckets))
       throw new RequestError(
         'CASKADE_UPGRADE_NEEDED',
-        'this cluster has a multi-master default bucket or nested buckets: back it up and restore it with a release after 0.4.0',
+        'this cluster has a multi-master default bucket or nested buckets, which your backup tool does not ' +
+          'support: use a release after 0.4.0',
       )
     const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
@@ -139,8 +142,8 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
     throw new RangeError(
-      'syntax error, CASKADE.BACKUP expects SETTINGS [NESTED], BUCKET prefix json or REPORT restorable-at ' +
-        'proven-at [json]',
+      'syntax error, expected CASKADE.BACKUP SETTINGS [NESTED] | BUCKET <prefix> <json> | REPORT ' +
+        '<restorable-at> <proven-at> [<json>]',
     )
   return ok
 })
@@ -156,10 +159,12 @@ function tryParseJson(json: string): unknown {
 async function putBucket({ partitions }: Router, prefix: string, json: string): Promise<void> {
   if (partitions === undefined)
     throw new RangeError(
-      'buckets need a node that can be part of a cluster: start it with --store lsm and a free --peer-port',
+      'buckets need cluster support, which this node lacks: ' +
+        'start it with --store lsm and a --peer-port that is not in use',
     )
   const settings = tryParseJson(json)
   const { Check } = await loadSchemaChecks()
-  if (!Check(BucketSettings, settings)) throw new RangeError('the JSON of BUCKET must be the settings of a bucket')
+  if (!Check(BucketSettings, settings))
+    throw new RangeError('the <json> of CASKADE.BACKUP BUCKET does not contain valid bucket settings')
   await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
 }

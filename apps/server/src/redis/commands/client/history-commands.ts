@@ -52,8 +52,8 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
     await history.set({ keepMs: optional(args, 2, 'keepMs'), bytesMax: optional(args, 3, 'bytesMax') })
   else
     throw new RangeError(
-      'syntax error, CASKADE.HISTORY expects STATUS, ON [keep-ms bytes-max], OFF or READ since prefix ' +
-        'database limit wait-ms [MULTIMASTER]',
+      'syntax error, expected CASKADE.HISTORY STATUS | ON [<keep-ms> <bytes-max>] | OFF | READ <since> ' +
+        '<prefix> <database> <limit> <wait-ms> [MULTIMASTER]',
     )
   return (out) => out.ok()
 }

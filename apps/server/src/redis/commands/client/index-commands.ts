@@ -87,8 +87,8 @@ function queryOf(args: CommandArguments): IndexQuery & { explain?: true } {
     else if (hasValue && args.is(at, 'cursor')) query.cursor = args.text(++at)
     else
       throw new RangeError(
-        'syntax error, after the name CASKADE.QUERY expects REV, EXPLAIN, and EQ, GT, GTE, LT, LTE, ' +
-          'STARTSWITH, LIMIT and CURSOR with a value each',
+        'syntax error, expected CASKADE.QUERY <name> [REV] [EXPLAIN] [EQ | GT | GTE | LT | LTE | STARTSWITH ' +
+          '| LIMIT | CURSOR <value>]...',
       )
   }
   return query

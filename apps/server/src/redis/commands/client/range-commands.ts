@@ -45,7 +45,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
   const atMajority = args.count === 8 && args.is(7, 'majority')
   if (args.count > 7 && !atMajority)
-    throw new RangeError('syntax error, after keys or values CASKADE.SCAN expects only MAJORITY')
+    throw new RangeError('syntax error, the only optional last argument of CASKADE.SCAN is MAJORITY')
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), atMajority }
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }

@@ -87,7 +87,7 @@ export class WriteArguments implements OperationReader {
     const tag = wholeNumber(this.#args, at(index, field.action), 'a tag', valueTag.binary)
     // Validate JSON values, because HTTP responses embed them verbatim.
     if (tag === valueTag.json && !isJson(this.#args.view(at(index, field.value))))
-      throw new RangeError(`a value with the tag ${tag} must be valid JSON`)
+      throw new RangeError(`the value is not valid JSON, although its type tag ${tag} says so`)
     return tag
   }
 

@@ -105,8 +105,8 @@ function writeInBucket(
   if (args.is(tailAt + tail.isRetry, '1'))
     throw new RequestError(
       'CASKADE_UNCERTAIN',
-      'an earlier attempt of the write may have been applied, and a multi-master bucket cannot detect that: ' +
-        'read the key',
+      'the write cannot be retried safely in a multi-master bucket, because an earlier attempt may have been ' +
+        'applied: read the key to find out',
     )
   const operations = scratchOperations.reset(args)
   const type = operations.typeOf(0)

@@ -34,7 +34,8 @@ export function runOnce(
     if (value.readDoubleLE(0) === serial) return value.readDoubleLE(8)
     if (value.readDoubleLE(0) > serial)
       throw new RangeError(
-        'the write is out of date: a newer write with the same idempotency token has already been applied',
+        'the retried write was ignored, because this client has already made a newer write with the same ' +
+          'idempotency token',
       )
   }
   return store.atomic(() => {

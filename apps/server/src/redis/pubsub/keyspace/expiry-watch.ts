@@ -40,7 +40,7 @@ export class ExpiryWatch {
     this.#expired = expired
     this.#schedule = new ExpirySchedule(node.limits.expiriesBytesMax)
     const onError = (error: Error) =>
-      node.onEvent('warn', 'expiry notifications may be missed', { reason: String(error) })
+      node.onEvent('warn', 'some expired keys may get no keyspace notification', { reason: String(error) })
     this.#tasks = [
       {
         name: 'expiry-scan',
@@ -103,7 +103,9 @@ export class ExpiryWatch {
     await round.through(steps)
     this.#scannedAt = clock()
     if (clock() > completeUntil)
-      onEvent('warn', 'expiry notifications may be missed', { reason: 'too many keys expire at the same time' })
+      onEvent('warn', 'some expired keys may get no keyspace notification', {
+        reason: 'too many keys expire at the same time',
+      })
   }
 
   async #notifyDue(round: TaskRound): Promise<void> {

@@ -36,7 +36,7 @@ export function conditionalWriteOf(
   if (keepsSiblings && operations.length > 1 && operations.some(({ context }) => context?.length))
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
-      'a batch must not have several operations on one key if one has a condition and one has a context: ' +
+      'a batch must not combine a condition and a causal context in several operations on the same key: ' +
         'send them in separate requests',
     )
   const checked = operations.map((operation) => {
