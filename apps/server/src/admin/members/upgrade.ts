@@ -93,7 +93,7 @@ export class Upgrade {
     if (result.status === 'error') {
       const { code, message } = result
       if (code === 'CASKADE_UNCERTAIN')
-        throw unfinishedError(code, 'the new protocol was not confirmed by the other nodes in time')
+        throw unfinishedError(code, 'the other nodes did not confirm the new cluster protocol version in time')
       throw unfinishedError(code === 'CASKADE_UPGRADE_NEEDED' ? code : 'CASKADE_UNAVAILABLE', message)
     }
     // Wait briefly for all nodes to use the new protocol, so that they report the same status. A node that misses the

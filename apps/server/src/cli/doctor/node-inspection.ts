@@ -36,7 +36,8 @@ export async function inspectNode(member: Member, access: NodeAccess, isSeed: bo
     try {
       if (ports === undefined) throw new Error(isTls ? 'the node has no TLS ports' : 'the node has only TLS ports')
       const address = ports[listener]
-      if (address === undefined) throw new Error('the node has not announced this address yet')
+      if (address === undefined)
+        throw new Error('the node has not reported its client addresses yet: try again in a moment')
       return await run(address)
     } catch (error) {
       failures[listener] = failureReason(error as Error)
