@@ -29,7 +29,7 @@ export const keyCounts: Record<string, (server: ServerProcess) => Promise<number
     const args = [caskadePath, 'status', '--url', `127.0.0.1:${httpPort}`]
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout }).catch((error) => {
       // The load can delay the event loop so much that the node is not ready. Then the command exits with 1.
-      if (error.code === 1 && /^state +not ready: the event loop delay is [^;\n]+$/m.test(error.stdout)) return error
+      if (error.code === 1 && /^state +not ready: the event loop is [^;\n]+$/m.test(error.stdout)) return error
       throw error
     })
     return numberIn(stdout, /keys +about ([\d,]+)/)

@@ -25,9 +25,12 @@ test('a runner and a restore that were killed are run again, and give all record
 
   const run = ['backup', 'run', target, '--key-file', inside('write.key'), ...source.flags]
   await killed([...run, '--bytes-per-second', '1k'], () => existsSync(`${target}/changes`))
-  expect(await caskade('backup', 'list', target)).toMatchObject({ code: 1, text: '0 bases; last proven: never\n' })
+  expect(await caskade('backup', 'list', target)).toMatchObject({
+    code: 1,
+    text: '0 base backups; last test restore: never\n',
+  })
   expect((await caskade(...run, '--once')).code).toBe(0)
-  expect((await caskade('status', ...source.flags)).text).toMatch(/restorable up to 20.*, last proven never/)
+  expect((await caskade('status', ...source.flags)).text).toMatch(/restorable up to 20.*, last test restore never/)
 
   const restore = ['restore', target, '--key-file', inside('restore.key'), '--work-dir', inside(''), ...empty.flags]
   await killed([...restore, '--bytes-per-second', '1k'], () => empty.db.has('key:0'))

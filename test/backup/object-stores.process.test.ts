@@ -79,6 +79,6 @@ for (const command of ['minio', 'rclone'] as const)
     test('wrong credentials and a missing bucket are told apart', async () => {
       const wrong = { ...s3, credentials: { accessKeyId, secretAccessKey: 'wrong' } }
       await expect(listBackup('s3://backups/a', { s3: wrong })).rejects.toThrow('rejected the credentials')
-      await expect(listBackup('s3://nothing/a', { s3 })).rejects.toThrow('there is no bucket nothing')
+      await expect(listBackup('s3://nothing/a', { s3 })).rejects.toThrow('the S3 bucket nothing does not exist')
     })
   })

@@ -48,7 +48,7 @@ withStore('minio', (s3) => {
     await expect.poll(metrics, pollOptions).toMatch(/^caskade_backup_problems 0/m)
     await runner.stop()
     expect(await metrics()).toContain(`caskade_backup_failures_total ${runner.count('failure')}\n`)
-    expect((await caskade('status', '--url', cluster.url)).text).toMatch(/failures, the last at .*: there is no bucket/)
+    expect((await caskade('status', '--url', cluster.url)).text).toMatch(/failures, the last at .*: the S3 bucket/)
     expect([runner.count('base'), (await restoredKeys('s3://backups/refused', { s3 })).records]).toEqual([1, 4])
   })
 

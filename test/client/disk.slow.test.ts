@@ -54,7 +54,7 @@ test('the totals are the sums over the nodes, and HTTP and the Redis port can al
   expect((await get('?node=9')).status).toBe(400)
   const redis = redisClient(three)
   expect(JSON.parse(String(await redis.call('CASKADE.DISKUSAGE', 3)))).toEqual(reportOf(3))
-  await expect(redis.call('CASKADE.DISKUSAGE', 1, 2)).rejects.toThrow('at most')
+  await expect(redis.call('CASKADE.DISKUSAGE', 1, 2)).rejects.toThrow('syntax error')
   await expect(redis.call('CASKADE.COMPACT', 'START', 9)).rejects.toThrow('there is no node 9')
   await expect(redis.call('CASKADE.COMPACT', 'START', 'x')).rejects.toThrow('the number of a node')
 })

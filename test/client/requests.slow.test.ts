@@ -145,7 +145,7 @@ test('passwords, and seeds that do not answer', async () => {
   await expect(open(url, { password: 'wrong' })).rejects.toMatchObject(withCode('UNAUTHORIZED'))
   await expect(open(urlOf({ port: 1 }))).rejects.toMatchObject(withCode('UNAVAILABLE'))
   await expect(open(node.url.replace('http', 'caskade'))).rejects.toThrow('is this the Redis port')
-  await expect(open(url, { durability: 'sync' })).rejects.toThrow('no option durability')
+  await expect(open(url, { durability: 'sync' })).rejects.toThrow('no option "durability"')
   await using db = await open(url.replace('//', `//:${encodeURIComponent(password)}@`), patient)
   await db.put('a', 1)
   await guarded.kill()

@@ -179,8 +179,8 @@ test.each([targets[0], targets[2]])('readers of %s get descriptions, and no page
   expect(await db.getMany(types)).toEqual(types.map((type) => ({ ...sized(type), members: members[type] })))
   expect(await db.entries().toArray()).toEqual(types.toSorted().map((type) => [type, sized(type)]))
   expect(await db.query('all').toArray()).toEqual([])
-  await expect(db.update('list', (value) => value)).rejects.toThrow('this key has a list')
-  await expect(db.expire('list', 1000)).rejects.toThrow('this key has a list')
+  await expect(db.update('list', (value) => value)).rejects.toThrow('this key holds a list')
+  await expect(db.expire('list', 1000)).rejects.toThrow('this key holds a list')
 
   const changes = []
   for await (const change of db.watch({ since })) if (change.type === 'put' && changes.push(change) === 5) break
@@ -226,7 +226,7 @@ test('convert, open() and level keep the collections of a directory whole, and c
     expect(await db.get('list')).toEqual({ ...listed, members: elements })
     expect((await db.getEntry('list'))?.value).toEqual({ ...listed, members: elements })
     expect(await db.entries({ gt: 'c' }).toArray()).toEqual([['list', listed]])
-    await expect(db.update('list', (value) => value)).rejects.toThrow('this key has a list')
+    await expect(db.update('list', (value) => value)).rejects.toThrow('this key holds a list')
   }
   const level = new CaskadeLevel(to)
   await level.clear({ limit: 1 })

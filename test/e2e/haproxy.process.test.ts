@@ -55,7 +55,7 @@ test('haproxy sends plain clients to the nodes that are ready', async ({ skip })
   await until(async () => expect((await get('/readyz')).status).toBe(503))
 })
 
-const late = 'the event loop delay is 900 ms (limit 500 ms)'
+const late = 'the event loop is 900 ms late (limit 500 ms)'
 
 test.for([
   { reasons: ['the node is draining', late], state: 'NOLB' },

@@ -47,7 +47,7 @@ export function installedCommandSuite(project: string, packages: string): void {
         env: { HOME: home.path, NODE_PATH: undefined, CASKADE_CLUSTER_SECRET_FILE: 'tls/cluster-secret' },
       })
       await nodes.printed(/^NODE /m)
-      const hasAllCopies = async () => expect(await caskade(`status --url ${url}`)).toContain('Any node may end')
+      const hasAllCopies = async () => expect(await caskade(`status --url ${url}`)).toContain('Any one node can fail')
       await vi.waitFor(hasAllCopies, { interval: 500 })
       redis = new Redis(7379, host)
     })

@@ -9,7 +9,7 @@ test.skipIf(!hasChromium)(
     await using browser = await startBrowser()
     await using demo = await startDemo()
     const { page, problems } = await openPage(browser, demo.url)
-    await card(page, 'Health').getByText('Every partition has a leader and 3 copies. Any node may end').waitFor()
+    await card(page, 'Health').getByText('Every partition has a leader and 3 copies. Any one node can fail').waitFor()
     await button(page, 'Send example requests').click()
     await card(page, 'By kind')
       .getByRole('row', { name: /HTTP reads [1-9]/ })

@@ -79,7 +79,7 @@ async function shootVariants(name: string): Promise<void> {
 }
 
 await page.goto(`${demo.url}/#/ring`)
-await card(page, 'Health').getByText('Any node may end').waitFor()
+await card(page, 'Health').getByText('Any one node can fail').waitFor()
 await card(page, 'Nodes')
   .getByText(/Leads 34\d/)
   .nth(2)

@@ -198,7 +198,7 @@ describe.each(Object.keys(faults))('with an owner that is %s', (name) => {
 
   test.each(seeds)('a count is exact (seed %i)', async (seed) => {
     const deployment = await filled(seed, 4, keys)
-    for (const { partitions } of deployment.routers) Object.assign(partitions!, { requestTimeoutMs: 10_000 })
+    for (const { partitions } of deployment.routers) Object.assign(partitions!.deadline, { requestTimeoutMs: 10_000 })
     const strike = vi.fn(() => faults[name]!(deployment.world))
     atPage(deployment, 2 + seed, strike)
     expect(await count(deployment)).toBe(keys.length)
@@ -211,7 +211,8 @@ describe.each(Object.keys(faults))('with an owner that is %s', (name) => {
       const deployment = await filled(seed, 4, keys, { rule })
       // A few delays of 1.5 s in a row exceed the usual timeout, and the clear then rightly fails.
       if (name.includes('delays'))
-        for (const { partitions } of deployment.routers) Object.assign(partitions!, { requestTimeoutMs: 10_000 })
+        for (const { partitions } of deployment.routers)
+          Object.assign(partitions!.deadline, { requestTimeoutMs: 10_000 })
       let repair!: () => void
       atPage(deployment, 2 + seed, () => (repair = faults[name]!(deployment.world)))
       await clear(deployment)

@@ -260,7 +260,7 @@ export class ConditionLoad {
     const server = node.process!.server!
     const { timeoutMs } = this.#plan
     const invokedAt = world.nowMs
-    Object.assign(server.router.partitions!, { requestTimeoutMs: timeoutMs })
+    Object.assign(server.router.partitions!.deadline, { requestTimeoutMs: timeoutMs })
     this.#openRequests++
     return new Promise((resolve) =>
       server.use(

@@ -93,7 +93,7 @@ describe.each(Object.keys(faults))('with a leader that is %s', (name) => {
 
   test.each(seeds)('a count is exact (seed %i)', async (seed) => {
     const deployment = await filled(seed, 4, keys)
-    Object.assign(deployment.routers[0]!.partitions!, { requestTimeoutMs: 10_000 })
+    Object.assign(deployment.routers[0]!.partitions!.deadline, { requestTimeoutMs: 10_000 })
     const strike = vi.fn(() => faults[name]!(deployment.world))
     atPage(deployment, 5 + seed, strike)
     expect(await count(deployment)).toBe(keys.length)

@@ -21,7 +21,7 @@ test.each([
   [['--phase', 'walk'], "--phase must be one of both, load, run, got 'walk'"],
   [['--records', '0'], '--records must be a whole number from 1 to'],
   [['--records', 'many'], "got 'many'"],
-  [['--duration', '1', '--operations', '5'], 'give only one of them'],
+  [['--duration', '1', '--operations', '5'], 'must not be given together'],
   [['--duration', 'soon'], "--duration must be a time such as 10s, 500ms or 2m, got 'soon'"],
   [['--target', 'localhost'], "--target must be HOST:PORT, got 'localhost'"],
   [['--verify', '--value-bytes', '10'], '--verify needs values of at least 41 bytes'],

@@ -61,7 +61,9 @@ test('unsure moments, and those of a base without its parts, are not offered', (
     { from: timeOf(1), to: timeOf(10) },
     { from: timeOf(21), to: timeOf(50) },
   ])
-  expect(() => chooseRecoveryPoint(contentsOf(names), startMs + 11)).toThrow(/exactly.*\.010Z and .*\.021Z/)
+  expect(() => chooseRecoveryPoint(contentsOf(names), startMs + 11)).toThrow(
+    /may lack earlier writes.*\.010Z and .*\.021Z/,
+  )
   expect(chooseRecoveryPoint(contentsOf(names), startMs + 11, true).time).toBe(timeOf(11))
   expect(restorableSpans(contentsOf(names.filter((name) => !name.startsWith('parts'))))).toEqual([])
 })

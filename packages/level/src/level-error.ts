@@ -28,7 +28,7 @@ export function toLevelError(error: unknown): unknown {
 /** Extends `toLevelError`: also maps an oversized key or value to `LEVEL_INVALID_KEY` or `LEVEL_INVALID_VALUE`. */
 export function toWriteError(error: unknown): unknown {
   if (!(error instanceof RangeError)) return toLevelError(error)
-  const code = /^a (key|value) has/.exec(error.message)?.[1]
+  const code = /^(key|value) must have/.exec(error.message)?.[1]
   return code === undefined
     ? error
     : new LevelError(`LEVEL_INVALID_${code.toUpperCase()}`, error.message, { cause: error })

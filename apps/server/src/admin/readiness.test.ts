@@ -56,7 +56,7 @@ test('readiness has a reason for each problem', () => {
     'the node is unfit: a sync hangs',
     '3 of 32 partitions have no leader',
     'the node is catching up in 2 of 32 partitions',
-    'the event loop delay is 900 ms (limit 500 ms)',
+    'the event loop is 900 ms late (limit 500 ms)',
   ])
 })
 

@@ -78,7 +78,8 @@ export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope):
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))
   if (scope === 'cluster' && loopDelayP99Ms > loopDelayReadyMaxMs)
-    reasons.push(`the event loop delay is ${Math.round(loopDelayP99Ms)} ms (limit ${loopDelayReadyMaxMs} ms)`)
+    // Deployed copies of deploy/haproxy.cfg match the start of this reason, and "the node is draining".
+    reasons.push(`the event loop is ${Math.round(loopDelayP99Ms)} ms late (limit ${loopDelayReadyMaxMs} ms)`)
   return reasons
 }
 

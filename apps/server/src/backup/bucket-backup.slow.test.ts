@@ -153,7 +153,7 @@ test('while buckets are written, nobody opens or removes the backup; after a fai
   const path = join(directory, 'backup')
   async function* blocks() {
     yield Buffer.from('[]')
-    await expect(openStore(path, { readOnly: true })).rejects.toThrow('never finished')
+    await expect(openStore(path, { readOnly: true })).rejects.toThrow('unfinished checkpoint')
     await expect(destroyBackup(path)).rejects.toThrow(LockedError)
   }
   const failing = () => Promise.reject(new Error('no checkpoint'))

@@ -41,7 +41,7 @@ test('nodes have their own directories and ports, and share all other settings',
 test('no node that has a directory is left out, unless it was removed', async () => {
   const flags = { 'data-dir': await temporaryDirectory() }
   mkdirSync(join(flags['data-dir'], `nodes/${nodesMax}`), { recursive: true })
-  await expect(plan({ ...flags, nodes: 2 })).rejects.toThrow(`has ${nodesMax} nodes`)
+  await expect(plan({ ...flags, nodes: 2 })).rejects.toThrow(`belongs to ${nodesMax} nodes`)
   await expect(plan(flags)).rejects.toThrow('the first node has lost its data')
   expect(await plan({ ...flags, nodes: 'auto', join: 'other' })).toHaveLength(nodesMax)
   writeFileSync(join(flags['data-dir'], 'REMOVED'), '')

@@ -15,8 +15,8 @@ async function read(text: string, flags = {}) {
 
 test('the file has one secret or two', async () => {
   expect((await read(`${first}\r\n\r\n ${second} \r\n`))?.secrets).toEqual([first, second])
-  await expect(read('\n')).rejects.toThrow('has 0 lines')
-  await expect(read(`${first}\n${second}\n${first}`)).rejects.toThrow('has 3 lines')
+  await expect(read('\n')).rejects.toThrow('has 0 secrets')
+  await expect(read(`${first}\n${second}\n${first}`)).rejects.toThrow('has 3 secrets')
   await expect(read(`${first}\nshort`)).rejects.toThrow('at least 32 characters')
 })
 

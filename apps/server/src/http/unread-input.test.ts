@@ -143,7 +143,9 @@ test('a tag that a proxy has changed holds, and one that can never hold is no co
     expect((await put('1', '{"value":1}', headers)).status).toBe(412)
   }
   for (const tag of ['"0"', '"abc"', 'W/"1-other"', '""', '"9007199254740993"']) {
-    expect((await put('1', '{"value":1}', { 'if-match': tag })).text, tag).toContain('ifVersion')
+    expect((await put('1', '{"value":1}', { 'if-match': tag })).text, tag).toContain(
+      'send the \\"version\\" from the response body',
+    )
     expect((await put('1', '{"value":1}', { 'if-none-match': tag })).status).toBe(200)
     expect((await get('1', { 'if-match': tag })).status).toBe(400)
     expect((await get('1', { 'if-none-match': tag })).status).toBe(200)

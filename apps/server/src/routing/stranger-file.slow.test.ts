@@ -31,7 +31,7 @@ test('the first node comes back empty: it serves nothing, also after a restart, 
   await untilStopped(stranger)
   for (const args of ['SET lock B NX', 'GET lock', 'DBSIZE', 'PUBLISH a b', 'EVAL return(1) 0', 'BGSAVE', 'PING'])
     expect(await run(stranger, args), args).toMatch(/^-MISCONF .*empty data directory and --join/)
-  expect(await probe(0)).toMatch(/^503 .*not the member/)
+  expect(await probe(0)).toMatch(/^503 .*another cluster expects/)
   expect(await probe(0, '/livez')).toMatch(/^200 /)
   for (const args of ['get lock', 'put lock B', 'scan', 'backup', 'status', 'doctor']) {
     const { code, out, err } = await command(0, ...args.split(' '))

@@ -28,7 +28,7 @@ test.skipIf(process.platform === 'win32')(
       await expect.poll(async () => (await get(1, 'readyz')).status, pollOptions).toBe(200)
       await expect
         .poll(() => text(3, 'api/v1/cluster'), pollOptions)
-        .toMatch(RegExp(`Any node may end.*Node ${member} is warming up`))
+        .toMatch(RegExp(`Any one node can fail.*Node ${member} is warming up`))
       await whileWarming()
     }
 

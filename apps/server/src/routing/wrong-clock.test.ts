@@ -80,7 +80,7 @@ test('a leader whose clock jumps stamps and expires nothing by it, is named, and
   const text = async (path: string) => (await fetch(`${cluster.node(follower).url}/${path}`)).text()
   const { member, unfitReasons } = cluster.node(leader).server.partitions!.node
   expect(unfitReasons).toEqual(['wrong-clock'])
-  expect(await text('api/v1/cluster')).toMatch(RegExp(`Node ${member} is unfit: its clock.*"spareNodes":0`))
+  expect(await text('api/v1/cluster')).toMatch(RegExp(`Node ${member} is unfit to lead: its clock.*"spareNodes":0`))
   expect(await text('metrics')).toContain(`caskade_cluster_unfit{member="${member}",reason="wrong-clock"} 1`)
 })
 

@@ -23,7 +23,7 @@ test.each([1, 2, 3, 5])('%i nodes are ready at once, and all have the same recor
   const cluster = await clusterOf({ nodes })
   // The event loop delay depends on the machine. No other reason may remain.
   expect(await (await fetch(`${cluster.url}/readyz`)).text()).toMatch(
-    /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop delay is [^"]+"\])\}$/,
+    /^\{"status":(?:"ready"|"not ready","reasons":\["the event loop is [^"]+"\])\}$/,
   )
   await expect.poll(async () => (await fetch(`${cluster.url}/readyz`)).status).toBe(200)
   await run(cluster.node(nodes), ...keys.map((key) => `SET ${key} 1`))
@@ -163,7 +163,7 @@ test('wrong arguments get an error that says what is right', async () => {
     [{ node: 3 }, 'no option "node"'],
     [{ nodes: 0 }, 'from 1 to 32'],
     [{ partitions: 12 }, 'a power of two'],
-    [{ config: { dataDir: '.' } }, 'cannot have dataDir'],
+    [{ config: { dataDir: '.' } }, 'must not have dataDir'],
     [{ nodes: 3, config: { store: 'bitcask' } }, "must use store: 'lsm'"],
     [{ nodes: 3, config: (node: number) => (node === 2 ? { memtableBytes: 1 } : {}) }, 'memtableBytes'],
   ] as const)

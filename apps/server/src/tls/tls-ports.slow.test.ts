@@ -139,7 +139,7 @@ test('new files count for new connections, and wrong ones change nothing', async
   for (const [corrupt, reason] of [
     [async () => install({ ...renewed, key: own.key }), 'is not the key of the certificate'],
     [async () => install(await issue(['127.0.0.1'], -10, -1)), 'has expired'],
-    [async () => install(await issue(['127.0.0.1'], 1, 10)), 'is not valid yet'],
+    [async () => install(await issue(['127.0.0.1'], 1, 10)), 'is not valid before'],
     [async () => install({ ...renewed, cert: renewed.cert + (await issue([], 1, 10)).cert }), 'a CA certificate in'],
     [
       async () => {

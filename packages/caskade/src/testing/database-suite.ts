@@ -235,7 +235,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
 
       test('an `ifVersion` that is no version is refused, instead of ignored', async () => {
         const version = (await db.getEntry('key'))?.version as number
-        await expect(db.put('key', 1, { ifVersion: version })).rejects.toThrow('not undefined')
+        await expect(db.put('key', 1, { ifVersion: version })).rejects.toThrow('got undefined')
         expect(await db.has('key')).toBe(false)
       })
     })
@@ -376,7 +376,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         await expect(db.transaction((tx) => tx.put('', 1))).rejects.toThrow(RangeError)
         const condition = { ifNotExists: true } as object
         await expect(db.transaction((tx) => tx.put('a', 1, condition))).rejects.toThrow(
-          'tx.put has no option ifNotExists',
+          'tx.put has no option "ifNotExists"',
         )
         expect(await db.keys().toArray()).toEqual([])
       })
@@ -513,11 +513,11 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
 
     test('options that do not exist are refused', async () => {
       const wrong = { expires: 60 } as object
-      await expect(db.get('a', wrong as { encoding: 'bytes' })).rejects.toThrow('no option expires')
+      await expect(db.get('a', wrong as { encoding: 'bytes' })).rejects.toThrow('no option "expires"')
       await expect(db.put('a', 1, wrong)).rejects.toThrow('it takes ttl, ifVersion, ifNotExists')
-      await expect(db.batch([{ ...put('a', 1), ...wrong }])).rejects.toThrow('no option expires')
-      expect(() => db.keys(wrong)).toThrow('no option expires')
-      await expect(db.clear(wrong)).rejects.toThrow('no option expires')
+      await expect(db.batch([{ ...put('a', 1), ...wrong }])).rejects.toThrow('no option "expires"')
+      expect(() => db.keys(wrong)).toThrow('no option "expires"')
+      await expect(db.clear(wrong)).rejects.toThrow('no option "expires"')
       await expect(db.get('a', { encoding: 'utf8' as 'bytes' })).rejects.toThrow("encoding must be 'bytes'")
     })
 

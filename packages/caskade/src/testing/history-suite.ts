@@ -215,7 +215,7 @@ export function historySuite(name: string, open: () => Promise<Database>): void 
 
     test('settings are checked, and those that are not given stay', async () => {
       await expect(db.history({ keepMs: 5 })).rejects.toThrow(RangeError)
-      await expect(db.history({ keep: 5 } as never)).rejects.toThrow('no option keep')
+      await expect(db.history({ keep: 5 } as never)).rejects.toThrow('no option "keep". Did you mean "keepMs"?')
       expect(await db.history({ bytesMax: 2 ** 31 })).toMatchObject({
         isOn: true,
         keepMs: 3_600_000,

@@ -211,7 +211,7 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
         [{ paths: ['a', 'a.b'] }, /must not overlap/],
         [{ paths: [] }, /1 to 4 paths/],
         [{ paths: 'a' }, /must be an array/],
-        [{ paths: ['a'], unique: true }, /no option unique/],
+        [{ paths: ['a'], unique: true }, /no option "unique"/],
         [undefined, /must be an object/],
       ]
       for (const [options, message] of refused)

@@ -74,10 +74,14 @@ test.each([
   ['a node is down', stepOf([fresh('a'), fresh('b'), down('c')]), 'bootstrap a cluster: c (refused)'],
   ['it is not named', stepOf([fresh('b', ['b', 'c']), fresh('c', ['b', 'c'])], [], ['b', 'c']), 'b (is new)'],
   ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list all of its initial nodes in --join'],
-  ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'a different node'],
-  ['the lists differ', stepOf([fresh('a'), fresh('b'), fresh('c', ['a', 'c'])]), 'the same --join'],
-  ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), 'd has called'],
-  ['its former self is not missed', stepOf([member('b', { members: membersAt('abc') })]), 'misses node 1'],
+  ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'lead to the same node'],
+  ['the lists differ', stepOf([fresh('a'), fresh('b'), fresh('c', ['a', 'c'])]), 'have the same --join'],
+  ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), 'the cluster of d,'],
+  [
+    'its former self is not missed',
+    stepOf([member('b', { members: membersAt('abc') })]),
+    'to replace node 1, which had the same address',
+  ],
   ['its cluster has no majority', stepOf([member('b', { hasMajority: false })]), 'a majority'],
 ])('a new node waits if %s', (_, step, reason) => {
   expect(step).toEqual({ do: 'wait', reason: expect.stringContaining(reason) })

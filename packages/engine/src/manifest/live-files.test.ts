@@ -185,9 +185,9 @@ test('raiseFormat accepts only known versions, and makes the store fail only aft
 
 test.each([
   ['is written anew', undefined, /^\/store\/CURRENT was damaged at offset 0, and has been rewritten$/, 0],
-  ['stays after halt()', 'halt', /checksum does not match$/, 0],
-  ['stays on a full disk', 'ENOSPC', /does not match; it cannot be rewritten: .*ENOSPC/, 0],
-  ['makes the store fail if it cannot be written', 'EIO', /does not match; it cannot be rewritten: .*EIO/, 1],
+  ['stays after halt()', 'halt', /with a valid checksum$/, 0],
+  ['stays on a full disk', 'ENOSPC', /valid checksum; it cannot be rewritten: .*ENOSPC/, 0],
+  ['makes the store fail if it cannot be written', 'EIO', /valid checksum; it cannot be rewritten: .*EIO/, 1],
 ] as const)('a damaged CURRENT %s', (_, obstacle, message, count) => {
   const { files, live, failures } = withHeldJobs()
   expect(live.checkManifest()).toEqual([])

@@ -285,7 +285,7 @@ describe('findDamage', () => {
     [
       'a missing CURRENT',
       (files) => files.disk.remove('/store/CURRENT'),
-      'CURRENT is damaged at offset 0: it does not contain the name',
+      'CURRENT is damaged at offset 0: it no longer refers to the manifest',
     ],
     [
       'another manifest',

@@ -56,7 +56,7 @@ describe('salvageManifest', () => {
     ['there is none', [], []],
     ['it is unreadable', ['MANIFEST-000050'], [damageOf('/store', 'only 15 bytes long')]],
   ])('without CURRENT, starts from an empty state if the manifest is needed but %s', (_, manifests, more) => {
-    const damage = [damageOf('/store/CURRENT', 'it is missing'), ...more]
+    const damage = [damageOf('/store/CURRENT', 'the file is missing'), ...more]
     const files = new RecordedDisk('000001.sst', ...manifests)
     expect(salvage(files)).toEqual({ state: emptyState(), isComplete: false, dropped, damage })
   })

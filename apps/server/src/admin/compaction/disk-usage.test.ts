@@ -17,7 +17,7 @@ function nodeOf(member: number, directory: string, answer: Answer, protocol = 10
     return response === undefined ? undefined : Buffer.from(response)
   }
   const node = { member, topology: { protocol, members }, ask }
-  const partitions = { requestHandlers, node, livingOthers: [3 - member], runtime: realRuntime }
+  const partitions = { peers: { handlers: requestHandlers }, node, livingOthers: [3 - member], runtime: realRuntime }
   const store = { liveBytes: 0 } as Store
   const usage = new DiskUsage(directory, store, partitions as unknown as Partitions)
   return {

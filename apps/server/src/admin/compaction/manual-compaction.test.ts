@@ -33,6 +33,7 @@ async function stepsOf({ applied, isCutOff = false, hasLeader = true, largeJourn
       files: { stores: [store], canJournalShrink },
       topology: { members: [{ number: 1 }], rows: [[{ owners: [2] }], [{ owners: [2, 1] }]] },
     },
+    peers: { handlers: new Map() },
     async execute(partition: number) {
       steps.push(`ask the leader of ${partition}`)
       if (!hasLeader) throw new Error('no leader')

@@ -65,7 +65,7 @@ test('a raise of N that a dead node stalls shows its quorums, and can be taken b
   // Node 1 has not noticed the death when it accepts the change.
   await kill(1, [5])
   const dead = vi.spyOn(memberAt(1).strong!, 'dead', 'get').mockReturnValue([])
-  expect(await ok(1, 'replicas 5 --raise-buckets')).toContain('"cart:" goes from n=3 r=2 w=2 to n=5 r=3 w=3')
+  expect(await ok(1, 'replicas 5 --raise-buckets')).toContain('"cart:" changes from n=3 r=2 w=2 to n=5 r=3 w=3')
   dead.mockRestore()
   expect(await ok(1, 'bucket list')).toMatch(/multi-master \(changing\) +5 +4 \(then 3\) +4 \(then 3\)/)
   await writeAll(1, 'milk')

@@ -76,7 +76,7 @@ test('a node with records grows to four nodes and shrinks again, and no request 
   await a.ok(`node add ${b.url} --wait`)
   expect(await b.ok('status')).toMatch(/a leader and 2 copies.\sNode 2 is an asynchronous replica that does not vote/)
 
-  expect(await a.ok(`node add ${c.url} --wait`)).toContain('Any node may end')
+  expect(await a.ok(`node add ${c.url} --wait`)).toContain('Any one node can fail')
   const { sentBytes } = await a.moves()
   const plan = JSON.parse(await b.ok(`node add ${d.url} --wait -o json`))
   expect(plan.nodes[3]).toEqual({ node: 4, before: 0, gets: 12, after: 12 })

@@ -54,7 +54,7 @@ test('five machines lose two, one after the other, with all features on. One ret
   await says('Other nodes have taken over the partitions of node 5.')
   await write(2)
   await nodes[4]!.halt()
-  await says('Every partition has a leader and 3 copies. Any node may end')
+  await says('Every partition has a leader and 3 copies. Any one node can fail')
   await says('Other nodes have taken over the partitions of nodes 4 and 5.')
   await write(3)
   await ok('check --cluster')

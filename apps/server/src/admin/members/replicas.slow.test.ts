@@ -86,7 +86,7 @@ test('other factors are refused with the reason', async () => {
   await expect(start('a', { replicas: 2 })).rejects.toThrow('2 replicas tolerate no more failures than 1')
   const a = await start('a')
   expect(await a.run('replicas 4')).toMatchObject({ code: 2, err: expect.stringContaining('no more failures than 3') })
-  expect(await a.run('replicas many')).toMatchObject({ code: 2, err: expect.stringContaining('is a number') })
+  expect(await a.run('replicas many')).toMatchObject({ code: 2, err: expect.stringContaining('must be a number') })
   const size = (flags: string) => caskade(`size --keys 1000 --ops 1000 ${flags}`.split(' '))
   expect(await size('--replicas 4')).toMatchObject({ code: 2, err: expect.stringContaining('no more failures than 3') })
   expect(await size('--replicas 5 --machine-count 4')).toMatchObject({

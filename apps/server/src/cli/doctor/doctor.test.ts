@@ -28,8 +28,8 @@ test('a node of another cluster is not taken for the one with the same number', 
   const [advertiseResp, advertiseHttp] = [resp, http].map(({ port }) => `127.0.0.1:${port}`) as [string, string]
   await using cluster = await createTestCluster({ nodes: 3, config: { advertiseResp, advertiseHttp } })
   const { out } = await caskade(['doctor', '--url', `http://127.0.0.1:${cluster.node(1).server.http.port}`])
-  expect(out).toMatch(/The Redis address of node 1,.*another node/)
-  expect(out).toMatch(/The HTTP address of node 1,.*another node/)
+  expect(out).toMatch(/The Redis address of node 1,.*a different node/)
+  expect(out).toMatch(/The HTTP address of node 1,.*a different node/)
 })
 
 test.each([
@@ -123,10 +123,13 @@ test.each<[Partial<Checkup>, RegExp]>([
   [{ dataBytes: 2 ** 34 }, /^warning.* free/],
   [{ fileSystem: 'memory' }, /^warning.*in memory/],
   [{ syncMs: 250 }, /^warning.*250 ms/],
-  [{ openFilesMax: 1024 }, /^warning.*1,024 files/],
+  [{ openFilesMax: 1024 }, /^warning.*1,024 open files/],
   [{ openFilesMax: 11_000, connections: { open: 9, max: 10_000, ownFiles: 424 } }, /^$/],
-  [{ openFilesMax: 11_000, connections: { open: 9, max: 9999, ownFiles: 425 } }, /^warning.*11,000 files/],
-  [{ openFilesMax: 1024, connections: { open: 700, max: 700, ownFiles: 36 } }, /^problem.*refuses new clients: 700 /],
+  [{ openFilesMax: 11_000, connections: { open: 9, max: 9999, ownFiles: 425 } }, /^warning.*11,000 open files/],
+  [
+    { openFilesMax: 1024, connections: { open: 700, max: 700, ownFiles: 36 } },
+    /^problem.*refuses new clients: with 700 /,
+  ],
   [{ cores: 0 }, /^warning.*cores/],
   [{ usedMemoryBytes: 900 }, /^warning.*of memory/],
 ])('a checkup with %j gives %s', (found, expected) => {

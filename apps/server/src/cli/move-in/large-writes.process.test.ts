@@ -50,7 +50,7 @@ describe.skipIf(!hasRedis)('an import that follows into a cluster', () => {
     ])
     expect(await run.ended).toMatchObject({
       code: 1,
-      err: expect.stringContaining('cannot keep SETRANGE "sparse" in database 2'),
+      err: expect.stringContaining('cannot import SETRANGE "sparse" in database 2'),
     })
     const skipping = follow(url, cluster.url, '--skip')
     await skipping.waitForOutput('resuming the import where it stopped')

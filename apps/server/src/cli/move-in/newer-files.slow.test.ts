@@ -103,7 +103,7 @@ test('an odd key stops no file', async () => {
   const text = `REDIS0010${odd.join('')}\0\x04last\x011`
   expect(await load(text)).toMatchObject({
     code: 4,
-    err: expect.stringContaining('cannot keep the key "a": a stream is damaged'),
+    err: expect.stringContaining('cannot import the key "a": a stream is damaged'),
   })
   const { code, err } = await load(text, '--skip')
   expect([code, `${err.match(/(?<=^left out: the key ")./gm)}`]).toEqual([0, 'a,b,c,d,e'])

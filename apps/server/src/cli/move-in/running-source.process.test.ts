@@ -179,7 +179,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     for (const ended of [await run.ended, await follow(url, node.url).ended])
       expect(ended).toMatchObject({
         code: 1,
-        err: expect.stringContaining('cannot keep GEOSEARCHSTORE "visitors": Caskade does not support this command'),
+        err: expect.stringContaining('cannot import GEOSEARCHSTORE "visitors": Caskade does not support this command'),
       })
     expect(await node.caskade('import', '--from', url, '--dry-run', '--no-progress')).toEqual({
       code: 1,

@@ -57,7 +57,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
       also: ['conditional-mint.js', 'isOutdated(write, context, record) {', 'isOutdated() { return false;'],
       multiMaster: true,
     },
-    /FAILED +Conditional.*\n.*(two acknowledged|more acknowledged)/,
+    /FAILED +Each conditional.*\n.*(two acknowledged|more acknowledged)/,
   ],
   'a conditional write with an unknown outcome is reported as refused': [
     {
@@ -65,7 +65,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
       cuts: true,
       multiMaster: true,
     },
-    /FAILED +Conditional.*\n.*(a refused write took effect|increments can have taken effect)/,
+    /FAILED +Each conditional.*\n.*(a refused write took effect|increments can have taken effect)/,
   ],
 }
 

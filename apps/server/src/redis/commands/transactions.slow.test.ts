@@ -19,7 +19,14 @@ function serverWith(partitions: object): RespServer {
   const store = new MemoryStore()
   const router = new Router({
     store,
-    partitions: { node: {}, catalogListeners: [], serve() {}, ...partitions } as unknown as Partitions,
+    partitions: {
+      node: {},
+      catalogListeners: [],
+      leader: { serve() {} },
+      peers: { handlers: new Map() },
+      deadline: { queuedMs: () => 0, beginSubmitting() {}, endSubmitting() {} },
+      ...partitions,
+    } as unknown as Partitions,
   })
   return new RespServer({ store, router })
 }
@@ -255,8 +262,6 @@ describe('in a cluster', () => {
     let answer = () => {}
     const partitions = {
       isClustered: true,
-      requestHandlers: new Map(),
-      queuedMs: () => 0,
       of: () => 0,
       transact: () =>
         new Promise((resolve) => {
@@ -282,12 +287,10 @@ describe('in a cluster', () => {
     ['too long', /^-ERR .*12 MiB/],
     ['refused', /^-MISCONF /],
   ] as const)(
-    'if the outcome of EXEC is "%s", the client hears it, and the transaction has already ended',
+    'if the outcome of EXEC is "%s", the client hears it, and the transaction has ended',
     async (outcome, reply) => {
       const partitions = {
         isClustered: true,
-        requestHandlers: new Map(),
-        queuedMs: () => 0,
         of: () => 0,
         ask: () => Promise.resolve({ reply: Buffer.from([0, 7]), version: 1 }),
         transact: () => Promise.reject(partitionError(outcome)),

@@ -36,7 +36,7 @@ test('a bucket of a node alone survives a restart, joins, and the end of that no
   await cluster.kill(cluster.node(1))
   expect(await third.keys('')).toHaveLength(21)
   expect((await third.create('new:')).status).toBe(200)
-  expect((await third.drop('new:')).body.error.message).toContain('node 1 is away')
+  expect((await third.drop('new:')).body.error.message).toContain('node 1 is unreachable')
 })
 
 test('a write just after the first look for keys makes a creation or deletion fail', async () => {

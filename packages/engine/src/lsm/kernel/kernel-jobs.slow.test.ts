@@ -172,7 +172,7 @@ describe('damage', () => {
     const expected = described(disk, flush(disk, job))
     disk.putFile(job.segment, disk.contentOf(job.segment).slice(0, job.end - 16))
     expect(described(disk, flush(disk, { ...job, end: job.end - 16 }))).toEqual(expected)
-    expect(() => flush(disk, job)).toThrow('cut off')
+    expect(() => flush(disk, job)).toThrow('truncated')
   })
 
   test('a table that the disk has changed is found before its inputs are dropped', () => {

@@ -180,7 +180,7 @@ export class TableBuilder {
   finish(rangeTombstones: RangeTombstones = noRangeTombstones): TableSummary {
     const properties = this.#properties
     if (this.#finished || this.#entries === 0) {
-      throw new Error(this.#finished ? 'this table has been sealed' : 'a table must have at least one record')
+      throw new Error(this.#finished ? 'finish() must not be called twice' : 'a table must have at least one record')
     }
     if (this.#sample !== undefined) this.#endSample()
     properties.largestKey = this.#block.count > 0 ? new Uint8Array(this.#block.lastKey) : new Uint8Array(this.#lastKey)

@@ -253,8 +253,8 @@ test('wrong order and wrong sizes are refused, and so is an empty table', () => 
     expect(() => add(target, put('b', '', 6))).toThrow(RangeError)
     add(target, put('b', '', 4))
     target.finish()
-    expect(() => add(target, put('c'))).toThrow('finished')
-    expect(() => target.finish()).toThrow('finished')
+    expect(() => add(target, put('c'))).toThrow('sealed')
+    expect(() => target.finish()).toThrow('called twice')
   }
   expect(() => add(builder(), put(''))).toThrow('1 to 65535 bytes')
   expect(() => add(builder(), put(new Uint8Array(65_536)))).toThrow('1 to 65535 bytes')

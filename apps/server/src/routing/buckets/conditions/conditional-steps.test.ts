@@ -117,12 +117,12 @@ class Rig {
       return command
     }
     const buckets = { multiMasterOf: () => ({ replication: { n: 3, w: this.bucketW, resolution: { rule: 'lww' } } }) }
-    const fields = { node, runtime, effects, multiMaster, runOnFetched, buckets, count: 1, requestTimeoutMs: 1000 }
+    const fields = { node, runtime, leader: { effects, runOnFetched }, multiMaster, buckets, count: 1 }
     return {
       ...fields,
       of: () => 0,
       bucketKeys: { localRecords: () => ({ readers: () => [1, 2, 3] }) },
-      isDown: () => this.isDown,
+      deadline: { requestTimeoutMs: 1000, isDown: () => this.isDown },
     } as unknown as Partitions
   }
 
