@@ -96,7 +96,7 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
     const write = (...operation: string[]) => redis.call('CASKADE.WRITE', ...operation, '', '', '', '', 0)
     await expect(write('k', '15', 'v', '0', '')).rejects.toThrow('a tag must be')
     await expect(write('k', '2', '1,"admin":true', '0', '')).rejects.toThrow('is not valid JSON')
-    await expect(write('k', '1', 'v', '-1', '')).rejects.toThrow('a ttl is')
+    await expect(write('k', '1', 'v', '-1', '')).rejects.toThrow('a ttl must be')
     await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version must be')
     await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow('5 arguments')
     await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')

@@ -132,7 +132,7 @@ describe.each([1, 3])('%i nodes', (nodes) => {
     ])
       expect(await codeOf(method!, `indexes/${path}`)).toBe('404 CASKADE_UNKNOWN_INDEX')
     await expect(redis.call('CASKADE.QUERY', 'i', 'EQ', 'word')).rejects.toThrow(/needs its quotes/)
-    await expect(redis.call('CASKADE.QUERY', 'i', 'EQ')).rejects.toThrow(/expects REV/)
+    await expect(redis.call('CASKADE.QUERY', 'i', 'EQ')).rejects.toThrow(/expected CASKADE.QUERY <name>/)
     await expect(redis.call('CASKADE.INDEX', 'CREATE', 'j')).rejects.toThrow(
       /wrong number of arguments for 'caskade.index\|create'/,
     )

@@ -23,5 +23,5 @@ test('the cursors and the target of a store that went back keep their meaning', 
     (await restoredKeys(inside('target'), { key: undefined, at: at ? new Date(at) : undefined })).keys
   expect(await keysAt(undone.at)).toEqual(['shared', 'undone'])
   expect(await keysAt()).toEqual(['ahead', 'new', 'newer', 'shared'])
-  await expect(keysAt(unsureAt)).rejects.toThrow('cannot be restored exactly')
+  await expect(keysAt(unsureAt)).rejects.toThrow('may lack earlier writes')
 })

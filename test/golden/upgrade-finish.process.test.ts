@@ -37,7 +37,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   const client = await RespClient.connect(first.resp.port)
   onTestFinished(() => client.close())
   const push = () => client.call('RPUSH', 'a new list', 'element')
-  await vi.waitFor(async () => expect(await push()).toContain('need protocol 6'), pollOptions)
+  await vi.waitFor(async () => expect(await push()).toContain('need cluster protocol 6'), pollOptions)
 
   const { formats, member } = nodes[2]!.partitions!.node
   const raise = formats.raise.bind(formats)

@@ -330,7 +330,7 @@ describe('multi-master keys', () => {
     expect((await http.create('cart:')).status).toBe(200)
     const { oldest } = await switchOn(url)
     await redis.all('SET cart:1 x', 'SET other y')
-    const advice = /CASKADE_UPGRADE_NEEDED .*need protocol 10.*caskade upgrade finish/
+    const advice = /CASKADE_UPGRADE_NEEDED .*need cluster protocol 10.*caskade upgrade finish/
     for (const query of ['prefix=cart:', 'prefix=cart:&since=snapshot', 'multiMaster=true'])
       expect(await refusal(url, query)).toMatch(advice)
     for (const name of ['__changes__:cart:', '__all_changes__:'])

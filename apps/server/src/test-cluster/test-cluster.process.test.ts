@@ -171,7 +171,7 @@ test('wrong arguments get an error that says what is right', async () => {
   expect(process.listenerCount('exit')).toBe(listeners)
   const cluster = await clusterOf({})
   await expect(cluster.kill(0)).rejects.toThrow('numbers 1 to 1')
-  expect(() => cluster.advance(-1)).toThrow('from 0')
+  expect(() => cluster.advance(-1)).toThrow('of at least 0')
   expect(() => cluster.advance(1e13)).toThrow('beyond the year 2088')
 })
 

@@ -514,7 +514,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
     test('options that do not exist are refused', async () => {
       const wrong = { expires: 60 } as object
       await expect(db.get('a', wrong as { encoding: 'bytes' })).rejects.toThrow('no option "expires"')
-      await expect(db.put('a', 1, wrong)).rejects.toThrow('it takes ttl, ifVersion, ifNotExists')
+      await expect(db.put('a', 1, wrong)).rejects.toThrow('its options are ttl, ifVersion, ifNotExists')
       await expect(db.batch([{ ...put('a', 1), ...wrong }])).rejects.toThrow('no option "expires"')
       expect(() => db.keys(wrong)).toThrow('no option "expires"')
       await expect(db.clear(wrong)).rejects.toThrow('no option "expires"')

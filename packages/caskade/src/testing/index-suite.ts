@@ -219,7 +219,7 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
       await expect(db.createIndex('a b', { paths: ['a'] })).rejects.toThrow(/index name/)
       expect(await db.indexes()).toEqual([])
       await db.createIndex('i', { paths: ['a'] })
-      await expect(keys({ eq: [1], gt: 1 })).rejects.toThrow(/conditions for 2 paths/)
+      await expect(keys({ eq: [1], gt: 1 })).rejects.toThrow(/conditions for 2 fields/)
       for (const options of [{ eq: 1 }, { eq: [undefined] }, { gte: new Date() }, { lt: Number.NaN }, { prefix: 'a' }])
         expect(() => db.query('i', options as never)).toThrow(TypeError)
     })

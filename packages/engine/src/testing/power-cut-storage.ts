@@ -292,7 +292,7 @@ export class PowerCutStorage implements Storage {
       throw storageError(
         'append to',
         path,
-        new Error(`at least ${length} bytes were expected, but it has ${file.content.length}`),
+        new Error(`it has ${file.content.length} bytes instead of at least ${length}`),
       )
     file.resize(length)
     file.allocated = Infinity

@@ -171,7 +171,7 @@ export function storageSuite(name: string, make: () => Storage): void {
         put('abc')
         const { code, message } = failure(() => storage.append(path, 4))
         expect(code).toBe('CASKADE_IO')
-        expect(message).toMatch(/at least 4 bytes.*it has 3/)
+        expect(message).toMatch(/it has 3 bytes instead of at least 4/)
         expect(get()).toBe('abc')
       })
 

@@ -128,7 +128,7 @@ test('what is not possible is refused with the reason, and changes nothing', asy
   const [a, b] = await Promise.all([start('a'), start('b')])
   await b.redis.call('SET', 'own', 'record')
   for (const [line, reason] of [
-    ['node drain 1', 'node 1 is the only one that is up'],
+    ['node drain 1', 'node 1 cannot leave, because it is the only one that is up'],
     ['node remove 7', 'there is no node 7'],
     ['node remove a', 'a node must be given by its number'],
     ['node add', 'give its HTTP address'],

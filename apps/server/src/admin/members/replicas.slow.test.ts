@@ -162,7 +162,7 @@ test('five nodes go from three replicas to five, one and three under writes, and
     expect(await a.ok('check --cluster')).toContain('No damage was found.')
   }
 
-  expect(await a.ok('replicas 5 --dry-run')).toMatch(/from 3 to 5.\nThis needs 16 new copies.*"cart:" keeps n=3/s)
+  expect(await a.ok('replicas 5 --dry-run')).toMatch(/from 3 to 5.\nThe change needs 16 new copies.*"cart:" keeps n=3/s)
   expect(factorOf(a.node)).toBe(3)
   expect((await a.run('bucket put big: --kind multi-master --owners 5')).err).toContain('must be at most 3')
   await a.ok('replicas 5 --wait')

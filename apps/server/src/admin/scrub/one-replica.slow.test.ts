@@ -62,7 +62,7 @@ test('with one replica, a kill loses nothing, and a corrupt journal and table co
   await cluster.restart(2)
   await cluster.ready()
   expect(await wrongReplies()).toHaveLength(failed.length)
-  expect((await run('status')).out).toContain('writes may be lost')
+  expect((await run('status')).out).toContain('writes may have been lost')
   expect(await run('node', 'remove', '2', '--wait')).toMatchObject({ code: 0 })
   expect(await wrongReplies()).toHaveLength(failed.length)
 })

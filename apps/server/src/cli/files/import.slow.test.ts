@@ -175,7 +175,7 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.ndjson', `${ab}{"key": "c", "value": oops}\n`, 'a.ndjson: line 3, column 23: expected a value, found "o"'],
     ['a.ndjson', `${ab}oops`, 'fix the line, then run the command again'],
     ['a.ndjson', '{"key": "a", "value": 1, "expires_at": 1}', '"expires_at" (Did you mean "expiresAt"?): a record'],
-    ['a.ndjson', '{"key": "a", "type": "set", "member": []}', 'the member "member". Did you mean "members"?'],
+    ['a.ndjson', '{"key": "a", "type": "set", "member": []}', 'the field "member". Did you mean "members"?'],
     ['a.ndjson', '{"key": "é😀", "value": x}', 'line 1, column 24: '],
     ['a.ndjson', latin1('\n{"key": "a", "value": "café"}'), 'line 2, column 27: the text is not UTF-8'],
     ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1, column 24: the text is not UTF-8'],

@@ -101,7 +101,7 @@ test('each format carries nested buckets to another cluster, and collections nee
   expect(follow.err).toContain('needs an empty node')
   await whole.redis.last('FLUSHALL')
   expect((await whole.attempt(`import --from redis://127.0.0.1:${from.server.resp.port} --follow`)).err).toContain(
-    'leave out --follow',
+    'import without --follow',
   )
 
   await from.server.halt()

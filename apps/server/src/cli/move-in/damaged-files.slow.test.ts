@@ -70,7 +70,7 @@ test.for(files)(
     expect(longest).toBeLessThan(100 * bytes.length)
     expect([...reasons]).toEqual(
       expect.arrayContaining([
-        'its type N is unknown',
+        'the value has the unknown RDB type N',
         'a listpack or ziplist is damaged',
         'a stream is damaged',
         'it is truncated, or a length is wrong',
@@ -89,14 +89,16 @@ test('a damaged file writes nothing, and its error names the place', async () =>
     return err.replace(`caskade: ${file} cannot be read at `, '').trim()
   }
   const start = 'REDIS0010\x00\x01a\x011'
-  expect(await errorOf(`${start}\x63\x01b\x01`)).toBe('offset 17, in the key "b": its type 99 is unknown')
+  expect(await errorOf(`${start}\x63\x01b\x01`)).toBe(
+    'offset 17, in the key "b": the value has the unknown RDB type 99',
+  )
   expect(await errorOf(`${start}\x00\x01b\x80\x7f\xff\xff\xff`)).toBe(
     'offset 22, in the key "b": it is truncated, or a length is wrong',
   )
   expect(await errorOf(start)).toBe('offset 14, after the key "a": it is truncated, or a length is wrong')
   expect(await errorOf(`${start}\xff12345678`)).toMatch(/^offset 23, after the key "a": its checksum is wrong/)
   expect(await errorOf('REDIS0099')).toMatch(/it is truncated/)
-  expect(await errorOf(`${start}\x63\x01b\xff12345678`)).toMatch(/its type 99 is unknown$/)
+  expect(await errorOf(`${start}\x63\x01b\xff12345678`)).toMatch(/the value has the unknown RDB type 99$/)
   expect(await contentOf(respPort)).toEqual({})
 })
 

@@ -63,8 +63,8 @@ test('any version is read, and an unknown type is not called damage', async () =
   const { load, link } = await importing()
   for (const [text, reason] of [
     ['REDIS0020\0\x01a\x011\x63\x01b?', 'in the key "b": the value has the unknown RDB type 99'],
-    ['REDIS0020\0\x01a\x011\xe0\xbf', 'after the key "a": the code 224 is unknown'],
-    ['VALKEY081\x1c\x01b\0\0', 'its type 28 is unknown'],
+    ['REDIS0020\0\x01a\x011\xe0\xbf', 'after the key "a": the RDB opcode 224 is unknown'],
+    ['VALKEY081\x1c\x01b\0\0', 'the value has the unknown RDB type 28'],
   ])
     expect(await load(text!, '--skip')).toMatchObject({
       code: 1,

@@ -184,7 +184,10 @@ describe.skipIf(!redis8.isInstalled)('from Redis 8', () => {
     onTestFinished(() => void later.close())
     await once(later, 'listening')
     const args = ['import', '--from', `redis://127.0.0.1:${(later.address() as AddressInfo).port}`]
-    expect(await caskade(...args)).toMatchObject({ code: 1, err: expect.stringContaining('its type 99 is unknown') })
+    expect(await caskade(...args)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('the value has the unknown RDB type 99'),
+    })
     expect(await caskade(...args, '--skip')).toMatchObject({ code: 0, out: 'imported 1 key (1 string); 1 left out\n' })
   })
 })
