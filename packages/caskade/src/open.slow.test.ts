@@ -303,6 +303,23 @@ test('timers run while calls are awaited one after the other', async () => {
   }
 })
 
+test.each([
+  ['', { durabilty: 'sync' }, 'open() has no option "durabilty". Did you mean "durability"?'],
+  ['', { keyencoding: 'bytes' }, 'open() has no option "keyencoding". Did you mean "keyEncoding"?'],
+  ['', { colour: 'red' }, 'open() has no option "colour": remove it'],
+  ['', { encryption: 'hunter2' }, 'the option encryption must be { keys: [key, …] }'],
+  ['', { encryption: { keys: ['hunter2'] } }, 'encryption key 1 must be 32 bytes'],
+  ['caskade://127.0.0.1:1', { timeoutMS: 1 }, 'has no option "timeoutMS". Did you mean "timeoutMs"?'],
+  ['caskade://127.0.0.1:1', { pasword: 'hunter2' }, 'has no option "pasword". Did you mean "password"?'],
+  ['caskade://127.0.0.1:1', { password: ['hunter2'] }, 'password must be a string, got an array'],
+  ['caskades://127.0.0.1:1', { tls: { serverName: 'a' } }, 'Did you mean "servername"?'],
+  ['caskade://ada:hunter2@127.0.0.1:x', {}, 'invalid server URL'],
+])('open(%j, %j) says what is wrong, and shows no secret', async (url, options, expected) => {
+  const { message } = await open(url || newPath(), options as object).catch((error) => error)
+  expect(message).toContain(expected)
+  expect(message).not.toContain('hunter2')
+})
+
 test('a path that is not a directory is refused', async () => {
   await expect(open('caskade://')).rejects.toThrow('invalid server URL: it must have the form')
   await expect(open('redis://localhost')).rejects.toThrow('unsupported URL scheme redis://')
