@@ -170,7 +170,7 @@ test.skipIf(!canRunContainers).each(ciCases(deployments, 0))(
         holder,
       )
     const waits =
-      /^503 \{"status":"not ready","reasons":\["the node is starting, and it waits for a member[a-z, -]*"\]\}$/
+      /^503 \{"status":"not ready","reasons":\["the node is starting, and it is waiting for (any member|these addresses)[a-z, -]*"\]\}$/
 
     // Alone, and before any name resolves.
     const early = start(0)

@@ -81,7 +81,7 @@ describe.skipIf(whyNot !== undefined)(whyNot ?? 'a cluster of a release that tak
       }
       const stranger = await start(3, released, `${comment}\n${'b2'.repeat(32)}\n`, [0])
       await vi.waitFor(
-        () => expect(stranger.output).toMatch(/a different cluster secret|not have the same secret/),
+        () => expect(stranger.output).toMatch(/another cluster secret|not have the same secret/),
         pollOptions,
       )
       expect(await (await ask(nodes[0]!, 'cluster')).json()).toHaveProperty('nodes.length', 3)

@@ -260,7 +260,10 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
 
     test('an old node cannot join', async () => {
       const starting = at(4).start().catch(String)
-      await vi.waitFor(() => expect(at(4).output).toContain('have no protocol'), pollOptions)
+      await vi.waitFor(
+        () => expect(at(4).output).toMatch(/different versions of the protocol|no protocol version in common/),
+        pollOptions,
+      )
       await at(4).stop('SIGKILL')
       await starting
       expect(await (await request(1, 'cluster/upgrade')).json()).toMatchObject({ nodes: { length: 3 } })

@@ -48,7 +48,7 @@ export class StrangerFile implements StrangerMark {
 
   #stop(caller?: string): void {
     this.reason =
-      "another cluster expects one of its members at this node's address, so this node serves no clients. To " +
+      "another cluster expects one of its members at this node's address, so this node serves no clients: to " +
       'make it a member, start it with an empty data directory and --join. To run it standalone, give it ' +
       `another peer address or stop that cluster, delete the file ${fileName} in its data directory, and ` +
       'restart it'

@@ -76,7 +76,7 @@ test.each([
   ['only it is named', stepOf([fresh('a', ['a'])], [], ['a']), 'list all of its initial nodes in --join'],
   ['two names lead to it', stepOf([fresh('a'), fresh('b'), fresh('a', undefined, 'c')]), 'lead to the same node'],
   ['the lists differ', stepOf([fresh('a'), fresh('b'), fresh('c', ['a', 'c'])]), 'have the same --join'],
-  ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), 'the cluster of d,'],
+  ['a cluster has called', stepOf([fresh('a'), fresh('b'), fresh('c')], [down('d')]), ': d has contacted it'],
   [
     'its former self is not missed',
     stepOf([member('b', { members: membersAt('abc') })]),
@@ -85,6 +85,8 @@ test.each([
   ['its cluster has no majority', stepOf([member('b', { hasMajority: false })]), 'a majority'],
 ])('a new node waits if %s', (_, step, reason) => {
   expect(step).toEqual({ do: 'wait', reason: expect.stringContaining(reason) })
+  // Callers of /readyz without a password see the reason up to its first colon, so no address may come before it.
+  expect(step).toMatchObject({ reason: expect.not.stringMatching(/^[^:]*\b[b-d]\b/) })
 })
 
 test('an emptied node prefers a cluster to a node that is alone, and to a founding', () => {

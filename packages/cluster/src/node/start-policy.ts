@@ -122,8 +122,8 @@ export function nextStartStep(
   if (callers.some(isMember)) return stepForExistingCluster(startingNode, callers.filter(isMember))
   if (callers.length > 0)
     return wait(
-      `it is waiting to join the cluster of ${callers[0]!.entry}, because this node has the address of one ` +
-        'of its members',
+      'it is waiting to join a cluster, because this node has the address of one of its members: ' +
+        `${callers[0]!.entry} has contacted it`,
     )
   return stepForFounding(startingNode, newNodes)
 }
@@ -168,8 +168,8 @@ function stepForExistingCluster(
     return { do: 'refuse', reason: `the node at ${nodeInfo.address} refuses new members: ${nodeInfo.refusal}` }
   if (nodeInfo.isChecking)
     return wait(
-      `it is waiting while the standalone node ${nodeInfo.address} checks that none of its records is too ` +
-        'large for a cluster',
+      'it is waiting while a standalone node checks that none of its records is too large for a cluster: ' +
+        `${nodeInfo.address}`,
     )
   const former = formerMember(own.self, nodeInfo)
   // Replace the member that used to have this node's address (`former`) only once a majority considers it dead. Until
@@ -215,7 +215,7 @@ function stepForFounding(
   const other = newNodes.find(({ nodeInfo }) => !same(nodeInfo.terms, terms))
   if (other !== undefined)
     return wait(
-      'it is waiting because the new nodes have different settings. They must all have the same --join, ' +
+      'it is waiting because the new nodes have different settings: they must all have the same --join, ' +
         `--etcd, --partitions, --default-bucket, --replicas and release, but ${other.entry} has ` +
         `${JSON.stringify(other.nodeInfo.terms)}`,
     )

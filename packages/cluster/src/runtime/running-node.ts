@@ -463,8 +463,8 @@ export class RunningNode extends NodeRequests {
       this.#replaces = step.replaces
       if (step.replaces !== undefined) sink.event('replacing', { member: step.replaces })
       sink.waits?.(
-        'it is waiting for its cluster to let it join, which needs a majority of nodes that can reach it at ' +
-          `${this.address}`,
+        'it is waiting for its cluster to let it join: ' +
+          `that needs a majority of nodes that can reach it at ${this.address}`,
       )
     }
     await this.#openDisk()
