@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkInteger, describeValue, typeError, unknownOption } from './argument-types.js'
+import { checkInteger, describeValue, typeError, unknownOption, withoutCredentials } from './argument-types.js'
 import { nearestName } from './nearest-name.js'
 
 test.each([
@@ -60,4 +60,30 @@ test('nearestName finds swapped and missing letters, but nothing for an unrelate
     known[3],
     undefined,
   ])
+})
+
+test.each([
+  ['abdc', 1],
+  ['bacd', 1],
+  ['abcde', 1],
+  ['abcx', 1],
+  ['axbd', 2],
+  ['acxd', 2],
+  ['badc', 2],
+])('the edit distance from %j to "abcd" is %i', (name, edits) => {
+  expect([edits - 1, edits].map((max) => nearestName(name, ['abcd'], max))).toEqual([undefined, 'abcd'])
+})
+
+test('nearestName allows more edits in a long name, and prefers the first of equally near names', () => {
+  expect(nearestName('memtablebts', ['memtable-bytes'])).toBe('memtable-bytes')
+  expect(nearestName('ge', ['gt', 'gte'])).toBe('gt')
+})
+
+test.each([
+  ['redis://ada:p@ss/word@host:1', 'redis://…@host:1'],
+  ['HTTPS://:secret@host', 'HTTPS://…@host'],
+  ['ada:a://b@host', '…@host'],
+  ['http://host:1/path', 'http://host:1/path'],
+])('withoutCredentials turns %j into %j', (address, shown) => {
+  expect(withoutCredentials(address)).toBe(shown)
 })
