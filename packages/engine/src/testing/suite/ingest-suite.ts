@@ -136,7 +136,7 @@ export function ingestSuite(fixture: SuiteStore): void {
           { key: bytes('a'), value: bytes('1') },
           { key: bytes('a'), value: bytes('2') },
         ],
-        /"a" came after "a"/,
+        /"a" (came after "a"|twice)/,
       ],
       [
         'keys that descend',
