@@ -12,7 +12,7 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
-import { clientOptionNames, defaultTimeoutMs } from '@caskade/client/internal'
+import { clientOptionNames, defaultTimeoutMs, refuseUnknown } from '@caskade/client/internal'
 import {
   checkOptionsObject,
   expiryAfter,
@@ -20,7 +20,7 @@ import {
   type StoreHistory,
   type StoreIndexes,
 } from '@caskade/engine'
-import { typeError, unknownOption } from '@caskade/engine/internal'
+import { typeError } from '@caskade/engine/internal'
 import {
   checkBatch,
   checkExpire,
@@ -88,8 +88,7 @@ const remoteOptionNames = [
 ]
 
 export async function openRemote<V>(url: string, options: RemoteOptions<V>): Promise<RemoteDatabase<V, never>> {
-  const unknown = Object.keys(options).find((name) => !remoteOptionNames.includes(name))
-  if (unknown !== undefined) throw unknownOption('open() of a server', unknown, remoteOptionNames)
+  refuseUnknown('open() of a server', options, remoteOptionNames)
   const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...clientOptions } = options
   const call = checkedOptions({ timeoutMs, signal, consistency, merge })
   return new ClientDatabase(await connect(url, clientOptions, call), new RecordDecoder({ encoding, keyEncoding }), call)

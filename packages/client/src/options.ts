@@ -219,7 +219,8 @@ export function currentCredentials(options: ClientOptions): Pick<ClientOptions, 
 const needsTlsUrl = (): TypeError => new TypeError('the option tls needs a URL that begins with caskades://')
 const isTlsUrl = (url: string) => /^caskades:/i.test(url)
 
-function refuseUnknown(subject: string, options: object, known: readonly string[]): void {
+/** Throws a `TypeError` for the first option that is not in `known`. */
+export function refuseUnknown(subject: string, options: object, known: readonly string[]): void {
   for (const name of Object.keys(options)) if (!known.includes(name)) throw unknownOption(subject, name, known)
 }
 
