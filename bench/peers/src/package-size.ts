@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, symlinkSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { temporaryDirectory } from '@caskade/bench'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 
@@ -50,7 +51,14 @@ export interface PackageSize {
 export function packageSize(names: readonly string[], from: string): PackageSize {
   const found = new Set<string>()
   for (const name of names) installedWith(name, from, found)
-  const pack = ['pack', '--dry-run', '--json', '--ignore-scripts', ...found]
+  // pnpm makes equal files hard links, and `npm pack` can exit without a result if a package has such files.
+  using directory = temporaryDirectory()
+  const copies = Array.from(found, (path, i) => {
+    const copy = join(directory.path, String(i))
+    cpSync(path, copy, { recursive: true })
+    return copy
+  })
+  const pack = ['pack', '--dry-run', '--json', '--ignore-scripts', ...copies]
   const packed = JSON.parse(execFileSync('npm', pack, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }))
   const packedBytes = (packed as { size: number }[]).reduce((sum, { size }) => sum + size, 0)
   return { packedBytes, dependencies: found.size - names.length }
