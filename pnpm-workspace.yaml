@@ -5,6 +5,7 @@ packages:
   - bench/peers
   - test
   - scripts
+  - scripts/api-reference
 
 catalog:
   # Version 13 needs Node 22.
@@ -90,6 +91,7 @@ catalog:
   tape: ^5.10.2
   turbo: ^2.11.11
   typebox: ^1.0.0
+  typedoc: ^0.28.20
   typescript: 7.0.2
   # Exactly: the server uses its WebAssembly build of llhttp, which is no public API.
   undici: 7.30.5
@@ -102,6 +104,11 @@ catalog:
   # Exactly: the server uses its WebAssembly file without its JavaScript.
   wasmoon-lua5.1: 1.18.10
   yaml: ^2.9.1
+
+catalogs:
+  # TypeDoc needs the JavaScript API of the compiler, which TypeScript 7 lacks.
+  typedoc:
+    typescript: ~6.0.2
 
 # Never ask before node_modules is laid out anew: there may be no terminal.
 confirmModulesPurge: false

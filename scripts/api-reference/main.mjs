@@ -1,0 +1,62 @@
+// `npm run api-reference -- [DIRECTORY]`: writes the API reference of the published packages, with TypeDoc.
+import '../node-version.mjs'
+import { readFileSync } from 'node:fs'
+import { join, normalize, resolve } from 'node:path'
+import { root } from '../pnpm.mjs'
+import { compile, install, packageDirectories } from '../prepare.mjs'
+
+const [given, ...more] = process.argv.slice(2)
+if (given?.startsWith('-') || more.length > 0) {
+  console.log('npm run api-reference -- [DIRECTORY]   writes the API reference into it; default: api-reference')
+  process.exit(given === '--help' ? 0 : 2)
+}
+const out = given === undefined ? join(root, 'api-reference') : resolve(process.env.INIT_CWD ?? '', given)
+
+/** @type {(directory: string) => any} */
+const manifestOf = (directory) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
+const published = packageDirectories().filter((directory) => !manifestOf(directory).private)
+
+/** The name under which users import each public entry point, by the path of its declaration file. */
+const moduleNames = new Map(
+  published.flatMap((directory) => {
+    const { name, exports, publishConfig } = manifestOf(directory)
+    return Object.keys(publishConfig?.exports ?? exports)
+      .filter((entry) => entry !== './package.json' && entry !== './internal')
+      .map((entry) => [join(root, directory, exports[entry].types), name + entry.slice(1)])
+  }),
+)
+
+install(['@caskade/scripts', '@caskade/api-reference', ...published.map((directory) => `{./${directory}}...`)])
+for (const directory of published) compile(directory)
+
+const { Application, Converter, ReflectionKind, TSConfigReader } = await import('typedoc')
+const entryPoints = [...moduleNames.keys()].map((path) => path.replaceAll('\\', '/'))
+const application = await Application.bootstrap(
+  {
+    name: `Caskade ${manifestOf('.').version}`,
+    entryPoints,
+    tsconfig: join(root, 'scripts/api-reference/tsconfig.json'),
+    readme: 'none',
+    // The declaration files are not in the repository, so links to them would lead nowhere.
+    disableSources: true,
+    excludeExternals: true,
+    validation: { notExported: false, invalidLink: true },
+    // The directory is the user's choice, and may hold other files.
+    cleanOutputDir: given === undefined,
+    logLevel: 'Warn',
+  },
+  [new TSConfigReader()],
+)
+application.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {
+  if (!reflection.kindOf(ReflectionKind.Module)) return
+  const { fileName } = context.getSymbolFromReflection(reflection).declarations[0]
+  reflection.name = moduleNames.get(normalize(fileName))
+})
+
+const project = await application.convert()
+if (project !== undefined) {
+  application.validate(project)
+  await application.generateDocs(project, out)
+}
+if (project === undefined || application.logger.hasErrors() || application.logger.hasWarnings()) process.exit(1)
+console.log(`The API reference is in ${join(out, 'index.html')}`)

@@ -1,0 +1,31 @@
+// Generates the API reference, and compares it with the released exports.
+import { spawnSync } from 'node:child_process'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { listedInterface, root } from './interface/program-interface.js'
+import { TemporaryDirectory } from './support/temporary-directory.js'
+
+const generate = (...args: string[]) =>
+  spawnSync('npm', ['run', '-s', 'api-reference', '--', ...args], { cwd: root, encoding: 'utf8' })
+
+test('the reference has a page for each public module, which lists all its exports', () => {
+  using directory = new TemporaryDirectory()
+  const { status, stdout, stderr } = generate(directory.path)
+  expect(status, stdout + stderr).toBe(0)
+
+  const read = (...path: string[]) => readFileSync(join(directory.path, ...path), 'utf8').replaceAll('<wbr/>', '')
+  const pages = new Map(
+    readdirSync(join(directory.path, 'modules'))
+      .map((name) => read('modules', name))
+      .map((page) => [/<title>(\S+)/.exec(page)![1]!, page]),
+  )
+  const exported = listedInterface().flatMap((line) => (line.startsWith('export ') ? [line.split(' ').slice(1)] : []))
+  expect([...pages.keys()].sort()).toEqual([...new Set(exported.map(([module]) => module))].sort())
+  expect(exported.filter(([module, name]) => !pages.get(module!)!.includes(`>${name}<`))).toEqual([])
+  expect(read('functions/caskade.open.html')).toContain('Example')
+}, 300_000)
+
+test('a wrong argument gets the usage', () => {
+  expect(generate('--out')).toMatchObject({ status: 2, stdout: expect.stringContaining('[DIRECTORY]') })
+})
