@@ -27,21 +27,30 @@ export async function pendingChangesets() {
   return changesets.filter(({ releases }) => releases.length > 0).sort((a, b) => a.id.localeCompare(b.id, 'en'))
 }
 
-/** @type {(changeset: Changeset) => 'upgrade' | 'fix' | 'change'} */
+const upgradePrefix = /^\*\*Upgrade:\*\*\s*/
+
+/** @type {(changeset: Changeset) => 'upgrade' | 'highlight' | 'fix' | 'change'} */
 function kindOf({ summary, releases }) {
-  if (summary.startsWith('**Upgrade:**')) return 'upgrade'
+  if (upgradePrefix.test(summary)) return 'upgrade'
+  if (summary.startsWith('**')) return 'highlight'
   return releases.every(({ type }) => type === 'patch') ? 'fix' : 'change'
 }
 
 /** @type {(version: string, changesets: Changeset[]) => string} */
 function changelogEntry(version, changesets) {
-  const summaries = (kind) => changesets.filter((each) => kindOf(each) === kind).map(({ summary }) => summary)
+  const summaries = (kind) =>
+    changesets.filter((each) => kindOf(each) === kind).map(({ summary }) => summary.replace(upgradePrefix, ''))
   const section = (heading, kind) => {
     const items = summaries(kind).map((summary) => `- ${summary.replace(/\n(?=.)/g, '\n  ')}`)
     return items.length === 0 ? [] : [`### ${heading}`, items.join('\n')]
   }
-  const sections = [...section('New and changed', 'change'), ...section('Fixed', 'fix')]
-  return [`## ${version}`, ...summaries('upgrade'), ...sections, ''].join('\n\n')
+  const sections = [
+    section('Highlights', 'highlight'),
+    section('Upgrade', 'upgrade'),
+    section('New and changed', 'change'),
+    section('Fixed', 'fix'),
+  ]
+  return [`## ${version}`, ...sections.flat(), ''].join('\n\n')
 }
 
 /**
