@@ -75,11 +75,28 @@ test('the manual and the changelog keep no diary', () => {
   expect(manual.flatMap((path) => diaryWordsOf(read(path)).map((word) => `${path}: ${word}`))).toEqual([])
 })
 
+/** Mentions of releases and of protocol numbers, outside the sections that describe a format. */
+const releaseWordsOf = (text: string): string[] =>
+  allOf(
+    /((?<![\d.])0\.\d+\.\d+(?!\.\d)|\b[Pp]rotocols?\]?\s\d+|\b(?:[Oo]ld(?:er)?|[Ee]arlier|[Pp]revious)\sreleases?)\b/g,
+    text.replace(/```.*?```|(?<=\])\([^)]*\)/gs, '').replace(/^(#+) .* format\n(?:(?!#).*\n|\1#.*\n)*/gm, ''),
+  )
+
+test('old releases and protocols appear only in the changelog, the upgrade runbook and the formats', () => {
+  const page =
+    'Since [protocol](x.md) 6, not 0.4.0 at 10.0.0.1\n## A format\n0.1.0\n### Part\n0.2.0\n## B\nolder releases'
+  expect(releaseWordsOf(page)).toEqual(['0.4.0', 'older releases', 'protocol] 6'])
+  const isAllowed = /^(CHANGELOG|CONTRIBUTING|\.changeset\/.*|.*\/rolling-upgrade|.*-formats?)\.md$/
+  const manual = pages.filter(({ path }) => !isAllowed.test(path) && /^(?!test\/|bench\/)/.test(path))
+  expect(manual.flatMap(({ path, text }) => releaseWordsOf(text).map((word) => `${path}: ${word}`))).toEqual([])
+})
+
 test('errors.md has the codes of the source, and their HTTP statuses', () => {
   const page = read('docs/server/errors.md')
   const source = product.map(({ text }) => text).join('\n')
-  const variables = read('docs/operations/configuration.md')
-  const codes = allOf(/'(CASKADE_[A-Z_]+)'/g, source).filter((name) => !variables.includes(`\`${name}\``))
+  const flags = allOf(/^\| `--([a-z\d-]+)/gm, read('docs/operations/configuration.md'))
+  const variables = ['config', ...flags].map((flag) => `CASKADE_${flag.toUpperCase().replaceAll('-', '_')}`)
+  const codes = allOf(/'(CASKADE_[A-Z_]+)'/g, source).filter((name) => !variables.includes(name))
   expect(allOf(/`(CASKADE_[A-Z_]+)`/g, page)).toEqual(codes)
 
   const statuses = allOf(/^\| `(CASKADE_\w+` \| \d+) /gm, page).map((row) => row.replace('` |', ':'))

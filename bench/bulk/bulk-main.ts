@@ -71,4 +71,4 @@ if (multiMaster) {
   await row('import', () => cluster.caskade('import', file), keys)
   await row('index', () => cluster.caskade('index', 'put', 'by-city', 'city', '--prefix', 'user:'))
 }
-save({}, multiMaster ? 'multi-master' : keys >= 10_000_000 && 'large')
+save({}, [keys >= 10_000_000 && 'large', multiMaster && 'multi-master'].filter(Boolean).join('-'))

@@ -7,7 +7,7 @@ test.skipIf(isRedisMissing)(
   async () => {
     const sizes = '--keys 20000 --nodes 6 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'
     const capacity = await run('capacity', `capacity ${sizes}`)
-    expect(capacity.page).toMatch(/main thread.*\| redis \|.*resident.*frames.*below 10 ms.*stolen/s)
+    expect(capacity.page).toMatch(/main thread.*\| redis \|.*below 10 ms.*resident.*frames.*stolen/s)
     expect(capacity.lines.flatMap(({ peers }) => peers ?? [])).toEqual([2, 2])
     expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(7)
   },

@@ -7,5 +7,5 @@ test.skipIf(isWebdisMissing)('bench http gives its figures to the page and to `c
   const { lines, page } = await run('http', 'http --keys 1000 --warm-up 0 --rounds 1 --seconds 0.1')
   expect(lines.filter((row) => 'budget' in row)).toHaveLength(5)
   expect(Object.keys(requestFiguresOf({ http: { lines } }))).toHaveLength(4)
-  expect(page).toMatch(/CPU time per key.*baseline.*bare `node:http`.*webdis and Redis/s)
+  expect(page).toMatch(/baseline.*bare `node:http`.*webdis and Redis.*CPU time per key/s)
 })

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { methodOf, pagePaths, unsavedBenchmarks, withFigures } from './pages.js'
-import { type Row, readResults, root } from './results.js'
+import { methodOf, pagePaths, resultsOf, unsavedBenchmarks, withFigures } from './pages.js'
+import { describeRun, type Row, readResults, root } from './results.js'
 import { rates, tables } from './tables.js'
 
 const results = readResults()
@@ -21,6 +21,15 @@ test('the docs have the figures of the results: `npm run -s bench -- docs` write
   expect(design.match(/\*\*[\d.]+ ×/g)).toHaveLength(5)
 })
 
+test('the results of the manual come from one commit and one machine, except in its last section', () => {
+  const [current, older] = manual.split('\n## Older results\n')
+  const names = Array.from(current!.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
+  const runs = names.flatMap((name) => resultsOf(name, results)).map(([, result]) => describeRun(result))
+  expect([...new Set(runs)]).toEqual([describeRun(results.redis!)])
+  expect(readme).toContain(`two ${results.redis!.machine.cpu} cores`)
+  expect(older!.match(/<!-- result \S+/g)).toEqual(['<!-- result billion'])
+})
+
 test('the pages have no section without a result, and no comparison with another checkout', () => {
   expect(page).not.toMatch(/^Run `npm/m)
   expect(page).not.toContain('| against |')
@@ -37,7 +46,7 @@ test('each benchmark has a method and tables', () => {
   const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
   const described = [...marked, ...unsavedBenchmarks(page).map(({ name }) => name)].sort()
   expect(described).toEqual(
-    [...names, 'cluster-buckets', 'cluster-conditions', 'cluster-replicas', 'redis-collections'].sort(),
+    [...names, 'bulk-large', 'cluster-buckets', 'cluster-conditions', 'cluster-replicas', 'redis-collections'].sort(),
   )
   expect(described).toEqual(Object.keys(tables).sort())
   for (const name of described) expect(methodOf(name), name).toMatch(/^[^<|]{40,}$/)

@@ -1,9 +1,10 @@
-// The figures in the docs. Each stands between `<!-- result NAME -->` and `<!-- end -->`, and comes from bench/results.
+// The figures in the docs, from bench/results. Each stands between `<!-- result NAME -->` or `<!-- details NAME -->`
+// and `<!-- end -->`.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describeRun, type Results, type Row, readResults, root } from './results.js'
 import { sizeFiguresPath, withSizeFigures } from './size-figures.js'
-import { rates, type Table, tables } from './tables.js'
+import { details, rates, type Table, tables } from './tables.js'
 
 export const pagePaths: string[] = [
   'docs/operations/benchmarks.md',
@@ -33,7 +34,8 @@ function fieldOf(row: Row, field: string): unknown {
 const markdownOf = ([head, ...rows]: string[][]): string =>
   [head!, head!.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 
-function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string): string[] {
+/** The headings and the rows, or nothing if no line has all fields. */
+function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string): string[][][] {
   const fields = Object.keys(columns)
   const find = (bench: unknown, subject: unknown) => lines.find((row) => row.bench === bench && row.subject === subject)
   const short = (bench: unknown) => String(bench).replace(new RegExp(`^${name.split('-')[0]}-`), '')
@@ -48,22 +50,36 @@ function tableOf({ only = /./, ...columns }: Table, lines: Row[], name: string):
     }))
     .filter((row) => fields.every((field) => fieldOf(row, field) !== undefined))
     .map((row) => fields.map((field) => cellOf(field, fieldOf(row, field))))
-  return rows.length === 0 ? [] : [markdownOf([Object.values(columns).map(String), ...rows])]
+  return rows.length === 0 ? [] : [[Object.values(columns).map(String), ...rows]]
 }
 
-/** The saved results of a benchmark and of its variants, each with the name of its file. */
-const resultsOf = (name: string, results: Results) =>
-  Object.entries(results).filter(([file]) => file === name || (file.startsWith(`${name}-`) && !(file in tables)))
+/** Tables with the same headings become one, so its rows can differ in their units. */
+function joined(found: string[][][]): string[] {
+  const byHead = new Map<string, string[][]>()
+  for (const [head, ...rows] of found) byHead.set(head!.join(), [...(byHead.get(head!.join()) ?? [head!]), ...rows])
+  return Array.from(byHead.values(), markdownOf)
+}
 
-function figuresOf(name: string, results: Results): string {
+/** A result belongs to the longest name in `tables` that its own name begins with. */
+const benchmarkOf = (file: string): string | undefined =>
+  Object.keys(tables)
+    .filter((name) => `${file}-`.startsWith(`${name}-`))
+    .sort()
+    .at(-1)
+
+/** The saved results of a benchmark and of its variants, each with the name of its file. */
+export const resultsOf = (name: string, results: Results): [string, Results[string]][] =>
+  Object.entries(results).filter(([file]) => benchmarkOf(file) === name)
+
+function figuresOf(name: string, list: Table[], results: Results): string {
   const parts = resultsOf(name, results)
     .sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }))
     .flatMap(([, result]) => {
       const command = result.command.replace(/ --(save|json|against [\da-f]{8})\b/g, '').replace(/ --$/, '')
-      const found = tables[name]!.flatMap((table) => tableOf(table, result.lines, name))
+      const found = list.flatMap((table) => tableOf(table, result.lines, name))
       return [
         `\`${command}\` (${describeRun(result)}):`,
-        ...(found.length > 0 ? found : tableOf(rates, result.lines, name)),
+        ...joined(found.length > 0 ? found : tableOf(rates, result.lines, name)),
       ]
     })
   return parts.join('\n\n') || `Run \`npm run -s bench -- ${name}\`.`
@@ -145,8 +161,12 @@ function withSections(page: string, results: Results): string {
 }
 
 export const withFigures = (page: string, results: Results): string =>
-  withSections(page, results).replace(/(<!-- result (\S+) -->).*?(<!-- end -->)/gs, (_, start, name, end) =>
-    [start, selections[name]?.(results) ?? figuresOf(name, results), end].join('\n\n'),
+  withSections(page, results).replace(
+    /(<!-- (result|details) (\S+) -->).*?(<!-- end -->)/gs,
+    (_, start, kind, name, end) => {
+      const list = (kind === 'result' ? tables : details)[name]!
+      return [start, selections[name]?.(results) ?? figuresOf(name, list, results), end].join('\n\n')
+    },
   )
 
 export function writePages(): void {

@@ -30,8 +30,7 @@ export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
   return Object.values(figures).some(Number.isNaN) ? {} : figures
 }
 
-/** From the large run, in which the starts of processes hardly count. */
-export function bulkFiguresOf({ 'bulk-large': bulk }: Lines): Record<string, number> {
+export function bulkFiguresOf({ bulk }: Lines): Record<string, number> {
   if (bulk === undefined) return {}
   const usOf = (name: string, field: string): number => Number(bulk.lines.find((row) => row.bench === name)![field])
   return {

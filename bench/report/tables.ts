@@ -15,6 +15,19 @@ const versus = (field: string, heading: string, only: RegExp, ratio = 'ratio'): 
     [ratio]: 'ratio',
   }
 }
+const ofStore = (field: string, heading: string, only: RegExp): Table => ({
+  subject: 'store',
+  ...versus(field, heading, only),
+})
+const overAllKeys: Table = {
+  bench: 'operation',
+  keys: 'keys',
+  wallSeconds: 'time',
+  nodesUsPerKey: 'CPU per key: nodes',
+  commandUsPerKey: 'command',
+  nodeRssBytes: 'memory: node',
+  commandRssBytes: 'command',
+}
 const costs: Table = { bench: 'workload', subject: 'setting', cpuUs: 'CPU time', bestPeer: 'baseline', ratio: 'ratio' }
 const rate: Table = { bench: 'workload', opsPerSec: 'per second' }
 /** For a run without any peer. */
@@ -22,22 +35,15 @@ export const rates: Table = { subject: 'subject', ...rate }
 
 /** By the name of a result. A variant such as `cluster-10` that has no entry has the tables of its benchmark. */
 export const tables: Record<string, Table[]> = {
-  embed: [
-    versus('cpuUsPerOp', 'CPU time', /./),
-    { subject: 'package', packedBytes: 'tarballs, with all dependencies', dependencies: 'dependencies' },
-  ],
+  embed: [versus('cpuUsPerOp', 'CPU time', /./)],
   peers: [
-    versus('opsPerSec', 'LSM store, per second', /^(put|put-sync|get-present|get-absent|scan-full|mix-70-30) .*lsm/),
-    versus('opsPerSec', 'Bitcask store, per second', /^(put|get-present|mix-70-30) .*bitcask/),
-    { subject: 'store', ...versus('maxUs', 'measure', /^reopen/) },
-    { subject: 'store', ...versus('diskBytes', 'measure', /^disk/) },
-    { subject: 'store', ...versus('rssBytes', 'measure', /^memory/) },
+    ofStore('opsPerSec', 'per second', /^(put|put-sync|get-present|get-absent|scan-full|mix-70-30) .*lsm/),
+    ofStore('opsPerSec', 'per second', /^(put|get-present|mix-70-30) .*bitcask/),
+    ofStore('maxUs', 'cost', /^reopen/),
+    ofStore('diskBytes', 'cost', /^disk/),
+    ofStore('rssBytes', 'cost', /^memory/),
   ],
-  workloads: [
-    { subject: 'store', ...versus('cpuUsPerOp', 'CPU time', /^short-/) },
-    { subject: 'store', n: 'after short processes', files: 'files' },
-    { subject: 'store', ...versus('opsPerSec', 'per second', /^put-sync/) },
-  ],
+  workloads: [ofStore('cpuUsPerOp', 'workload', /^short-/), ofStore('opsPerSec', 'workload', /^put-sync/)],
   cold: [
     {
       bench: 'workload',
@@ -125,17 +131,27 @@ export const tables: Record<string, Table[]> = {
   ],
   client: [{ only: /-256 /, subject: 'client', ...rate, serverCpuUsPerOp: 'CPU time of the nodes' }],
   http: [
-    { servers: 'servers', requests: 'requests', opsPerSec: 'keys per second', cpuUsPerOp: 'CPU time per key' },
-    { 'own.servers': 'servers', 'own.requests': 'requests', baseline: 'baseline', cpuTimes: 'times its CPU time' },
+    {
+      'own.servers': 'servers',
+      'own.requests': 'requests',
+      baseline: 'baseline',
+      cpuTimes: 'times its CPU time',
+    },
   ],
   cluster: [
-    { subject: 'server', ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' },
-    { only: /^(?!.*-any)/, bench: 'workload', bestPeer: 'baseline', cpuRatio: 'ratio by CPU time', ratio: 'by rate' },
+    {
+      only: /^(?!.*-any)/,
+      bench: 'workload',
+      'own.opsPerSec': 'per second',
+      'own.cpuUsPerOp': 'CPU time',
+      bestPeer: 'peer',
+      'peer.opsPerSec': 'per second',
+      'peer.cpuUsPerOp': 'CPU time',
+      cpuRatio: 'ratio by CPU time',
+    },
+    { only: /-any/, bench: 'workload', cpuTimes: 'times the CPU time at the leaders' },
   ],
-  'cluster-buckets': [
-    { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
-    { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
-  ],
+  'cluster-buckets': [{ only: /^(?!.*-hot)/, bench: 'workload', cpuTimes: 'times the CPU time of a strong bucket' }],
   'cluster-conditions': [
     {
       bench: 'workload',
@@ -145,25 +161,15 @@ export const tables: Record<string, Table[]> = {
       cpuTimes: 'times their sum',
     },
   ],
-  'cluster-replicas': [
-    { ...rate, cpuUsPerOp: 'CPU time', mainUsPerOp: 'main threads' },
-    { bench: 'workload', bestPeer: 'baseline', cpuTimes: 'times its CPU time' },
-  ],
+  'cluster-replicas': [{ bench: 'cluster', cpuTimes: 'times the CPU time of a standalone node' }],
   capacity: [
-    { subject: 'server', ...rate, keys: 'records', mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
-    { only: /alone|p16/, subject: 'server', bench: 'workload', residentPercent: '% of the tables resident' },
-    { bench: 'workload', peers: 'peers', framesPerOp: 'frames per operation' },
-    { subject: 'server', highestPerSec: 'highest rate', opsPerSec: 'with p99 below 10 ms', share: 'share' },
+    { only: /member-p/, subject: 'server', ...rate, mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
     {
-      only: /trial/,
-      subject: 'trial',
-      opsPerSec: 'per second',
-      seconds: 'seconds',
-      p50Us: 'p50',
-      p99Us: 'p99',
-      stolenPercent: '% stolen',
+      only: /below-10-ms/,
+      subject: 'server',
+      opsPerSec: 'per second with p99 below 10 ms',
+      share: 'share of the highest rate',
     },
-    { cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
   steady: [
     { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
@@ -241,17 +247,8 @@ export const tables: Record<string, Table[]> = {
     },
     { subject: 'server', keys: 'keys', hitPercent: '% hits', peerKeys: 'Redis: keys', peerHitPercent: '% hits' },
   ],
-  bulk: [
-    {
-      bench: 'operation',
-      keys: 'keys',
-      wallSeconds: 'time',
-      nodesUsPerKey: 'CPU per key: nodes',
-      commandUsPerKey: 'command',
-      nodeRssBytes: 'memory: node',
-      commandRssBytes: 'command',
-    },
-  ],
+  bulk: [overAllKeys],
+  'bulk-large': [overAllKeys],
   files: [
     {
       only: /port (ndjson|csv|rdb) /,
@@ -275,5 +272,29 @@ export const tables: Record<string, Table[]> = {
   ],
   durability: [
     { only: /caskade|peers/, subject: 'placement', simulatedToFormula: 'simulated losses per predicted loss' },
+  ],
+}
+
+/** Diagnostic tables of results whose main tables are in the manual. */
+export const details: Record<string, Table[]> = {
+  embed: [{ subject: 'package', packedBytes: 'tarballs, with all dependencies', dependencies: 'dependencies' }],
+  workloads: [{ subject: 'store', n: 'after short processes', files: 'files' }],
+  cluster: [{ subject: 'server', bench: 'workload', mainUsPerOp: 'main threads', p99Us: 'p99 under overload' }],
+  http: [{ servers: 'servers', requests: 'requests', cpuUsPerOp: 'CPU time per key' }],
+  'cluster-buckets': [{ only: /-hot/, bench: 'workload', cpuTimes: 'times the CPU time of a random strong key' }],
+  capacity: [
+    { only: /alone|few-keys/, ...rate, keys: 'records', mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
+    { only: /alone|p16/, subject: 'server', bench: 'workload', residentPercent: '% of the tables resident' },
+    { bench: 'workload', peers: 'peers', framesPerOp: 'frames per operation' },
+    {
+      only: /trial/,
+      subject: 'trial',
+      opsPerSec: 'per second',
+      seconds: 'seconds',
+      p50Us: 'p50',
+      p99Us: 'p99',
+      stolenPercent: '% stolen',
+    },
+    { cause: 'cause', slowPercent: '% of requests above 10 ms' },
   ],
 }

@@ -4,6 +4,7 @@ import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { withFigures } from '../report/pages.js'
 import { type Row, thisRun } from '../report/results.js'
+import { details } from '../report/tables.js'
 
 export const isRedisMissing: boolean = ['redis-server', 'redis-benchmark'].some(
   (name) => spawnSync(name, ['--version']).status !== 0,
@@ -17,5 +18,8 @@ export async function run(folder: string, line: string, ...more: string[]): Prom
   // What JSON makes of NaN and Infinity.
   expect(stdout).not.toContain('null')
   const lines: Row[] = JSON.parse(`[${stdout.trim().split('\n')}]`)
-  return { lines, page: withFigures(`<!-- result ${name} --><!-- end -->`, { [name!]: { ...thisRun(line), lines } }) }
+  const blocks = ['result', ...(name! in details ? ['details'] : [])].map(
+    (kind) => `<!-- ${kind} ${name} --><!-- end -->`,
+  )
+  return { lines, page: withFigures(blocks.join('\n'), { [name!]: { ...thisRun(line), lines } }) }
 }

@@ -136,13 +136,14 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   for (const name of ['srv/caskade', 'var/lib/caskade', 'var/log/caskade']) mkdirSync(inside(name), { recursive: true })
   if (isTyped(/lmdb/)) await makeOldDatabases(directory.path)
 
-  const names = ['7379', '7380', '7381', '6379', '3000', '9379', '9380'] as const
+  // 7379 to 7390 are the ports of four nodes.
+  const names = [...Array.from({ length: 12 }, (_, i) => String(7379 + i)), '6379', '3000', '9379', '9380']
   const ports = await freePorts(names.length)
   const portOf: Record<string, number> = Object.fromEntries(names.map((name, i) => [name, ports[i]!]))
   await using etcd = isTyped(/etcd/) ? await new EtcdProcess().start() : undefined
   const here = (text: string) =>
     text
-      .replace(/7379|7380|7381|6379|3000|9379|9380/g, (port) => String(portOf[port]))
+      .replace(new RegExp(names.join('|'), 'g'), (port) => String(portOf[port]))
       .replaceAll('0.0.0.0', '127.0.0.1')
       .replace(/http:\/\/etcd-\d:2379/g, etcd?.url ?? '')
       // Machines of a cluster.

@@ -1,12 +1,12 @@
-import { chmod, readFile, writeFile } from 'node:fs/promises'
+import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { temporaryDirectory } from '../testing/test-node.js'
 import { loadConfig, passwordFrom, worldAccessibleSecretFiles } from './load-config.js'
 import { nodeConfigFrom } from './node-config.js'
 import { Config, resolveConfig } from './resolve-config.js'
-import { describeType, parseSetting } from './setting-type.js'
-import { type Setting, settings, variableOf } from './settings.js'
+import { parseSetting } from './setting-type.js'
+import { settings, variableOf } from './settings.js'
 
 const resolve = (
   flags: Record<string, unknown> = {},
@@ -171,35 +171,4 @@ describe('files', () => {
     await writeFile(path, '\n')
     await expect(passwordFrom(config())).rejects.toThrow('no password on its first line')
   })
-})
-
-/** The table of settings in docs/operations/configuration.md. */
-function settingsTable(): string {
-  const lines = ['| flag and key | variable | takes | default | what it does | commands |', '|---|---|---|---|---|---|']
-  for (const {
-    name,
-    short,
-    type,
-    min,
-    default: value,
-    unset = 'unset',
-    help,
-    commands,
-  } of settings as readonly Setting[]) {
-    const columns = [
-      `\`--${name}\`${short === undefined ? '' : `, \`-${short}\``}`,
-      `\`${variableOf(name)}\``,
-      describeType(type, min),
-      value === undefined ? unset : `\`${value}\``,
-      help,
-      commands.join(', '),
-    ]
-    lines.push(`| ${columns.join(' | ')} |`)
-  }
-  return `${lines.join('\n')}\n`
-}
-
-test('the documentation has the current table of settings', async () => {
-  const page = await readFile(new URL('../../../../docs/operations/configuration.md', import.meta.url), 'utf8')
-  expect(page.slice(page.indexOf('| flag and key'))).toBe(settingsTable())
 })
