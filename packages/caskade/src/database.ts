@@ -514,7 +514,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * Writes a record only if the conditions hold (compare-and-set). Resolves to the record's new version, or to
    * `undefined` if a condition fails.
    * @throws `TypeError` or `RangeError` if the key, the value or an option is invalid, or a condition is `undefined`.
-   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until a cluster of 0.4.0 has finished its upgrade.
+   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until the cluster has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -544,7 +544,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * the expiry. Resolves to the record's new version, or to `undefined` if the key does not exist or `ifVersion` does
    * not match.
    * @throws `TypeError` or `RangeError` if the key, `ttl` or an option is invalid, or the record has siblings.
-   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until a cluster of 0.4.0 has finished its upgrade.
+   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until the cluster has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -795,7 +795,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `CASKADE_IO` if the directory cannot be read.
    * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if a node is unreachable, or the database is closed.
    * @throws `CASKADE_FORBIDDEN` if a server's user may not run `INFO`.
-   * @throws `CASKADE_UPGRADE_NEEDED` if a node runs release 0.4.0 or an earlier one.
+   * @throws `CASKADE_UPGRADE_NEEDED` if a node has yet to be upgraded for this call.
    * @example
    * ```ts
    * const { diskBytes, liveBytes } = await db.diskUsage()
@@ -815,7 +815,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `CASKADE_READ_ONLY`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is read-only, a node is
    * unreachable, or the database is closed.
    * @throws `CASKADE_FORBIDDEN` if a server's user may not run `CASKADE.COMPACT`.
-   * @throws `CASKADE_UPGRADE_NEEDED` if the server runs release 0.4.0 or an earlier one.
+   * @throws `CASKADE_UPGRADE_NEEDED` if the server has yet to be upgraded for this call.
    * @example
    * ```ts
    * await db.clear({ prefix: 'import:' })

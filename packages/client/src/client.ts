@@ -422,7 +422,7 @@ export class Client implements AsyncDisposable {
    * Measures the data directory of every node, as `du` does, and estimates how much of it is live data.
    * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
-   * @throws `CASKADE_UPGRADE_NEEDED` if a node runs release 0.4.0 or an earlier one.
+   * @throws `CASKADE_UPGRADE_NEEDED` if a node has yet to be upgraded for this call.
    * @example
    * ```ts
    * const { diskBytes, liveBytes, nodes } = await client.diskUsage()
@@ -441,7 +441,7 @@ export class Client implements AsyncDisposable {
    * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`, or restarts during its compaction.
    * @throws `CASKADE_DISK_FULL`, `CASKADE_READ_ONLY` or `CASKADE_CORRUPTION` if a node cannot rewrite its files.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
-   * @throws `CASKADE_UPGRADE_NEEDED` if the server runs release 0.4.0 or an earlier one.
+   * @throws `CASKADE_UPGRADE_NEEDED` if the server has yet to be upgraded for this call.
    * @example
    * ```ts
    * await client.compact({ signal: AbortSignal.timeout(3_600_000) })
