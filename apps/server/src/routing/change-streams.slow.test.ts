@@ -284,9 +284,13 @@ describe('multi-master keys', () => {
   })
 
   test('imported siblings that together exceed the limit of a write arrive in one event', async () => {
-    const { cluster, run, oldest } = await start()
+    const { cluster, attempt, oldest } = await start()
     const siblings = Array.from({ length: 80 }, (_, i) => ({ value: `${i}`.padEnd(200_000) }))
-    await run('import -', `${JSON.stringify({ key: 'cart:big', ...siblings[0], siblings })}\n`)
+    const load = () => attempt('import -', `${JSON.stringify({ key: 'cart:big', ...siblings[0], siblings })}\n`)
+    let result = await load()
+    // Heartbeats can wait behind so large a record. If the minter then seems dead, the command asks to be run again.
+    while (result.err.includes('CASKADE_UNCERTAIN')) result = await load()
+    expect(result.code, result.err).toBe(0)
     for (const { url } of cluster.nodes) {
       const valuesOf = (line: Line) => (line as { siblings?: Line[] }).siblings?.map(({ value }) => Number(value)) ?? []
       const event = await first(url, `prefix=cart:&since=${oldest}`, (line) => valuesOf(line).length === 80)

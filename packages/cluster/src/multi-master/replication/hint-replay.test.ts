@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { Topology } from '../../port/topology.js'
 import { keyOf, ReplicaRig, sortedNames, statusName } from '../../testing/replica-rig.js'
 import { siblingsBucket } from '../../testing/small-cluster.js'
@@ -101,6 +101,16 @@ describe('hint replay', () => {
     for (const name of [a, b, c]) rig.add(2, name)
     const sent = [rig.first(), ...[1200, 1300, 1400].map((ms) => rig.wake(ms))]
     expect(sent).toEqual(rounds.map((names) => names.map((name) => `2 ${name}`)))
+  })
+
+  test('reads no hints while a large one has used up the rate limit', () => {
+    const rig = new Rig({ config: { hintReplayBytesPerSecond: 100 } })
+    for (const name of [a, b]) rig.add(2, name)
+    expect(rig.first()).toEqual([`2 ${a}`])
+    const page = vi.spyOn(rig.hints, 'page')
+    for (let ms = 1200; ms < 2500; ms += 100) expect(rig.wake(ms)).toEqual([])
+    expect(page).not.toHaveBeenCalled()
+    expect(rig.wake(2500)).toEqual([`2 ${b}`])
   })
 
   test('has at most 512 hints in flight, for all targets together', () => {

@@ -67,7 +67,8 @@ export class HintReplay {
 
   #replay(target: MemberNumber, inFlight: ReadonlySet<string>, now: Now): void {
     const pageSize = Math.min(pageSizeMax, this.#deps.config.pageRecordsMax)
-    for (let read = 0; read < windowMax; read += pageSize) {
+    // A page may hold many megabytes, so it is read only if a hint can be sent.
+    for (let read = 0; read < windowMax && this.#bytesLeft > 0; read += pageSize) {
       const page = this.#hints.page(target, this.#cursors.get(target), pageSize)
       for (const hint of page) {
         if (this.#bytesLeft <= 0 || this.#sent.pending.size >= windowMax) return
