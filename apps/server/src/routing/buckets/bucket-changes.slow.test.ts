@@ -128,6 +128,8 @@ test('all nodes create the same bucket at once, and both sides of a cut network 
   await expect.poll(async () => (await b.set('x:1', 'b')).status, pollOptions).toBe(200)
   cluster.heal()
   await expect.poll(async () => (await b.get('x:1?consistency=all')).body.siblings?.length, pollOptions).toBe(2)
+  // That read says nothing about the link from node 1 to node 3, and a change is refused while a node seems dead.
+  await expect.poll(async () => (await a.ask('GET', '/api/v1/cluster')).body.spareNodes, pollOptions).toBe(1)
   expect((await a.create('x:', { r: 1, w: 3 })).body).toMatchObject({ r: 1, w: 3, rule: 'siblings' })
   await expect.poll(async () => (await b.ask('GET', '/api/v1/buckets/x:')).body.state, pollOptions).toBe('active')
   expect((await b.get('x:1')).status).toBe(300)
