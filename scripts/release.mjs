@@ -7,8 +7,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from './build.mjs'
 import { env, pnpm, root } from './pnpm.mjs'
-import { install, packageDirectories } from './prepare.mjs'
+import { install } from './prepare.mjs'
 import repository from './repository.cjs'
+import { published } from './tarballs.mjs'
 import { applyChangesets, pendingChangesets } from './version.mjs'
 
 /** Runs quietly: what a command prints is shown only if it fails. */
@@ -28,12 +29,7 @@ function fail(message) {
   process.exit(1)
 }
 
-const read = (path) => readFileSync(join(root, path), 'utf8')
-
-const published = packageDirectories()
-  .map((path) => ({ path, manifest: JSON.parse(read(`${path}/package.json`)) }))
-  .filter(({ manifest }) => !manifest.private)
-const { version } = JSON.parse(read('package.json'))
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 if (process.argv.includes('--version')) {
   if (process.argv.length > 3) fail('--version takes no argument: the changesets determine the next version')
@@ -52,7 +48,7 @@ console.error('Installing the packed packages and running them on every runtime.
 run('exec', 'vitest', 'run', 'test/dist/packed')
 
 const directory = mkdtempSync(join(tmpdir(), 'caskade-release-'))
-const rows = published.map(({ path, manifest }) => {
+const rows = published.map(({ path, ...manifest }) => {
   const output = run('--dir', path, 'pack', '--json', '--pack-destination', directory)
   // The output of `prepack` comes first.
   const packed = JSON.parse(output.slice(output.indexOf('\n{') + 1))

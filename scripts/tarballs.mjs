@@ -17,7 +17,8 @@ export const server = [
 ]
 const level = ['@caskade/level', '@caskade/engine']
 
-const published = packageDirectories()
+/** The manifest of each published package, with its directory as `path`. */
+export const published = packageDirectories()
   .map((path) => ({ path, ...JSON.parse(readFileSync(join(root, path, 'package.json'), 'utf8')) }))
   .filter((manifest) => !manifest.private)
 

@@ -3,7 +3,8 @@ import '../node-version.mjs'
 import { readFileSync } from 'node:fs'
 import { join, normalize, resolve } from 'node:path'
 import { root } from '../pnpm.mjs'
-import { compile, install, packageDirectories } from '../prepare.mjs'
+import { compile, install } from '../prepare.mjs'
+import { published } from '../tarballs.mjs'
 
 const [given, ...more] = process.argv.slice(2)
 if (given?.startsWith('-') || more.length > 0) {
@@ -12,28 +13,25 @@ if (given?.startsWith('-') || more.length > 0) {
 }
 const out = given === undefined ? join(root, 'api-reference') : resolve(process.env.INIT_CWD ?? '', given)
 
-/** @type {(directory: string) => any} */
-const manifestOf = (directory) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
-const published = packageDirectories().filter((directory) => !manifestOf(directory).private)
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 /** The name under which users import each public entry point, by the path of its declaration file. */
 const moduleNames = new Map(
-  published.flatMap((directory) => {
-    const { name, exports, publishConfig } = manifestOf(directory)
-    return Object.keys(publishConfig?.exports ?? exports)
+  published.flatMap(({ path, name, exports, publishConfig }) =>
+    Object.keys(publishConfig?.exports ?? exports)
       .filter((entry) => entry !== './package.json' && entry !== './internal')
-      .map((entry) => [join(root, directory, exports[entry].types), name + entry.slice(1)])
-  }),
+      .map((entry) => [join(root, path, exports[entry].types), name + entry.slice(1)]),
+  ),
 )
 
-install(['@caskade/scripts', '@caskade/api-reference', ...published.map((directory) => `{./${directory}}...`)])
-for (const directory of published) compile(directory)
+install(['@caskade/scripts', '@caskade/api-reference', ...published.map(({ path }) => `{./${path}}...`)])
+for (const { path } of published) compile(path)
 
 const { Application, Converter, ReflectionKind, TSConfigReader } = await import('typedoc')
 const entryPoints = [...moduleNames.keys()].map((path) => path.replaceAll('\\', '/'))
 const application = await Application.bootstrap(
   {
-    name: `Caskade ${manifestOf('.').version}`,
+    name: `Caskade ${version}`,
     entryPoints,
     tsconfig: join(root, 'scripts/api-reference/tsconfig.json'),
     readme: 'none',
