@@ -47,8 +47,8 @@ export interface ChangeMarks {
   beforeWrite(partition: number, key: Uint8Array, record: Uint8Array | undefined, mayUseReserve: boolean): void
   /** Whether the history may lack this local record. It may read the store. */
   isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean
-  /** Makes the readers of multi-master keys start again, because changes may be lost. */
-  reset(): void
+  /** Makes the readers of these buckets, or of all, start again, because changes may be lost. */
+  reset(buckets?: readonly number[]): void
   /** Called when the store has found a corrupt block, or has lost writes. */
   onDamage(hasLostWrites: boolean): void
 }
