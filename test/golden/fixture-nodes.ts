@@ -56,6 +56,9 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '78dd70a2', store: 'lsm', nodes: 3, hasBacklog: true },
   { release: '78dd70a2', store: 'lsm', nodes: 2, replicas: 1 },
   { release: '78dd70a2', store: 'lsm', nodes: 5, replicas: 5, hasRepairs: true },
+  { release: '142fc620', store: 'lsm', nodes: 1 },
+  { release: '142fc620', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: '142fc620', store: 'bitcask', nodes: 1 },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */

@@ -238,7 +238,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
           .toEqual(['*1\r\n+OK\r\n'])
         await expect.poll(announcedTlsPorts, pollOptions).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
-          'The cluster uses protocol 10. There is nothing to do.',
+          'The cluster uses protocol 11. There is nothing to do.',
         )
       }))
 
@@ -250,7 +250,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
       const stores = [data, join(data, 'cluster/node')]
       for (const args of [['server', '--data-dir', data, ...flags], ...stores.map((store) => ['repair', store])]) {
         const { status, stdout, stderr } = runOld(...args)
-        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 6')])
+        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 7')])
       }
       expect(filesOf(data)).toEqual(before)
       await at(3).start()

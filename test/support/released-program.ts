@@ -16,6 +16,7 @@ export const releases = [
   { version: '0.2.0', commit: 'e2f16eff', protocol: 7 },
   { version: '0.3.0', commit: '5cd73eea', protocol: 8 },
   { version: '0.4.0', commit: '78dd70a2', protocol: 9 },
+  { version: '0.5.0', commit: '142fc620', protocol: 10 },
 ] as const
 
 export type Release = (typeof releases)[number]['commit']

@@ -8,7 +8,7 @@ import type { Topology } from './topology.js'
 
 /** The range of protocols that this release supports. It includes those of the previous release. */
 export const lowestProtocol = 5
-export const highestProtocol = 10
+export const highestProtocol = 11
 
 /** The protocol of a topology without a `protocol` field. */
 export const implicitProtocol = 5
@@ -207,6 +207,8 @@ export const gates = {
   },
   /** Enables the marks of unpublished changes, their messages, and multi-master states in the history. */
   bucketChanges: { protocol: 10, text: 'Change streams and continuous backups include multi-master buckets.' },
+  /** Member stores use manifest version 7, which releases without this protocol refuse to open. */
+  manifestV7: { protocol: 11 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */
