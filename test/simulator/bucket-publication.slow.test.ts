@@ -1,5 +1,5 @@
-import { cursorOf, type HistoryChange, hybridTimeOf } from '@caskade/engine'
-import { expect, test } from 'vitest'
+import { cursorOf, followHistory, type HistoryChange, hybridTimeOf } from '@caskade/engine'
+import { describe, expect, test } from 'vitest'
 import { hasChangeMessage, unpublishedMsOf } from './change-load.js'
 import { cluster } from './deployments.js'
 import type { ModelDisk } from './disk.js'
@@ -20,10 +20,11 @@ async function withBucket(settings = {}, nodes = 3) {
 }
 
 /** Returns a function that waits until all is published, and returns the events since its last call. */
-async function follow(deployment: Deployment) {
+async function follow(deployment: Deployment, prefix = '') {
   const { world, use, advance } = deployment
   await setHistory(deployment, true)
   const first = await use(({ history }) => history.read({}))
+  const selection = { prefix: Buffer.from(prefix), multiMaster: true }
   let since = cursorOf(first.id, first.end)
   return async () => {
     for (let i = 0; i < 120 && (i < 3 || ages(deployment).some(Boolean)); i++) await advance(1000)
@@ -31,7 +32,7 @@ async function follow(deployment: Deployment) {
     const events: HistoryChange[] = []
     const now = hybridTimeOf(world.nodes[0]!.wallMs)
     for (let time = 0; time <= now; ) {
-      const page = await use(({ history }) => history.read({ since, multiMaster: true, waitMs: 100 }))
+      const page = await use(({ history }) => history.read({ ...selection, since, waitMs: 100 }))
       events.push(...page.changes)
       since = cursorOf(page.id, page.end)
       time = page.end.time
@@ -170,4 +171,75 @@ test('the keys of a deleted bucket are published as deletions, and no mark is le
   const found = await events()
   expect(found).toEqual(expect.arrayContaining(keys(30).map((key) => `delete ${key} `)))
   expect(found.at(-1)).toBe('put m:{k0} strong')
+})
+
+describe('beside a bucket in trouble', () => {
+  /** The troubled bucket is `t:`. `m:` and the nested `t:in:` have the default quorums. */
+  async function withTroubledBucket(settings: object) {
+    const deployment = await withBucket()
+    for (const [prefix, each] of Object.entries({ 't:': settings, 't:in:': {} }))
+      await deployment.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind: 'multi-master', ...each }))
+    await setHistory(deployment, true)
+    return deployment
+  }
+
+  /** Writes keys of `t:`, of which those without a live replica fail. */
+  const writeTroubled = (deployment: Deployment, count: number) =>
+    write(
+      deployment,
+      keysOf(count, (i) => `t:{${i}}`),
+    )
+
+  /** Whether the snapshot of a stream ends within 5 s. Its records do not matter here. */
+  const snapshotEnds = ({ use }: Deployment, prefix: string) =>
+    use(async ({ history, env: { runtime } }) => {
+      const controller = new AbortController()
+      const cancel = runtime.after(5000, () => controller.abort())
+      const selection = { prefix: Buffer.from(prefix), multiMaster: true, signal: controller.signal }
+      const events = followHistory(history, { ...selection, since: 'snapshot', async *records() {} }, runtime)
+      try {
+        for await (const batch of events) if (batch.some(({ type }) => type === 'progress')) break
+      } catch (error) {
+        if (!controller.signal.aborted) throw error
+      }
+      cancel()
+      return !controller.signal.aborted
+    })
+
+  async function prefixesWhere(holds: (prefix: string) => Promise<boolean>): Promise<string[]> {
+    const found: string[] = []
+    for (const prefix of ['', 'm:', 'm:a', 't', 't:', 't:a', 't:in', 't:in:', 't:in:a'])
+      if (await holds(prefix)) found.push(prefix)
+    return found
+  }
+  const covering = ['', 't', 't:', 't:a', 't:in']
+
+  test('a snapshot waits only if it covers the bucket that has no majority', async () => {
+    const deployment = await withTroubledBucket({ n: 2, r: 1, w: 1 })
+    deployment.world.nodes[2]!.kill()
+    await deployment.advance(8000)
+    await writeTroubled(deployment, 50)
+    await deployment.advance(3000)
+    expect(await prefixesWhere(async (prefix) => !(await snapshotEnds(deployment, prefix)))).toEqual(covering)
+  })
+
+  test.each<[string, object, (deployment: Deployment) => Promise<void>]>([
+    [
+      'the loss of its only replica',
+      { n: 1, r: 1, w: 1 },
+      async ({ world, advance }) => {
+        world.nodes[2]!.loseDisk()
+        world.nodes[2]!.start()
+        await advance(60_000)
+      },
+    ],
+  ])('%s resets only the streams that cover the bucket', async (_, settings, strike) => {
+    const deployment = await withTroubledBucket(settings)
+    const readers = new Map<string, () => Promise<string[]>>()
+    await prefixesWhere(async (prefix) => readers.set(prefix, await follow(deployment, prefix)).size > 0)
+    await writeTroubled(deployment, 50)
+    await deployment.advance(3000)
+    await strike(deployment)
+    expect(await prefixesWhere(async (prefix) => (await readers.get(prefix)!()).includes('reset  '))).toEqual(covering)
+  })
 })

@@ -21,7 +21,7 @@ export const hasChangeMessage = (frame: Uint8Array): boolean =>
   messageTypesIn(frame).some((type) => type >= 122 && type <= 125)
 
 export const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
-  node.process?.node?.changes.unpublishedMsAt(node.wallMs)
+  node.process?.node?.changes.agesAt(node.wallMs).reduce((max, [, ms]) => Math.max(max, ms), 0)
 
 /** Switches the history, follows it with a mirror, and checks the publication of multi-master changes. */
 export class ChangeLoad {

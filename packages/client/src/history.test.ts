@@ -7,6 +7,11 @@ import { type Argument, ErrorReply } from './resp.js'
 
 const page = { id: 'ab'.repeat(16), changes: [], end: { time: 5, order: 0 }, latest: 5, isNewest: true }
 
+function historyWith(request: (name: string, ...args: Argument[]) => Promise<unknown>) {
+  const map = { refreshIfDue() {}, leaderOf: () => ({ open: () => ({ request, close() {} }) }) }
+  return new HistoryRequests(map as unknown as ClusterMap).with({})
+}
+
 /** Returns the history of a node that replies to the form with MULTIMASTER with an error, and its received commands. */
 function historyOfNode(refusal: string) {
   const commands: string[] = []
@@ -15,8 +20,7 @@ function historyOfNode(refusal: string) {
     if (args.length > 7) throw errorOf(new ErrorReply(refusal))
     return Buffer.from(encodeHistoryPage(page))
   }
-  const map = { refreshIfDue() {}, leaderOf: () => ({ open: () => ({ request, close() {} }) }) }
-  return { commands, history: new HistoryRequests(map as unknown as ClusterMap).with({}) }
+  return { commands, history: historyWith(request) }
 }
 
 test('a node of release 0.4.0 is asked again without multi-master changes, except for a change stream', async () => {
@@ -36,4 +40,21 @@ test('a node of release 0.4.0 is asked again without multi-master changes, excep
 test('other errors do not make the client go on without multi-master changes', async () => {
   const { history } = historyOfNode('NOPERM no permissions to access a key')
   await expect(history.read({ multiMaster: true })).rejects.toMatchObject({ code: 'CASKADE_FORBIDDEN' })
+})
+
+test.each([
+  ['takes a prefix', undefined, ['STATUS a:']],
+  ['runs release 0.5.0', "ERR wrong number of arguments for 'caskade.history|status' command", ['STATUS a:', 'STATUS']],
+  ['refuses the user', 'NOPERM no permissions to run the command', ['STATUS a:']],
+])('status() with a prefix, at a node that %s', async (_, refusal, expected) => {
+  const commands: string[] = []
+  const request = async (__: string, ...args: Argument[]) => {
+    commands.push(args.join(' '))
+    if (refusal !== undefined && args.length > 1) throw errorOf(new ErrorReply(refusal))
+    return '{"isOn":false}'
+  }
+  const status = await historyWith(request)
+    .status(Buffer.from('a:'))
+    .catch(({ code }) => code)
+  expect([status, commands]).toEqual([refusal?.startsWith('NOPERM') ? 'CASKADE_FORBIDDEN' : { isOn: false }, expected])
 })

@@ -25,6 +25,19 @@ const sending =
   (connection) =>
     connection.request('CASKADE.HISTORY', ...args)
 
+const isUnknownForm = (error: unknown): boolean =>
+  /^wrong number of arguments|^CASKADE.HISTORY takes/.test((error as Error).message)
+
+/** A node of release 0.5.0 or earlier takes no prefix. It is asked again without, and reports the lag of all buckets. */
+async function statusOf(connection: Connection, prefix: Uint8Array | undefined): Promise<Reply> {
+  try {
+    if (prefix?.length) return await sending(['STATUS', prefix])(connection)
+  } catch (error) {
+    if (!isUnknownForm(error)) throw error
+  }
+  return sending(['STATUS'])(connection)
+}
+
 /**
  * Sends a read that includes multi-master changes. A node of release 0.4.0 or earlier rejects that form, and its history
  * has no such changes. It is asked again without them, except for a change stream that would silently miss keys.
@@ -33,7 +46,7 @@ async function readMultiMaster(connection: Connection, args: Argument[], databas
   try {
     return await sending([...args, 'MULTIMASTER'])(connection)
   } catch (error) {
-    if (!/^wrong number of arguments|^CASKADE.HISTORY takes/.test((error as Error).message)) throw error
+    if (!isUnknownForm(error)) throw error
     if (database !== 0) return sending(args)(connection)
     throw new CaskadeError(
       'CASKADE_UPGRADE_NEEDED',
@@ -63,7 +76,8 @@ export class HistoryRequests {
         const args = settings === false ? ['OFF'] : ['ON', settings.keepMs ?? '', settings.bytesMax ?? '']
         await this.#request(sending(args), call)
       },
-      status: async () => JSON.parse(String(await this.#request(sending(['STATUS']), call))),
+      status: async (prefix) =>
+        JSON.parse(String(await this.#request((connection) => statusOf(connection, prefix), call))),
       read: async ({
         since,
         prefix = '',

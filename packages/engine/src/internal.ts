@@ -47,6 +47,7 @@ export {
 } from './database/history/clock-lead-policy.js'
 export { isCursorOf } from './database/history/cursor-format.js'
 export { asMultiMaster, asMultiMasterReset, bytesOfChange } from './database/history/history-format.js'
+export { encodeKeyScope, scopeOverlaps } from './database/history/key-scope-format.js'
 export { encodeMultiMasterState } from './database/history/multi-master-format.js'
 export { aheadSpanStart } from './database/history/stored-times.js'
 export * from './database/history/switch-policy.js'

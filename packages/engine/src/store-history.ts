@@ -66,7 +66,7 @@ export interface HistoryRequest {
   readonly since?: string | number | undefined
   /**
    * Returns only changes to keys that begin with these bytes, including any Redis database prefix. Changes of type
-   * `reset`, and range deletions that overlap the prefix, are always returned.
+   * `reset` that may concern such keys, and range deletions that overlap the prefix, are returned too.
    * @default undefined (all keys)
    */
   readonly prefix?: Uint8Array | undefined
@@ -161,7 +161,8 @@ export interface StoreHistory {
    */
   set(settings: Partial<HistorySettings> | false): Promise<void>
   /**
-   * Reports whether the history is on and, if so, its settings, its size, and its oldest and newest cursors.
+   * Reports whether the history is on and, if so, its settings, its size, and its oldest and newest cursors. With
+   * `prefix`, the field `multiMaster` need cover only the buckets that can have keys with that prefix.
    *
    * @throws `CASKADE_WRONG_STORE` for a cluster member's directory that was opened directly.
    * @example
@@ -172,7 +173,7 @@ export interface StoreHistory {
    * if (status.isOn) console.log(`${status.keptMs} ms of changes in ${status.bytes} bytes`)
    * ```
    */
-  status(): Promise<HistoryStatus>
+  status(prefix?: Uint8Array): Promise<HistoryStatus>
   /**
    * Reads one page of changes after `request.since`. To continue, pass `cursorOf(page.id, page.end)` as the next
    * `since`.

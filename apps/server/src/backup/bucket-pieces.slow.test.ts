@@ -205,8 +205,9 @@ test('while one old change is unpublished, the stated time stays back and the ot
   const [{ from }, target] = [await clusterWithBucket({}, { nodes: 1 }), await temporaryDirectory()]
   const runner = await startRunner(from, target, { baseEveryMs: 500, keepMs: 0 })
   const stalledMs = Date.now()
-  const stall = vi.spyOn(from.server.partitions!.node.changeFeed!, 'unpublishedMsAt')
-  stall.mockImplementation((wallMs) => Math.max(1, wallMs - stalledMs))
+  const { changeFeed, topology } = from.server.partitions!.node
+  const stall = vi.spyOn(changeFeed!, 'agesAt')
+  stall.mockImplementation((wallMs) => [[topology!.buckets[0]!.number, Math.max(1, wallMs - stalledMs)]])
   const bases = runner.count('base')
   await expect.poll(() => runner.count('base'), pollOptions).toBeGreaterThan(bases + 1)
   await from.redis.last('SET m:1 published')

@@ -326,6 +326,33 @@ describe('multi-master keys', () => {
     expect(Math.max(...published)).toBeGreaterThan(0)
   })
 
+  test('a snapshot and a reset of one bucket do not depend on another bucket, at any port', async () => {
+    const { cluster, url, http, redis, attempt, oldest } = await start()
+    expect((await http.create('pair:', { n: 2, r: 1, w: 1 })).status).toBe(200)
+    await cluster.kill(3)
+    for (let i = 0; i < 8; i++) await http.set(`pair:{${i}}`, 'unpublished')
+    const { node } = cluster.node(1).server.partitions!
+    // biome-ignore lint/complexity/useLiteralKeys: the field is protected, and this stands in for a lost disk
+    node['core']!.node!.local.marks!.reset([node.topology!.buckets[1]!.number])
+    await http.set('cart:1', 'tea')
+    expect(await first(url, `prefix=pair:&since=${oldest}`, ({ type }) => type === 'reset')).toEqual({
+      type: 'reset',
+      cursor: expect.any(String),
+      last: true,
+    })
+    await http.set('cart:2', 'milk')
+    expect(
+      await first(url, `prefix=cart:&since=${oldest}`, ({ type, key }) => type !== 'put' || key === 'cart:2'),
+    ).toMatchObject({ key: 'cart:2' })
+    expect(await redis.last('XREAD STREAMS __changes__:pair: 0')).toContain('type reset')
+    expect(await redis.last('XREAD STREAMS __changes__:cart: 0')).not.toContain('reset')
+
+    expect(await read(url, 'prefix=cart:1&since=snapshot', 1)).toMatchObject([{ value: 'tea' }])
+    expect((await attempt('watch --prefix cart:1 --since snapshot --limit 1')).out).toBe('snapshot  put  cart:1  tea\n')
+    await expect.poll(() => redis.last('CASKADE.HISTORY STATUS cart:'), pollOptions).toContain('"unpublishedMs":0,')
+    expect(await redis.last('CASKADE.HISTORY STATUS')).not.toContain('"unpublishedMs":0,')
+  })
+
   test('before protocol 10, a stream that asks for them says how to upgrade, and others work', async () => {
     const { node, url } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
     const { founder } = node.partitions!.node

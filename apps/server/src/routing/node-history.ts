@@ -66,8 +66,8 @@ export class NodeHistory implements StoreHistory {
     await this.#env.history.set(settings).catch(asRequestError)
   }
 
-  async status(): Promise<HistoryStatus> {
-    return this.#env.history.status().catch(asRequestError)
+  async status(prefix?: Uint8Array): Promise<HistoryStatus> {
+    return this.#env.history.status(prefix).catch(asRequestError)
   }
 
   /**

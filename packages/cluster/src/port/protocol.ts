@@ -209,6 +209,11 @@ export const gates = {
   bucketChanges: { protocol: 10, text: 'Change streams and continuous backups include multi-master buckets.' },
   /** Member stores use manifest version 7, which releases without this protocol refuse to open. */
   manifestV7: { protocol: 11 },
+  /** Enables resets with a key scope, the record of an owed reset, and the request for each bucket's publication lag. */
+  bucketScopes: {
+    protocol: 11,
+    text: 'A change stream gets the resets of only its own buckets, and its snapshot waits only for them.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -103,13 +103,14 @@ export function lostMembersOf({ members }: Topology, isAlive: MoveView['isAlive'
   return new Set(members.filter((member) => !isPlaced(member) && !isAlive(member.number)).map(({ number }) => number))
 }
 
-/** Whether a move goes on without a majority of some bucket's replicas, as when a sole replica has lost its disk. */
-export function losesMajority(topology: Topology, partition: number, isAlive: MoveView['isAlive']): boolean {
+/** Returns the buckets without whose majority a move goes on, as when a sole replica has lost its disk. */
+export function bucketsLosingMajority(topology: Topology, partition: number, isAlive: MoveView['isAlive']): number[] {
   const lost = lostMembersOf(topology, isAlive)
-  return topology.buckets.some((bucket) => {
+  const buckets = topology.buckets.filter((bucket) => {
     const replicas = topology.claim[partition]!.slice(0, bucket.n)
     return 2 * replicas.filter((member) => lost.has(member)).length > replicas.length && !isDeleted(topology, bucket)
   })
+  return buckets.map(({ number }) => number)
 }
 
 /**

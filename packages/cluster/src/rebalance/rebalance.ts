@@ -10,7 +10,14 @@ import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { isDeleted, type Move } from '../port/topology.js'
 import { decodeReady, encodeReady, moveType, type ReadyMove } from './move-format.js'
-import { awaitsOutReplica, driverOf, hasMoves, losesMajority, lostMembersOf, nextMoveStep } from './move-policy.js'
+import {
+  awaitsOutReplica,
+  bucketsLosingMajority,
+  driverOf,
+  hasMoves,
+  lostMembersOf,
+  nextMoveStep,
+} from './move-policy.js'
 
 /**
  * Interval at which replicas report that they are ready for the next phase of a replica move. The member that
@@ -144,7 +151,7 @@ export class Rebalance implements ColdReceiver {
     if (!to.includes(self) || this.#pausesCopy(partition, self)) return false
     const from = this.#sourcesOf(move)
     if (from === undefined || !from.every(({ member }) => isAlive(this.#deps, member))) return false
-    if (losesMajority(this.#topology, partition, this.#isAlive)) this.#deps.local.marks?.reset()
+    this.#deps.local.marks?.reset(bucketsLosingMajority(this.#topology, partition, this.#isAlive))
     const begun: MoveProgress = { replicaEpoch, lsn: Number.POSITIVE_INFINITY }
     this.#progress.set(partition, begun)
     this.#pulls.pull(partition, from, 'fill', (isComplete) => {

@@ -216,9 +216,9 @@ export class ClusterHistory implements StoreHistory {
 
   // Reading the change history from the partitions' leaders
 
-  async status(): Promise<HistoryStatus> {
+  async status(prefix?: Uint8Array): Promise<HistoryStatus> {
     // Ask for the lag first, so that the closed timestamp usually includes all that has been published by then.
-    const multiMaster = await this.#lag.status()
+    const multiMaster = await this.#lag.status(prefix)
     // Refresh the closed timestamp. If a partition has no leader, report the last known one.
     if (this.catalog?.history?.since) await this.#read(undefined, 0).catch(() => {})
     const status = historyStatusOf(this.catalog, this.#closed, this.figures.bytes)

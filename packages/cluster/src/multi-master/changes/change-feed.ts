@@ -42,12 +42,13 @@ export class ChangeFeed implements ColdReceiver {
       storeErrorOf(() => deps.store.get(marksPartition, stateKey) && this.#end())
   }
 
-  /** Age of this node's oldest change that may be unpublished, or 0 if there is none. */
-  unpublishedMsAt(wallMs: number): number {
-    const sinceMs = this.#publication?.sinceMs ?? Number.POSITIVE_INFINITY
-    if (!Number.isFinite(sinceMs)) return 0
+  /** Returns the age of this node's oldest unpublished change for each bucket that may have one, or for `allBuckets`. */
+  agesAt(wallMs: number): [bucket: number, ms: number][] {
     const nowMs = Math.max(wallMs, this.#wallMs)
-    return Math.max(1, Math.ceil(nowMs - (sinceMs || this.#wallMs || nowMs)))
+    return [...(this.#publication?.oldestByBucket() ?? [])].map(([bucket, sinceMs]) => [
+      bucket,
+      Math.max(1, Math.ceil(nowMs - (sinceMs || this.#wallMs || nowMs))),
+    ])
   }
 
   /** Number of states that this node has published as a leader. */
@@ -83,7 +84,7 @@ export class ChangeFeed implements ColdReceiver {
       this.#begin(buckets.length > 0 && catalog?.value.history !== undefined)
     } else {
       this.#publication.adopt(before)
-      if (hasLostMajority(before.topology, this.#deps.routes.topology)) this.#publication.reset()
+      this.#publication.reset(bucketsWithLostMajority(before.topology, this.#deps.routes.topology))
     }
   }
 
@@ -117,17 +118,18 @@ export class ChangeFeed implements ColdReceiver {
   }
 }
 
-/** Whether `after` gives up a majority of some bucket's replicas, which may have had the only copies of a state. */
-function hasLostMajority(before: Topology, after: Topology): boolean {
-  if (after.epoch !== before.epoch + 1) return false
+/** Returns the buckets of whose replicas `after` gives up a majority, which may have had the only copies of a state. */
+function bucketsWithLostMajority(before: Topology, after: Topology): number[] {
+  if (after.epoch !== before.epoch + 1) return []
   const gone = after.members
     .filter(({ state }) => state === 'leaving' || state === 'removed')
     .map(({ number }) => number)
-  return before.claim.some((replicas, partition) => {
+  const buckets = before.claim.flatMap((replicas, partition) => {
     const lost = replicas.filter((member) => gone.includes(member) && !after.claim[partition]!.includes(member))
-    if (lost.length === 0) return false
+    if (lost.length === 0) return []
     const move = before.moves.find((each) => each.partition === partition)
     const hasMoved = move?.phase === 'readNew' && move.to.join() === after.claim[partition]!.join()
-    return !hasMoved && before.buckets.some(({ n }) => !keepsMajority(replicas.slice(0, n), lost))
+    return hasMoved ? [] : before.buckets.filter(({ n }) => !keepsMajority(replicas.slice(0, n), lost))
   })
+  return [...new Set(buckets)].map(({ number }) => number)
 }

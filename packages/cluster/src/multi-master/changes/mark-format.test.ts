@@ -2,7 +2,9 @@ import { expect, test } from 'vitest'
 import { written } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import {
+  bucketResetKey,
   cellOf,
+  decodeBucketReset,
   decodeGroup,
   decodeMarkingState,
   decodeSlot,
@@ -13,6 +15,7 @@ import {
   markType,
   readConfirmations,
   readMarkedRecords,
+  resetKey,
   slotKey,
   slotOfKey,
   spilledKey,
@@ -76,4 +79,16 @@ test('stored marks have the bytes of docs/cluster/multi-master-formats.md', () =
   expect(decodeGroup(groupKey(0x205, 0x102), encodeGroup(9))).toEqual({ partition: 0x205, bucket: 0x102, sinceMs: 9 })
   same(spilledKey(0x205, key), '03 0205 00010abc6b')
   expect(keyOfSpilled(spilledKey(0x205, key))).toEqual(key)
+})
+
+test('the keys of resets have the bytes of docs/cluster/multi-master-formats.md', () => {
+  same(resetKey, 'ffff0000')
+  same(bucketResetKey(0x102, undefined), 'ffff0000 0102')
+  same(bucketResetKey(0x102, bytes('00 0100 6b')), 'ffff0000 0102 00 0100 6b')
+  expect(['ffff0000', 'ffff0000 01', 'ffff0000 0102', 'ffff0000 0102 6b'].map(bytes).map(decodeBucketReset)).toEqual([
+    undefined,
+    undefined,
+    { bucket: 0x102, scope: bytes('') },
+    { bucket: 0x102, scope: bytes('6b') },
+  ])
 })

@@ -27,11 +27,25 @@ export interface MarkedRecord {
   readonly bytes: number
 }
 
-/** The bucket number of `resetKey`, which no bucket has. */
-export const resetBucket = 0xffff
-/** The key whose mark stands for a `reset` in the history. It belongs to partition 0. */
+/** A number that no bucket has. It is that of the keys of resets, and stands for a lag that concerns all buckets. */
+export const allBuckets = 0xffff
+/** The key whose mark stands for a `reset` of all buckets in the history. Such keys belong to partition 0. */
 export const resetKey: Uint8Array = Uint8Array.of(0xff, 0xff, 0, 0)
-export const isResetKey = (key: Uint8Array): boolean => bucketOfKey(key) === resetBucket
+export const isResetKey = (key: Uint8Array): boolean => bucketOfKey(key) === allBuckets
+
+/** Returns the key that stands for a `reset` of one bucket. `scope` is what the bucket has when the reset is caused. */
+export const bucketResetKey = (bucket: number, scope: Uint8Array | undefined): Uint8Array =>
+  Buffer.concat([resetKey, Uint8Array.of(bucket >>> 8, bucket), scope ?? new Uint8Array(0)])
+
+/** Returns `undefined` for a reset of all buckets. */
+export function decodeBucketReset(key: Uint8Array): { bucket: number; scope: Uint8Array } | undefined {
+  const scopeAt = keyHeadBytes + 2
+  if (key.length < scopeAt) return undefined
+  return { bucket: bucketOfKey(key.subarray(keyHeadBytes)), scope: key.subarray(scopeAt) }
+}
+
+/** The name of an empty metadata record that stands for a reset of all buckets while damaged marks are replaced. */
+export const owedResetName = 'owed-reset'
 
 /** Returns 16 bits that narrow down a key, so that a confirmation need not contain it. */
 export const cellOf = (partition: number, key: Uint8Array): number => ((partition << 12) | leafOfKey(key)) & 0xffff

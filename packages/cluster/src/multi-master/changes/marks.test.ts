@@ -30,11 +30,11 @@ test('marks in memory and on disk keep their keys and times through a restart', 
   const marks = opened(store, 2, 5000)
   expect([...'abcde'].map((name) => marks.has(3, keyOf(name)))).toEqual([true, true, true, true, false])
   expect(marks.has(4, keyOf('c'))).toBe(false)
-  expect(marks.sinceMs).toBe(1000)
+  expect(marks.oldestByBucket().get(1)).toBe(1000)
   for (const mark of marks.all) marks.clear(mark)
-  expect(marks.sinceMs).toBe(2000)
+  expect(marks.oldestByBucket().get(1)).toBe(2000)
   marks.unspill([...marks.spilled.groups.values()][0]!, 10)
-  expect([namesOf(marks), marks.spilled.groups.size, marks.sinceMs]).toEqual([['c', 'd'], 0, 2000])
+  expect([namesOf(marks), marks.spilled.groups.size, marks.oldestByBucket().get(1)]).toEqual([['c', 'd'], 0, 2000])
 })
 
 test('the stored marks are bounded by the keys, not by the writes', () => {
@@ -79,5 +79,5 @@ test('a mark from before the time is known does not hide the age of older ones',
   marks.load()
   add(marks, 'new')
   marks.setTime(5000)
-  expect(marks.sinceMs).toBe(1000)
+  expect(marks.oldestByBucket().get(1)).toBe(1000)
 })

@@ -5,8 +5,18 @@ import { hashRecord } from '../convergence/hash-tree.js'
 import { hash } from '../record/bytes-hash.js'
 import { sameBytes } from '../record/merge-records.js'
 import { recordTimestampMs } from '../record/read-record.js'
+import { bucketOfKey } from '../replication/stored-key.js'
 import { Mark } from './mark.js'
-import { cellOf, decodeSlot, type StoredMark, slotKey, slotOfKey, slotPrefix, writeSlot } from './mark-format.js'
+import {
+  cellOf,
+  decodeSlot,
+  isResetKey,
+  type StoredMark,
+  slotKey,
+  slotOfKey,
+  slotPrefix,
+  writeSlot,
+} from './mark-format.js'
 import { type MarkGroup, SpilledMarks } from './spilled-marks.js'
 
 /** A change counts as a new write if its timestamp is at most this old. */
@@ -77,11 +87,15 @@ export class Marks {
     return this.size === 0 ? [] : this.#slots.filter((mark) => mark !== undefined)
   }
 
-  /** Wall-clock time of the oldest change that may be unpublished, or Infinity if there is none. */
-  get sinceMs(): number {
-    let sinceMs = Number.POSITIVE_INFINITY
-    for (const each of [...this.all, ...this.spilled.groups.values()]) sinceMs = Math.min(sinceMs, each.sinceMs)
-    return sinceMs
+  /** Returns the wall-clock time of the oldest change that may be unpublished, for each bucket that has marks. */
+  oldestByBucket(): Map<number, number> {
+    const oldest = new Map<number, number>()
+    const note = (bucket: number, sinceMs: number): void => {
+      if (sinceMs < (oldest.get(bucket) ?? Number.POSITIVE_INFINITY)) oldest.set(bucket, sinceMs)
+    }
+    for (const { key, sinceMs } of this.all) note(bucketOfKey(key), sinceMs)
+    for (const { bucket, sinceMs } of this.spilled.groups.values()) note(bucket, sinceMs)
+    return oldest
   }
 
   /** Returns the first mark of the chain that has all marks of this cell. */
@@ -109,7 +123,8 @@ export class Marks {
   ): void {
     let mark = this.find(partition, key)
     if (mark !== undefined) mark.changedMs ||= this.wallMs
-    else if (this.size < this.#sizeMax && this.#keyBytes < this.#sizeMax * keyBytesPerMark)
+    // A reset enters memory even if that is full, because the spilled marks may be about to be discarded.
+    else if ((this.size < this.#sizeMax && this.#keyBytes < this.#sizeMax * keyBytesPerMark) || isResetKey(key))
       mark = this.#create(partition, new Uint8Array(key), sinceMs, mayUseReserve)
     else return void this.spilled.add({ partition, key, sinceMs }, mayUseReserve)
     this.setRecord(mark, record)

@@ -3,6 +3,7 @@ import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { HistoryJournal } from '../../port/history-journal.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import { marksPartition } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
@@ -15,11 +16,13 @@ import { replyStatus } from '../replication/reply-status.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey, clientKeyHasPrefix } from '../replication/stored-key.js'
 import {
+  allBuckets,
   cellOf,
   decodeMarkingState,
   encodeMarkingState,
   type MarkedRecord,
   markType,
+  owedResetName,
   readConfirmations,
   readMarkedRecords,
   resetKey,
@@ -30,6 +33,7 @@ import { MarkMessages } from './mark-messages.js'
 import { markRecordsAfter } from './mark-scan.js'
 import { MarkSender } from './mark-sender.js'
 import { Marks } from './marks.js'
+import { resetKeyOf } from './published-state.js'
 import { Publisher } from './publisher.js'
 
 /** Interval of the upkeep: deleting unused slots, and repeating writes that have failed. */
@@ -58,7 +62,8 @@ export class Publication implements ChangeMarks, ColdReceiver {
   #isStateStored = false
   /** Whether the stored marks may be damaged or incomplete. */
   #isInDoubt = false
-  #owesReset = false
+  /** The keys of the resets that have no mark yet, because the store has failed. Each is there once, under its text. */
+  readonly #owedResets = new Map<string, Uint8Array>()
   #upkeepAtMs = 0
 
   /** `scanAfterMs` applies if this node has not been marking: it may have unmarked changes after that time. */
@@ -74,7 +79,9 @@ export class Publication implements ChangeMarks, ColdReceiver {
     this.publisher = new Publisher(deps, reads, this.#confirm)
     this.#sender = new MarkSender(deps, { marks, publisher: this.publisher, reads, queries, requests })
     this.#scanAfterMs = scanAfterMs
-    if (storeErrorOf(() => this.#load()) !== undefined) this.#isInDoubt = this.#owesReset = true
+    if (storeErrorOf(() => this.#load()) === undefined) return
+    this.#isInDoubt = true
+    this.#oweResets([allBuckets])
   }
 
   #load(): void {
@@ -82,6 +89,10 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const state = stored && decodeMarkingState(stored)
     if (state !== undefined) this.#scanAfterMs = state.scanAfterMs
     this.#marks.load()
+    if (this.#deps.store.getMeta(owedResetName) !== undefined) {
+      this.#isInDoubt = true
+      this.#oweResets([allBuckets])
+    }
     if (state === undefined) return
     this.#trustedAfterMs = state.trustedAfterMs
     this.#isStateStored = true
@@ -110,13 +121,23 @@ export class Publication implements ChangeMarks, ColdReceiver {
     return isMarked
   }
 
-  reset(): void {
-    this.#owesReset = true
-    this.#markReset()
+  reset(buckets: readonly number[] = [allBuckets]): void {
+    this.#oweResets(buckets)
+    storeErrorOf(() => this.#markResets())
   }
 
-  #markReset(): void {
-    this.#owesReset = storeErrorOf(() => this.#marks.add(0, resetKey, undefined, true)) !== undefined
+  #oweResets(buckets: readonly number[]): void {
+    for (const bucket of buckets) {
+      const key = bucket === allBuckets ? resetKey : resetKeyOf(this.#deps.routes.topology, bucket)
+      this.#owedResets.set(key.join(), key)
+    }
+  }
+
+  #markResets(): void {
+    for (const [text, key] of this.#owedResets) {
+      this.#marks.add(0, key, undefined, true)
+      this.#owedResets.delete(text)
+    }
   }
 
   onDamage(hasLostWrites: boolean): void {
@@ -128,15 +149,17 @@ export class Publication implements ChangeMarks, ColdReceiver {
   #onLostMarks(): void {
     this.#trustedAfterMs = Number.POSITIVE_INFINITY
     this.#isStateStored = false
-    this.#owesReset ||= this.#marks.spilled.groups.size > 0
+    this.#oweResets([...new Set([...this.#marks.spilled.groups.values()].map(({ bucket }) => bucket))])
   }
 
   // Status
 
-  /** Wall-clock time of the oldest change that may be unpublished, or Infinity if there is none. */
-  get sinceMs(): number {
-    const resetMs = this.#owesReset ? this.#marks.wallMs : Number.POSITIVE_INFINITY
-    return Math.min(this.#marks.sinceMs, this.#unscannedSinceMs, resetMs)
+  /** Returns the wall-clock time of each bucket's oldest unpublished change. Resets and a scan count as `allBuckets`. */
+  oldestByBucket(): Map<number, number> {
+    const oldest = this.#marks.oldestByBucket()
+    const resetMs = this.#owedResets.size > 0 ? this.#marks.wallMs : Number.POSITIVE_INFINITY
+    const sinceMs = Math.min(oldest.get(allBuckets) ?? Number.POSITIVE_INFINITY, this.#unscannedSinceMs, resetMs)
+    return Number.isFinite(sinceMs) ? oldest.set(allBuckets, sinceMs) : oldest
   }
 
   /** The history needs no changes from before its beginning. */
@@ -204,7 +227,8 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   /** The time of the next `onTimer`. Without a journal, it does only the upkeep. */
   wakeAtMs(hasJournal: boolean): number {
-    const needsUpkeep = !this.#isStateStored || this.#isInDoubt || this.#owesReset || this.#scanAfterMs !== undefined
+    const needsUpkeep =
+      !this.#isStateStored || this.#isInDoubt || this.#owedResets.size > 0 || this.#scanAfterMs !== undefined
     if (this.#isScanning || this.#messages.some(({ isEmpty }) => !isEmpty)) return 0
     const upkeepAtMs = needsUpkeep || this.#marks.hasUnusedSlots ? this.#upkeepAtMs : Number.POSITIVE_INFINITY
     return hasJournal ? Math.min(upkeepAtMs, this.#sender.wakeAtMs, this.publisher.wakeAtMs) : upkeepAtMs
@@ -227,7 +251,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
   #upkeep(now: Now): void {
     const { store, config } = this.#deps
     if (this.#isInDoubt || this.#marks.spilled.isDamaged) this.#repairMarks()
-    if (this.#owesReset) this.#markReset()
+    this.#markResets()
     if (!Number.isFinite(this.#trustedAfterMs)) this.#trustedAfterMs = now.wallMs + config.clockSkewMaxMs
     const state = { trustedAfterMs: this.#trustedAfterMs, scanAfterMs: this.#scanAfterMs }
     if (!this.#isStateStored) store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
@@ -242,15 +266,18 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   /** Discards the stored marks if some are unreadable, and stores those in memory again. */
   #repairMarks(): void {
-    const { store } = this.#deps
+    const { store, routes } = this.#deps
     // There may be too many spilled marks to read them at once, so their damage is found by the sweeps.
     if (storeErrorOf(() => new Marks(store, 1).load()) !== undefined || this.#marks.spilled.isDamaged) {
       this.#onLostMarks()
-      if (this.#owesReset) this.#markReset()
+      // A crash before the marks are stored again would lose the resets among them.
+      if (protocolOf(routes.topology) >= gates.bucketScopes.protocol) store.putMeta(owedResetName, new Uint8Array(0))
       store.dropPartition(marksPartition)
       this.#marks.spilled.forget()
     }
+    this.#markResets()
     this.#marks.rewrite()
+    store.removeMeta(owedResetName)
     this.#isInDoubt = false
   }
 

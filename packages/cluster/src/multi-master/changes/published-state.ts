@@ -1,20 +1,44 @@
 import { asMultiMaster, asMultiMasterReset, encodeMultiMasterState } from '@caskade/engine/internal'
 import type { HistoryWrite } from '../../port/history-journal.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import { isDeleted, type Topology } from '../../port/topology.js'
 import { contextOf } from '../record/context-format.js'
+import { sameBytes } from '../record/merge-records.js'
 import { hasVisibleSibling, recordVersion, visibleSiblings } from '../record/read-record.js'
 import { decodeRecord } from '../record/record-format.js'
 import { bucketOfKey, clientKeyHasPrefix, clientKeyOf } from '../replication/stored-key.js'
+import { scopeOfBucket } from './bucket-scope.js'
+import { bucketResetKey, decodeBucketReset, resetKey } from './mark-format.js'
 
 const noBytes = new Uint8Array(0)
 /** A journal entry must fit into a frame. Only many concurrent writes of huge values reach this size. */
 const recordBytesMax = 128 << 20
 
-export const resetWrite: HistoryWrite = { key: noBytes, value: noBytes, tag: asMultiMasterReset, version: 0 }
+/** Returns the key whose mark stands for a reset of this bucket. Before the gate, that is a reset of all buckets. */
+export const resetKeyOf = (topology: Topology, bucket: number): Uint8Array =>
+  protocolOf(topology) >= gates.bucketScopes.protocol
+    ? bucketResetKey(bucket, scopeOfBucket(topology, bucket))
+    : resetKey
+
+/**
+ * Returns the write for the key of a reset, or `undefined` if its bucket has had no keys since the cause. It has the
+ * scope in the key, because the bucket may have lost its prefix since, and that in the leader's topology, because the
+ * node that made the mark may have had an outdated one.
+ */
+export function resetWrite(topology: Topology, key: Uint8Array): HistoryWrite | undefined {
+  const write = { key: noBytes, value: noBytes, tag: asMultiMasterReset, version: 0 }
+  const reset = decodeBucketReset(key)
+  if (reset === undefined) return write
+  const current = scopeOfBucket(topology, reset.bucket) ?? noBytes
+  const value = sameBytes(current, reset.scope) ? current : Buffer.concat([current, reset.scope])
+  return value.length === 0 ? undefined : { ...write, value }
+}
+
+/** Whether the history gets a reset instead of this record. */
+export const isOversized = (record: Uint8Array | undefined): boolean => (record?.length ?? 0) > recordBytesMax
 
 /** Returns the write with which the history lists a key's record. The first byte of a stored value is its tag. */
 export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, nowMs: number): HistoryWrite {
-  if (record !== undefined && record.length > recordBytesMax) return resetWrite
   // Expiry is no deletion, so values that have all expired are listed with their expiry times.
   const wallMs = record !== undefined && hasExpired(record, nowMs) ? 0 : nowMs
   const siblings = (record === undefined ? [] : visibleSiblings(record, wallMs)).map(

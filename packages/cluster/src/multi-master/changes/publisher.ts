@@ -11,7 +11,7 @@ import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { bucketOfKey, leafOfKey } from '../replication/stored-key.js'
 import { hasMajority, majorityRead, readBytesMax, readsMaxOf } from './majority-read.js'
 import { cellOf, isResetKey, type MarkedRecord } from './mark-format.js'
-import { resetWrite, stateWrite, visibleKeys } from './published-state.js'
+import { isOversized, resetKeyOf, resetWrite, stateWrite, visibleKeys } from './published-state.js'
 
 /** Minimum interval between two rounds. Within it, writes to a key merge, and a partition's keys share an entry. */
 const roundMs = 100
@@ -236,8 +236,10 @@ export class Publisher {
   }
 
   #writeOf({ key, record, requests }: BatchKey, now: Now): HistoryWrite | undefined {
-    if (isResetKey(key)) return resetWrite
+    const { topology } = this.#deps.routes
+    if (isResetKey(key)) return resetWrite(topology, key)
     if (!this.#isVisible(key)) return undefined
+    if (isOversized(record)) return resetWrite(topology, resetKeyOf(topology, bucketOfKey(key)))
     // The leader's own new write may just not have reached the majority that answered. A requester has checked its own.
     return record === undefined && requests === undefined ? undefined : stateWrite(key, record, now.wallMs)
   }

@@ -5,6 +5,7 @@ import { isOfCollection } from '../../spaces.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
 import { positionBefore } from './cursor-format.js'
 import { bytesOfChange } from './history-format.js'
+import { scopeOverlaps } from './key-scope-format.js'
 
 export const pageBytes: number = 256 << 10
 const limitDefault = 1000
@@ -64,7 +65,7 @@ export class ChangeSelection {
           return false
         }
         const isHead = this.#database !== undefined && change.type === 'put' && isOfCollection(change.tag)
-        changes.push(isHead ? { ...change, value: noBytes } : change)
+        changes.push(isHead || change.type === 'reset' ? { ...change, value: noBytes } : change)
         this.#bytes += bytesOfChange(change)
         this.#isOpen = !change.last
       } else if (change.last && this.#isOpen) {
@@ -78,8 +79,9 @@ export class ChangeSelection {
 
   #matches({ type, key, value, multiMaster }: HistoryChange): boolean {
     if (multiMaster !== undefined && !this.#hasMultiMaster) return false
-    if (type === 'reset') return true
     const prefix = this.#prefix
+    // Only database 0 has buckets.
+    if (type === 'reset') return multiMaster === undefined || (!this.#database && scopeOverlaps(value, prefix))
     const hasPrefix = compareSlices(key, 0, Math.min(key.length, prefix.length), prefix, 0, prefix.length) === 0
     if (type !== 'deleteRange')
       return hasPrefix && (this.#database === undefined || databaseOfKey(key) === this.#database)

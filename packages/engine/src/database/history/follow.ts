@@ -63,7 +63,7 @@ export async function* followHistory(
   }
   const read = (from: string | number | undefined, waitMs: number): Promise<HistoryPage> =>
     retrying(() => history.read({ since: from, prefix, database, multiMaster, waitMs, signal }))
-  const status = () => retrying(async () => history.status?.())
+  const status = () => retrying(async () => history.status?.(prefix))
   try {
     let from = since
     if (from === undefined || from === 'snapshot') from = endOf(await read(undefined, 0))

@@ -119,7 +119,7 @@ export const asDeletion = -1
 export const asRange = -2
 /** Pseudo tag of the state of a multi-master key. The value is in the format of `encodeMultiMasterState`. */
 export const asMultiMaster = -3
-/** Pseudo tag of a reset that concerns only the readers of multi-master keys. It has neither key nor value. */
+/** Pseudo tag of a reset that concerns only the readers of multi-master keys. Its value is empty, or a key scope. */
 export const asMultiMasterReset = -4
 
 /** The multi-master pseudo tags are stored as a range deletion with a tag, which no range deletion has otherwise. */
@@ -181,7 +181,8 @@ function readWrite(
   const keyEnd = at + (bytes[start + 1]! | (bytes[start + 2]! << 8))
   const key = bytes.subarray(at, keyEnd)
   if (type === 'deleteRange' && flags >> 4 !== 0) {
-    if (asRange - (flags >> 4) === asMultiMasterReset) return { ...resetAt(time, order), multiMaster: noState }
+    if (asRange - (flags >> 4) === asMultiMasterReset)
+      return { ...resetAt(time, order), value: bytes.subarray(keyEnd, end), multiMaster: noState }
     const multiMaster = decodeMultiMasterState(bytes, keyEnd, end)
     const [latest] = multiMaster.siblings
     if (latest === undefined)

@@ -80,3 +80,15 @@ test.each([
   selection.add({ changes: changesOf(record), end: { time: 100, order: 3 } }, 0)
   expect(selection.changes.map(({ type }) => type)).toEqual(types)
 })
+
+test.each([
+  [{ prefix: bytes('6b') }, 1],
+  [{ prefix: bytes('6b'), database: 0 }, 1],
+  [{ prefix: bytes('6c') }, 0],
+  [{ database: 1 }, 0],
+])('the request %j selects a reset with a key scope %i times, and without the scope', (request, count) => {
+  const selection = new ChangeSelection({ ...request, multiMaster: true }, { time: 99, order: 0 })
+  const changes = changesOf(bytes('00000000 28 0000 04000000 00 0100 6b'))
+  selection.add({ changes, end: { time: 100, order: 3 } }, 0)
+  expect(selection.changes).toMatchObject(Array(count).fill({ type: 'reset', key: none, value: none }))
+})

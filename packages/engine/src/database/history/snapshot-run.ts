@@ -15,6 +15,7 @@ interface SnapshotOptions {
   readonly from: string
   /** Reads the stream's changes after a cursor, or without one the end of the history. */
   read(cursor?: string): Promise<HistoryPage>
+  /** Reports the lag of the buckets that the stream covers. */
   status(): Promise<HistoryStatus | undefined>
   readonly runtime: Runtime
   readonly signal: AbortSignal | undefined

@@ -125,7 +125,7 @@ export const clientCommands: readonly CommandSpec[] = [
     pollsChanges: true,
   },
   containerCommand('history', 'Read the history of all writes, or switch it on or off', history, [
-    subcommand('status', 2, 'readonly', 'Show what the history retains'),
+    subcommand('status', -2, 'readonly', 'Show what the history retains'),
     {
       ...subcommand('on', -2, 'admin', 'Switch the history on, or change its settings'),
       sessionAclChecks: historyOnAclChecks,

@@ -23,7 +23,7 @@ export async function readHistory(session: Session, { waitMs = 0, ...request }: 
 const optional = (args: CommandArguments, at: number, name: string, max = Number.MAX_SAFE_INTEGER) =>
   args.start(at) === args.end(at) ? undefined : wholeNumber(args, at, name, max)
 
-/** CASKADE.HISTORY STATUS | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER] */
+/** CASKADE.HISTORY STATUS [prefix] | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER] */
 export const history = (session: Session, args: CommandArguments): Promise<Reply> =>
   runHistory(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
 
@@ -42,8 +42,8 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
     })
     return (out) => out.bulkBytes(encodeHistoryPage(page))
   }
-  if (is('status', 2)) {
-    const status = JSON.stringify(await history.status())
+  if (is('status', 2) || is('status', 3)) {
+    const status = JSON.stringify(await history.status(args.count === 3 ? Uint8Array.from(args.view(2)) : undefined))
     return (out) => out.bulkText(status)
   }
   if (is('off', 2)) await history.set(false)
@@ -52,7 +52,7 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
     await history.set({ keepMs: optional(args, 2, 'keepMs'), bytesMax: optional(args, 3, 'bytesMax') })
   else
     throw new RangeError(
-      'syntax error, expected CASKADE.HISTORY STATUS | ON [<keep-ms> <bytes-max>] | OFF | READ <since> ' +
+      'syntax error, expected CASKADE.HISTORY STATUS [<prefix>] | ON [<keep-ms> <bytes-max>] | OFF | READ <since> ' +
         '<prefix> <database> <limit> <wait-ms> [MULTIMASTER]',
     )
   return (out) => out.ok()
