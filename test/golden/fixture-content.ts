@@ -15,7 +15,7 @@ export interface Ports {
 
 const keyCount = 300
 /** In the year 2200. */
-const expiresAt = 7_258_118_400_000
+export const expiresAt = 7_258_118_400_000
 const accounts = Array.from({ length: 8 }, (_, i) => `account:${i}`)
 export const balance = 100 * accounts.length
 const hasDatabases = ({ release }: Fixture): boolean => release !== 'e52a946'
@@ -32,7 +32,7 @@ const transaction = {
 }
 
 /** Uses `node:http`, because `fetch` would take more CPU time than the server. */
-async function ask({ http }: Ports, method: string, path: string, body?: object): Promise<[number, unknown]> {
+export async function ask({ http }: Ports, method: string, path: string, body?: object): Promise<[number, unknown]> {
   const headers = body && { 'content-type': 'application/json' }
   const sent = request({ host: '127.0.0.1', port: http, method, path: `/api/v1/${path}`, headers })
   const [response] = (await once(sent.end(body && JSON.stringify(body)), 'response')) as [IncomingMessage]

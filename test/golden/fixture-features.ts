@@ -20,11 +20,11 @@ export interface FixturePast {
 
 /** The last key that `writeFeatures` writes. */
 export const lastKey = 'features:end'
-const centuryMs = 100 * 365 * 86_400_000
+export const switchOnHistory = `CASKADE.HISTORY ON ${100 * 365 * 86_400_000} ${2 ** 30}`
 /** The large ones have several pages. */
 const sizes = { small: 3, large: 400 }
 
-async function repliesTo(port: number, commands: readonly string[]): Promise<string[]> {
+export async function repliesTo(port: number, commands: readonly string[]): Promise<string[]> {
   const redis = await RespClient.connect(port)
   const replies: string[] = []
   for (const command of commands) replies.push(await redis.call(...command.split(' ')))
@@ -32,13 +32,13 @@ async function repliesTo(port: number, commands: readonly string[]): Promise<str
   return replies
 }
 
-async function run(port: number, commands: readonly string[]): Promise<void> {
+export async function run(port: number, commands: readonly string[]): Promise<void> {
   for (const reply of await repliesTo(port, commands)) assert.doesNotMatch(reply, /^-/m)
 }
 
 export async function switchOnHistoryAndIndexes(port: number): Promise<void> {
   await run(port, [
-    `CASKADE.HISTORY ON ${centuryMs} ${2 ** 30}`,
+    switchOnHistory,
     'CASKADE.INDEX CREATE by-town person: address.town age',
     'CASKADE.INDEX CREATE by-tag person: tags',
   ])

@@ -1,12 +1,17 @@
 // Runs the nodes of a fixture with the code of a release, and sends the ports of the first one to its parent.
+import assert from 'node:assert'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { configsOf, fixtures } from './fixture-nodes.js'
 
 const [server, name, directory] = process.argv.slice(2) as [string, string, string]
 const { startNode }: typeof import('@caskade/server') = await import(pathToFileURL(join(server, 'dist/index.js')).href)
 const fixture = fixtures.find((each) => each.name === name)!
+const load = (path: string) => import(pathToFileURL(join(server, '../../packages/cluster/dist', path)).href)
+// With the default grace period, the first repaired times are stored only after a minute.
+if (fixture.hasNestedBuckets) (await load('port/node-config.js')).defaultNodeConfig.tombstoneGraceMs = 2000
 if (fixture.hasBacklog) {
   // With the default sizes, a backlog begins only after 128 MiB of writes.
   const journal = join(server, '../../packages/cluster/dist/strong/journal')
@@ -17,11 +22,11 @@ if (fixture.hasBacklog) {
 }
 const configs = await configsOf(fixture, directory)
 const recopy = fixture.hasOutages && { recopyAfterSeconds: 1 }
-const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy })))
+const repair = fixture.hasNestedBuckets && { repairIntervalSeconds: 1 }
+const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy, ...repair })))
 
 /** Stores what the release's repairs store, with its own code: a hidden value, and a checkpoint of the strong records. */
 async function beginRepairs(): Promise<void> {
-  const load = (path: string) => import(pathToFileURL(join(server, '../../packages/cluster/dist', path)).href)
   const { HiddenValues } = await load('multi-master/convergence/hidden-values.js')
   const { KeptRecords } = await load('runtime/kept-records.js')
   const { node } = nodes[0]!.partitions!
@@ -31,10 +36,38 @@ async function beginRepairs(): Promise<void> {
       if (Buffer.from(key).includes('cart:siblings')) new HiddenValues({ store }).add(partition, key, record)
   await node.syncState()
   await new KeptRecords(node.records).add(Date.now())
-  process.send!('done')
 }
 
-process.once('message', (message) => (message === 'begin repairs' ? beginRepairs() : nodes.pop()!.close()))
+/** Begins to raise the N of `pair:` and to create `draft:`. Both need the node that has been stopped. */
+async function beginBucketChanges(): Promise<void> {
+  const { node } = nodes[0]!.partitions!
+  const name = node.topology!.prefixes!.find(({ prefix }) => prefix === 'pair:')!.multiMaster
+  const changes = [
+    { type: 'alterBucket', name, options: { n: 3, r: 2, w: 2 } },
+    { type: 'prefix', step: 'create', prefix: 'draft:', ttlMs: 0, options: undefined },
+  ] as const
+  for (const change of changes) assert.equal((await node.change(change, 30_000)).status, 'ok')
+}
+
+/** The first node's `LocalReplica`, which has the release's types. */
+const firstReplica = () => Reflect.get(nodes[0]!.partitions!.node, 'core').node.local
+
+const steps = {
+  'stop the last node': () => nodes.pop()!.close(),
+  'begin repairs': beginRepairs,
+  'begin bucket changes': beginBucketChanges,
+  'reset the streams': () => firstReplica().marks.reset(),
+  async 'wait for a repair round'() {
+    const { repairedMs } = firstReplica().watermarks
+    while (repairedMs.includes(0)) await sleep(100)
+  },
+}
+export type FixtureStep = keyof typeof steps
+
+process.on('message', async (step: FixtureStep) => {
+  await steps[step]()
+  process.send!('done')
+})
 process.once('SIGTERM', () => Promise.all(nodes.map((node) => node.close())).then(() => process.exit()))
 process.once('disconnect', () => process.exit())
 process.send!({ resp: nodes[0]!.resp.port, http: nodes[0]!.http.port })

@@ -24,6 +24,8 @@ export interface Fixture {
   readonly replicas?: 1 | 5
   /** The first node has a hidden multi-master value, and saved records in `lost/`. */
   readonly hasRepairs?: boolean
+  /** The default bucket is multi-master, and the content is that of fixture-buckets.ts. */
+  readonly hasNestedBuckets?: boolean
   readonly end: 'stopped' | 'killed'
 }
 
@@ -59,6 +61,12 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '142fc620', store: 'lsm', nodes: 1 },
   { release: '142fc620', store: 'lsm', nodes: 1, isEncrypted: true },
   { release: '142fc620', store: 'bitcask', nodes: 1 },
+  { release: '142fc620', store: 'lsm', nodes: 3 },
+  { release: '142fc620', store: 'lsm', nodes: 4, hasOutages: true },
+  { release: '142fc620', store: 'lsm', nodes: 3, hasBacklog: true },
+  { release: '142fc620', store: 'lsm', nodes: 2, replicas: 1 },
+  { release: '142fc620', store: 'lsm', nodes: 5, replicas: 5, hasRepairs: true },
+  { release: '142fc620', store: 'lsm', nodes: 3, hasNestedBuckets: true },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */
@@ -68,8 +76,11 @@ export const releasedProtocolOf = ({ release }: Fixture): number =>
 export const hasFeatures = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 6
 /** HyperLogLogs, eviction settings and active times of consumers; with history, also timelines. */
 export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 7
+/** Whether the fixture has the history, indexes and `past.json` of fixture-features.ts. */
 export const hasHistory = (fixture: Fixture): boolean =>
-  hasFeatures(fixture) && fixture.store === 'lsm' && !fixture.hasOutages && !fixture.hasBacklog && !fixture.replicas
+  hasFeatures(fixture) &&
+  fixture.store === 'lsm' &&
+  !(fixture.hasOutages || fixture.hasBacklog || fixture.replicas || fixture.hasNestedBuckets)
 
 export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
@@ -81,6 +92,7 @@ export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
       kind.isEncrypted && 'encrypted',
       kind.hasOutages && 'outages',
       kind.hasBacklog && 'backlog',
+      kind.hasNestedBuckets && 'buckets',
       kind.replicas && `replicas-${kind.replicas}`,
       end,
     ]
@@ -123,6 +135,7 @@ export async function configsOf(fixture: Fixture, directory: string): Promise<Pa
       machine: `machine-${i + 1}`,
       ...(replicas && { replicas }),
       ...(replicas === 5 && { zone: `zone-${(i % 3) + 1}` }),
+      ...(fixture.hasNestedBuckets && { defaultBucket: 'multi-master' as const }),
       requestTimeoutMs: 30_000,
       advertise: `127.0.0.1:${firstPeerPort + i}`,
       join: i === 0 ? [] : [`127.0.0.1:${firstPeerPort}`],

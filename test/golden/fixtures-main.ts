@@ -14,8 +14,10 @@ import { changesUpTo, newestCursor } from '../support/change-stream.js'
 import { builtRelease } from '../support/released-program.js'
 import { recordsOfServer } from '../support/stored-records.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
+import * as buckets from './fixture-buckets.js'
 import { missedRecords, type Ports, readContent, transfer, writeContent } from './fixture-content.js'
 import { type FixturePast, lastKey, switchOnHistoryAndIndexes, writeFeatures } from './fixture-features.js'
+import type { FixtureStep } from './fixture-node-main.js'
 import { archiveOf, type Fixture, fixtures, hasFeatures, hasHistory } from './fixture-nodes.js'
 
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
@@ -47,6 +49,21 @@ async function write(fixture: Fixture, directory: string): Promise<void> {
   const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.')
   const [ports] = (await once(child, 'message')) as [Ports]
   while (fixture.nodes > 1 && !(await isComplete(fixture, ports))) await sleep(100)
+  await (fixture.hasNestedBuckets ? writeNestedBuckets : writeUsualContent)(fixture, directory, child, ports)
+  child.kill(fixture.end === 'killed' ? 'SIGKILL' : 'SIGTERM')
+  await once(child, 'exit')
+}
+
+async function perform(child: ChildProcess, step: FixtureStep): Promise<void> {
+  await Promise.all([once(child, 'message'), child.send(step)])
+}
+
+async function writeUsualContent(
+  fixture: Fixture,
+  directory: string,
+  child: ChildProcess,
+  ports: Ports,
+): Promise<void> {
   if (hasHistory(fixture))
     writeFileSync(join(directory, 'past.json'), JSON.stringify(await writeWithPast(fixture, directory, ports)))
   else {
@@ -62,13 +79,56 @@ async function write(fixture: Fixture, directory: string): Promise<void> {
     )
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
   if (fixture.hasBacklog) await fillBacklogs(child, ports)
-  if (fixture.hasRepairs) await Promise.all([once(child, 'message'), child.send('begin repairs')])
+  if (fixture.hasRepairs) await perform(child, 'begin repairs')
   // The end comes while transactions are under way.
   let moved = 0
   for (const first of [0, 1, 2, 5]) transfer(ports, first, () => moved++).catch(() => {})
   while (moved < 20) await sleep(1)
-  child.kill(fixture.end === 'killed' ? 'SIGKILL' : 'SIGTERM')
-  await once(child, 'exit')
+}
+
+/** The end comes while the first node runs alone, with unfinished bucket changes and unpublished writes. */
+async function writeNestedBuckets(
+  fixture: Fixture,
+  directory: string,
+  child: ChildProcess,
+  ports: Ports,
+): Promise<void> {
+  await buckets.createBuckets(ports)
+  const firstCursor = await newestCursor(ports.http)
+  await perform(child, 'reset the streams')
+  await buckets.writeFirstRecords(ports)
+  await perform(child, 'wait for a repair round')
+  await buckets.untilPublished(ports)
+  const keys = await backUp(fixture, directory, ports, () => buckets.writeLaterRecords(ports))
+  const changes = await buckets.changesSince(ports, firstCursor)
+  const past: buckets.BucketsPast = { firstCursor, changes, keys, records: await buckets.readRecords(ports) }
+  writeFileSync(join(directory, 'past.json'), JSON.stringify(past))
+  await perform(child, 'stop the last node')
+  await perform(child, 'begin bucket changes')
+  await perform(child, 'stop the last node')
+  await perform(child, 'reset the streams')
+  await buckets.writeUnpublished(ports, 'spilled')
+  // A mark is spilled once all its stages have timed out.
+  await sleep(12_000)
+  await buckets.writeUnpublished(ports, 'recent')
+}
+
+/** Writes both backup targets. Their bases have the present records, and their pieces those of `writeMore`. */
+async function backUp(
+  fixture: Fixture,
+  directory: string,
+  ports: Ports,
+  writeMore: () => Promise<void>,
+): Promise<FixturePast['keys']> {
+  const keys = newKeys()
+  const runner = await start('fixture-backup-main.js', fixture, directory, `${ports.resp}`, keys.writeKey)
+  const backedUp = () => Promise.all([once(runner, 'message'), runner.send('reach')])
+  await backedUp()
+  await writeMore()
+  await backedUp()
+  runner.disconnect()
+  await once(runner, 'exit')
+  return keys
 }
 
 /** The bases of the targets have the plain records, and their pieces the others. */
@@ -76,14 +136,7 @@ async function writeWithPast(fixture: Fixture, directory: string, ports: Ports):
   await switchOnHistoryAndIndexes(ports.resp)
   const firstCursor = await newestCursor(ports.http)
   await writeContent(fixture, ports)
-  const keys = newKeys()
-  const runner = await start('fixture-backup-main.js', fixture, directory, `${ports.resp}`, keys.writeKey)
-  const backedUp = () => Promise.all([once(runner, 'message'), runner.send('reach')])
-  await backedUp()
-  await writeFeatures(fixture, ports.resp)
-  await backedUp()
-  runner.disconnect()
-  await once(runner, 'exit')
+  const keys = await backUp(fixture, directory, ports, () => writeFeatures(fixture, ports.resp))
   const client = await connect(`caskade://127.0.0.1:${ports.resp}`)
   const records = [...(await recordsOfServer(client))]
   await client.close()
@@ -93,7 +146,7 @@ async function writeWithPast(fixture: Fixture, directory: string, ports: Ports):
 
 /** Stops the last node, waits until its partitions have new copies, and puts the first node into maintenance. */
 async function causeOutages(child: ChildProcess, ports: Ports): Promise<void> {
-  child.send('stop the last node')
+  await perform(child, 'stop the last node')
   while (!(await clusterOf(ports)).nodes.some(({ recopy }) => recopy?.phase === 'copied')) await sleep(100)
   const response = await fetch(`http://127.0.0.1:${ports.http}/api/v1/cluster/maintenance`, {
     method: 'POST',
@@ -111,7 +164,7 @@ async function setAll({ resp }: Ports, records: readonly [key: string, value: st
 
 /** Stops the last node, and writes until the journals of the others no longer have all that it misses. */
 async function fillBacklogs(child: ChildProcess, ports: Ports): Promise<void> {
-  child.send('stop the last node')
+  await perform(child, 'stop the last node')
   while ((await clusterOf(ports)).spareNodes > 0) await sleep(100)
   await setAll(ports, missedRecords)
   const metrics = async () => (await fetch(`http://127.0.0.1:${ports.http}/metrics`)).text()

@@ -15,7 +15,9 @@ const pollOptions = { timeout: 60_000, interval: 100 }
 
 type Case = Fixture & { title: string; encryption?: EncryptionOptions }
 
-const cases: Case[] = fixtures.map((fixture) => ({ ...fixture, title: fixture.name }))
+const cases: Case[] = fixtures
+  .filter(({ hasNestedBuckets }) => !hasNestedBuckets)
+  .map((fixture) => ({ ...fixture, title: fixture.name }))
 const killedCluster = fixtures.find(({ name }) => name === '8381557-cluster-killed')!
 cases.push({
   ...killedCluster,

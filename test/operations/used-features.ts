@@ -4,6 +4,14 @@ import { changesUpTo, newestCursor } from '../support/change-stream.js'
 import type { Ports } from './machine.js'
 import { pollOptions } from './machines.js'
 
+const nestedBuckets = {
+  'shop:': { kind: 'multi-master' },
+  'shop:likes:': { kind: 'multi-master', r: 1, w: 1 },
+  'shop:queue:': { kind: 'strong' },
+}
+/** Enough keys that each node leads some. */
+const counters = Array.from({ length: 12 }, (_, i) => `shop:counter:${i}`)
+
 /** Sends the commands as the user of the features, and returns the last reply. */
 const asShop = (ports: Ports, ...commands: string[]): Promise<string> => call(ports, 'AUTH shop secret', ...commands)
 
@@ -23,23 +31,30 @@ async function call({ resp }: Ports, ...commands: string[]): Promise<string> {
 
 /**
  * History, an index, a user and all collections, in a cluster whose nodes change their release. From protocol 7 on, also
- * a HyperLogLog and eviction settings.
+ * a HyperLogLog and eviction settings. From protocol 10 on, also conditional writes, expiry changes and a change stream
+ * in a multi-master bucket, and nested buckets.
  */
 export class UsedFeatures {
   readonly #orders: string[] = []
   /** Cursors that nodes have given, each with the number of orders before it. */
   #cursors: [cursor: string, orders: number][] = []
   readonly #hasProtocol7: boolean
+  readonly #hasProtocol10: boolean
 
   /** `protocol` is that of the old release. */
   constructor(protocol: number) {
     this.#hasProtocol7 = protocol >= 7
+    this.#hasProtocol10 = protocol >= 10
   }
 
   async switchOn(ports: Ports): Promise<void> {
     if (this.#hasProtocol7) await call(ports, 'CONFIG SET maxmemory 1gb maxmemory-policy volatile-lru')
     await call(ports, 'CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-number order: number')
     await call(ports, 'ACL SETUSER shop on >secret ~* +@all', 'XGROUP CREATE stream packers $ MKSTREAM')
+    for (const [prefix, settings] of this.#hasProtocol10 ? Object.entries(nestedBuckets) : []) {
+      const init = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(settings) }
+      expect((await fetch(`http://127.0.0.1:${ports.http}/api/v1/buckets/${prefix}`, init)).ok).toBe(true)
+    }
     await vi.waitUntil(async () => (await call(ports, 'CASKADE.INDEX LIST')).includes('"isReady":true'), pollOptions)
     this.#cursors = [[await newestCursor(ports.http), 0]]
   }
@@ -63,6 +78,22 @@ export class UsedFeatures {
     await asShop(ports, 'MULTI', ...additions, `XADD stream * key ${key}`, `SET ${key} {"number":${number}}`, 'EXEC')
     expect(await asShop(ports, 'XREADGROUP GROUP packers ada STREAMS stream >')).toContain(key)
     this.#orders.push(key)
+    if (this.#hasProtocol10) await this.#useBuckets(ports, key)
+  }
+
+  async #useBuckets(ports: Ports, order: string): Promise<void> {
+    const count = `:${this.#orders.length}\r\n`
+    const cursor = await newestCursor(ports.http)
+    for (const key of counters) {
+      expect(await asShop(ports, `INCR ${key}`), key).toBe(count)
+      expect(await asShop(ports, `EXPIRE ${key} 86400`), key).toBe(':1\r\n')
+    }
+    expect(await asShop(ports, `RPUSH shop:queue:orders ${order}`)).toBe(count)
+    await asShop(ports, `SET shop:likes:${order} 1`)
+    for (const key of [...counters, `shop:likes:${order}`]) {
+      const changes = await changesUpTo(ports.http, cursor, key, { multiMaster: true })
+      expect(changes.at(-1)).toMatchObject({ type: 'put', key })
+    }
   }
 
   async #expectRecords(ports: Ports): Promise<void> {

@@ -12,8 +12,14 @@ export interface StreamedChange {
 }
 
 /** The changes after a cursor, up to the first one of `lastKey`. It asks over HTTP, so the node may run any release. */
-export async function changesUpTo(httpPort: number, since: string, lastKey: string): Promise<StreamedChange[]> {
-  const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/changes?since=${since}`)
+export async function changesUpTo(
+  httpPort: number,
+  since: string,
+  lastKey: string,
+  { multiMaster = false } = {},
+): Promise<StreamedChange[]> {
+  const query = `since=${since}${multiMaster ? '&multiMaster=true' : ''}`
+  const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/changes?${query}`)
   if (!response.ok) assert.fail(await response.text())
   const input = Readable.fromWeb(response.body!)
   const changes: StreamedChange[] = []
