@@ -15,6 +15,7 @@ import { replyStatus } from '../multi-master/replication/reply-status.js'
 import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import { strongType } from '../strong/commands/command-format.js'
 import { type BlockReply, emptyBlockReplyBytes, readBlockReply } from '../wire/block-messages.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
@@ -169,6 +170,8 @@ export class FrameReceiver {
 
   #isHeld(type: number, now: Now): boolean {
     if (type === messageType.get || type === messageType.readBlock) return this.isCheckingDisk(now)
+    // A peer's listing or count must not depend on a clock that nobody has checked.
+    if (type === strongType.nodeRequest) return now.guessMs !== undefined && this.isAwaitingTime(now)
     return type === messageType.forward && (this.isAwaitingTime(now) || this.isCheckingDisk(now))
   }
 

@@ -43,7 +43,7 @@ import type { FrameHeader } from '../wire/frame-format.js'
 import { waitsForSync } from '../wire/message-type.js'
 import { Outbox } from '../wire/outbox.js'
 import { FrameReceiver } from './frame-receiver.js'
-import { RequestIntake } from './request-intake.js'
+import { RequestIntake, type RequestQuorum } from './request-intake.js'
 
 export interface MultiMasterNodeOptions {
   readonly identity: NodeIdentity
@@ -253,6 +253,11 @@ export class MultiMasterNode {
   request(request: ClientRequest, now: Now): void {
     this.#ownRequests++
     this.#intake.request(request, inWholeMs(now))
+  }
+
+  /** Whether this node's own replica is not enough for the request. */
+  needsPeer(request: RequestQuorum): boolean {
+    return this.#intake.needsPeer(request)
   }
 
   /** Number of requests from clients and from other nodes since startup. */

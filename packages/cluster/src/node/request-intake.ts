@@ -7,7 +7,8 @@ import type { Forwarder } from '../multi-master/replication/forwarder.js'
 import type { ClientRead, GetCoordinator } from '../multi-master/replication/get-coordinator.js'
 import { errorResult } from '../multi-master/replication/key-result.js'
 import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
-import { mayReplaceAllWith, membersMax } from '../multi-master/replication/quorum.js'
+import { conditionalQuorum, isQuorum, mayReplaceAllWith, membersMax } from '../multi-master/replication/quorum.js'
+import { bitOf } from '../multi-master/replication/route.js'
 import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
 import type {
   ClientRequest,
@@ -17,7 +18,7 @@ import type {
   PutRequest,
   RestoredRecord,
 } from '../port/client-request.js'
-import type { Now } from '../port/now.js'
+import { type Now, requestTimeOf } from '../port/now.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { KeyResult } from '../port/result.js'
 import type { Bucket } from '../port/topology.js'
@@ -34,6 +35,13 @@ const noValue = new Uint8Array(0)
 const readQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 1, session: 1 }
 const writeQuorums = { one: 1, quorum: 0, all: membersMax, eventual: 0, session: 0 }
 
+/** The parts of a request that decide which replicas it needs. */
+export type RequestQuorum =
+  | Pick<GetRequest, 'type' | 'bucket' | 'key' | 'level' | 'r' | 'isForUpdate'>
+  | Pick<GetManyRequest, 'type' | 'bucket' | 'keys' | 'level' | 'r'>
+  | Pick<PutRequest, 'type' | 'bucket' | 'key' | 'level' | 'w'>
+  | Pick<DeleteRequest, 'type' | 'bucket' | 'key' | 'level' | 'w'>
+
 /**
  * Validates the multi-master requests of this node's clients for `MultiMasterNode`. It starts valid reads in
  * `PackedReads` and valid writes in `Forwarder`, and answers invalid requests with `CASKADE_BAD_REQUEST`.
@@ -49,6 +57,20 @@ export class RequestIntake {
     this.#deps = deps
     this.#gets = gets
     this.#forwarder = forwarder
+  }
+
+  /** Whether this node's own replica is not enough for the request. */
+  needsPeer(request: RequestQuorum): boolean {
+    const { routes, self } = this.#deps
+    const bucket = routes.bucket(request.bucket)
+    if (bucket === undefined) return false
+    const isRead = request.type === 'get' || request.type === 'getMany'
+    const needed = replicasNeeded(request, bucket)
+    return (request.type === 'getMany' ? request.keys : [request.key]).some((key) => {
+      const partition = partitionOf(storedKey(bucket.number, key), routes.topology.partitions)
+      const route = isRead ? routes.route(partition, bucket.n) : routes.writeRoute(partition, bucket)
+      return !isQuorum(isRead ? route.readSets : route.writeSets, bitOf(route, self), needed)
+    })
   }
 
   request(request: ClientRequest, now: Now): void {
@@ -129,6 +151,14 @@ export class RequestIntake {
   }
 }
 
+function replicasNeeded(request: RequestQuorum, bucket: Bucket): number {
+  const { level = 'quorum' } = request
+  if (request.type === 'put' || request.type === 'delete')
+    return level === 'eventual' ? 1 : (request.w ?? (writeQuorums[level] || bucket.w))
+  const r = request.r ?? (readQuorums[level] || bucket.r)
+  return request.type === 'get' && request.isForUpdate ? Math.max(r, conditionalQuorum(bucket)) : r
+}
+
 function readOf(
   request: GetRequest | GetManyRequest,
   bucket: Bucket,
@@ -163,7 +193,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     )
   const ifVersion = condition && ('ifVersion' in condition ? condition.ifVersion : 0)
   return {
-    endsAtMs: Math.min(now.wallMs + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
+    endsAtMs: Math.min(requestTimeOf(now) + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
     w: request.w === undefined ? writeQuorums[level] : checkedInteger('w', request.w, 1, bucket.n),
     sloppy: level === 'eventual' && conditional === undefined,
     tombstone: put === undefined,

@@ -15,7 +15,15 @@ export interface Now {
    * the machine was suspended.
    */
   machineMs?: number | undefined
+  /**
+   * Set while a starting node does not know the cluster's time, so that `wallMs` is only a lower bound. It is the node's
+   * best guess, which a multi-master request may use for its own result and record, and for nothing else.
+   */
+  guessMs?: number | undefined
 }
+
+/** Returns the time by which a multi-master request timestamps its write, and decides which values have expired. */
+export const requestTimeOf = ({ wallMs, guessMs }: Now): number => guessMs ?? wallMs
 
 /**
  * Rounds `wallMs` down. Timestamps are stored as integer milliseconds, so fractions would order them differently in

@@ -102,6 +102,13 @@ export class HybridClock {
     this.logical = 0
   }
 
+  /** Returns a copy that is raised to `ms`, for a write whose time must not affect the timestamps of later ones. */
+  raisedCopy(ms: number): HybridClock {
+    const copy = Object.assign(new HybridClock(this.#maxSkewMs), this)
+    copy.raise(ms)
+    return copy
+  }
+
   #stampAfter(ms: number, logical: number): void {
     if (compareStamps(ms, logical, this.stampMs, this.stampLogical) < 0) return
     const carries = logical === logicalMax && ms < stampMsMax

@@ -15,6 +15,7 @@ import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
 import type { RoutingTable } from '../replication/route.js'
 import { bucketOfKey, clientKeyHasPrefix } from '../replication/stored-key.js'
+import { EarlyMarks } from './early-marks.js'
 import {
   allBuckets,
   cellOf,
@@ -50,6 +51,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
   readonly publisher: Publisher
   readonly #deps: MultiMasterDeps
   readonly #marks: Marks
+  readonly #earlyMarks: EarlyMarks
   readonly #sender: MarkSender
   readonly #messages: readonly MarkMessages[]
   readonly #confirmations: MarkMessages
@@ -73,6 +75,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const queries = new MarkMessages(deps, markType.query, send)
     const requests = new MarkMessages(deps, markType.request, send)
     this.#marks = marks
+    this.#earlyMarks = new EarlyMarks(marks)
     this.#confirmations = new MarkMessages(deps, markType.published, send)
     this.#answers = new MarkMessages(deps, markType.unmarked, send)
     this.#messages = [queries, requests, this.#confirmations, this.#answers]
@@ -236,6 +239,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   onTimer(now: Now, journal: HistoryJournal | undefined): void {
     this.#marks.setTime(now.wallMs)
+    this.#earlyMarks.onTimer(now)
     if (now.monotonicMs >= this.#upkeepAtMs) {
       this.#upkeepAtMs = now.monotonicMs + upkeepMs
       storeErrorOf(() => this.#upkeep(now))
@@ -252,10 +256,13 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const { store, config } = this.#deps
     if (this.#isInDoubt || this.#marks.spilled.isDamaged) this.#repairMarks()
     this.#markResets()
-    if (!Number.isFinite(this.#trustedAfterMs)) this.#trustedAfterMs = now.wallMs + config.clockSkewMaxMs
-    const state = { trustedAfterMs: this.#trustedAfterMs, scanAfterMs: this.#scanAfterMs }
-    if (!this.#isStateStored) store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
-    this.#isStateStored = true
+    if (!Number.isFinite(this.#trustedAfterMs) && now.guessMs === undefined)
+      this.#trustedAfterMs = now.wallMs + config.clockSkewMaxMs
+    if (!this.#isStateStored && Number.isFinite(this.#trustedAfterMs)) {
+      const state = { trustedAfterMs: this.#trustedAfterMs, scanAfterMs: this.#scanAfterMs }
+      store.putReserved(marksPartition, stateKey, encodeMarkingState(state))
+      this.#isStateStored = true
+    }
     if (this.#scanAfterMs !== undefined)
       this.#scan ??= markRecordsAfter(this.#deps, this.#marks, this.#scanAfterMs, this.#unscannedSinceMs, () =>
         this.reset(),

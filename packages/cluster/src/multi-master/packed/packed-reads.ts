@@ -1,6 +1,6 @@
 import { reads as engineReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
-import type { Now } from '../../port/now.js'
+import { type Now, requestTimeOf } from '../../port/now.js'
 import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
@@ -243,7 +243,7 @@ export class PackedReads {
     this.#end(request)
     if (read.client.found !== undefined) return void read.client.found(read.id, record, 0)
     this.#counts.packed++
-    read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, now.wallMs))
+    read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now)))
   }
 
   /** Queries one more replica. If none is left, the read waits until it is time to resend. */

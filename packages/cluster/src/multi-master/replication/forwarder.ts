@@ -1,4 +1,4 @@
-import type { Now } from '../../port/now.js'
+import { type Now, requestTimeOf } from '../../port/now.js'
 import { areSmall, type Bucket } from '../../port/topology.js'
 import { type ClientWrite, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { resultOfWrite, writeError } from './key-result.js'
@@ -185,7 +185,7 @@ export class Forwarder {
       return
     }
     this.table.remove(request)
-    this.#deps.sink.reply(request.clientId, resultOfWrite(request, record, this.#deps.merges, now.wallMs))
+    this.#deps.sink.reply(request.clientId, resultOfWrite(request, record, this.#deps.merges, requestTimeOf(now)))
   }
 
   /**

@@ -1,6 +1,6 @@
 import type { GetRequest } from '../../port/client-request.js'
 import type { MemberNumber } from '../../port/identity.js'
-import type { Now } from '../../port/now.js'
+import { type Now, requestTimeOf } from '../../port/now.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { type Reply, requesterKind } from '../../wire/replication-messages.js'
@@ -376,7 +376,7 @@ export class GetCoordinator {
       return
     }
     const repairedMs = request.read.isForUpdate ? request.provenMs : undefined
-    this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, now.wallMs, repairedMs))
+    this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, requestTimeOf(now), repairedMs))
   }
 
   /** Whether the repetition of a disputed read should wait for more replicas, which it does until the first resend. */

@@ -71,8 +71,8 @@ export class LocalReplica {
   /** Set while the history is on. */
   marks: ChangeMarks | undefined
   /**
-   * Called once, with a lower bound of all timestamps of this process, before its first write is stored. If it throws a
-   * store error, the write fails.
+   * Called with a lower bound of the timestamps of this process before its first write is stored, and again before a
+   * write below that bound. If it throws a store error, the write fails.
    */
   beforeFirstWrite: ((stampMs: number) => void) | undefined
   readonly watermarks: RepairWatermarks
@@ -83,6 +83,8 @@ export class LocalReplica {
   readonly #clock: HybridClock
   readonly #mintParams: MintParams
   readonly #sink: NodeSink
+  /** The lowest bound that `beforeFirstWrite` has been given. */
+  #reportedMs = Number.POSITIVE_INFINITY
 
   constructor(
     store: ReplicaStore,
@@ -259,7 +261,7 @@ export class LocalReplica {
 
   /**
    * Applies a client's write to the local record, merged with `other` if given, and assigns its dot and timestamp. The
-   * result is stored and left in `record`. The stored record is unchanged unless the status is `ok`.
+   * result is stored and left in `record`. The stored record is unchanged unless the status is `ok`. For `guessMs`, see `Now`.
    */
   mint(
     partition: number,
@@ -267,12 +269,15 @@ export class LocalReplica {
     write: ClientWrite,
     bucket: Bucket,
     wallMs: number,
+    guessMs?: number,
     other?: Uint8Array,
   ): ReplyStatus {
     const { restoredRecord, conditional } = write
+    // A guess gives the write its timestamp, but neither advances the node's clock nor drops siblings as expired.
+    const clock = guessMs === undefined || conditional !== undefined ? this.#clock : this.#clock.raisedCopy(guessMs)
     const dots = restoredRecord?.values.length ?? 1
     try {
-      this.#epoch.reserve(dots, wallMs)
+      this.#epoch.reserve(dots, guessMs ?? wallMs)
     } catch (error) {
       return statusOf(error)
     }
@@ -283,7 +288,7 @@ export class LocalReplica {
     try {
       if (conditional !== undefined && isOutdated(conditional, write.context, base)) return replyStatus.condition
       const context = write.context ?? conditional?.seen
-      this.#mintParams.clock = conditional === undefined ? this.#clock : this.#stampOf(conditional, wallMs)
+      this.#mintParams.clock = conditional === undefined ? clock : this.#stampOf(conditional, wallMs)
       this.#mintParams.actor = this.#epoch.actor
       this.#mintParams.counterFloor = this.#epoch.counterFloor + 1 - dots
       this.#mintParams.resolution = bucket.resolution
@@ -297,14 +302,14 @@ export class LocalReplica {
     }
     // The write is a retry that the record already contains. Its condition was checked the first time.
     if (record === before) return this.readOwned(partition, key)
-    if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, wallMs) : 0))
+    if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, guessMs ?? wallMs) : 0))
       return replyStatus.condition
     const isNewWrite = record !== base
-    if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), this.#clock.ms))
+    if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
     if (isNewWrite) this.#checkNewWrite(base, record)
     if (record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)) return replyStatus.tooLarge
-    if (isNewWrite && this.beforeFirstWrite !== undefined) return this.#putFirst(partition, key, record)
+    if (isNewWrite && clock.ms < this.#reportedMs) return this.#putFirst(partition, key, record, clock.ms)
     return this.put(partition, key, before, record)
   }
 
@@ -314,13 +319,13 @@ export class LocalReplica {
     return fixedStamp(conditional)
   }
 
-  #putFirst(partition: number, key: Uint8Array, record: Uint8Array): ReplyStatus {
+  #putFirst(partition: number, key: Uint8Array, record: Uint8Array, stampMs: number): ReplyStatus {
     try {
-      this.beforeFirstWrite!(this.#clock.ms)
+      this.beforeFirstWrite?.(stampMs)
     } catch (error) {
       return statusOf(error)
     }
-    this.beforeFirstWrite = undefined
+    this.#reportedMs = stampMs
     // Read the old record again, because a write to the store invalidates borrowed bytes.
     if (this.#read(partition, key) === replyStatus.damaged) return replyStatus.damaged
     return this.put(partition, key, this.record, record)

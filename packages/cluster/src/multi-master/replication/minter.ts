@@ -1,5 +1,5 @@
 import type { MemberNumber } from '../../port/identity.js'
-import type { Now } from '../../port/now.js'
+import { type Now, requestTimeOf } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
@@ -118,7 +118,7 @@ export class Minter {
     let status = checkTopology(this.#deps, message, true)
     // Reject a forwarded write whose deadline has long passed. Applying it now would give it a current timestamp, so it
     // would overwrite all writes to the key that were made while it was delayed.
-    if (now.wallMs > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
+    if (requestTimeOf(now) > write.endsAtMs + config.clockSkewMaxMs) status = replyStatus.unavailable
     if (status === replyStatus.ok && loads.mustWaitToWrite(message.partition, message.key)) {
       this.#postpone(from, message, now.monotonicMs + remainingMs, write)
       return
@@ -171,7 +171,7 @@ export class Minter {
     if (write.conditional !== undefined && !this.#acceptsStamp(write.conditional.stampMs)) return replyStatus.condition
     const packs = packsRequests(this.#deps)
     const leaf = packs && route.members.length > 1 ? local.leafOf(partition, key) : undefined
-    const status = local.mint(partition, key, write, bucket, now.wallMs)
+    const status = local.mint(partition, key, write, bucket, now.wallMs, now.guessMs)
     if (status !== replyStatus.ok) return status
     const request: MintedWrite = {
       requester: requesterKind.minter,
@@ -439,7 +439,7 @@ export class Minter {
   #mintAgain(request: MintedWrite, write: ClientWrite, now: Now): boolean {
     const { local } = this.#deps
     const { partition, key, bucket, laterRecord } = request
-    if (local.mint(partition, key, write, bucket, now.wallMs, laterRecord) !== replyStatus.ok) return false
+    if (local.mint(partition, key, write, bucket, now.wallMs, now.guessMs, laterRecord) !== replyStatus.ok) return false
     request.minted = local.record!
     return true
   }
@@ -489,7 +489,7 @@ export class Minter {
     if (request.isPacked) this.#counts.packed++
     else this.#counts.general++
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
-    if (origin === self) sink.reply(id, resultOfWrite(request, record, merges, now.wallMs))
+    if (origin === self) sink.reply(id, resultOfWrite(request, record, merges, requestTimeOf(now)))
     else
       this.#messenger.reply(
         origin,
