@@ -118,8 +118,7 @@ test.for(ciCases(clocks, 0, 3))('a clock that is off by $byMs ms stamps nothing 
 test('a node with a wrong clock starts first after an outage, and then only one other', async () => {
   const stops = [1000, 8000, 20_000].map((ms, node) => outageAt(3000, ms, { nodes: [node], how: 'stop' }))
   const plan = planOf(3, 30, [...stops, fault('wrong-clock', { node: 0, byMs: dayMs }, 3500)])
-  // No multi-master requests: they must work without peers, so they make the node use its own clock (`ClusterClock.trust`).
-  const { seen } = await run({ ...plan, operations: [] })
+  const { seen } = await run(plan)
   expect(Math.max(...seen.slice(5).map(({ aheadMs, errorMs }) => Math.max(aheadMs, errorMs)))).toBeLessThan(100)
   expect(seen[22]!.aheadMs).toBeGreaterThan(-1000)
 })

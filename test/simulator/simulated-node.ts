@@ -349,7 +349,12 @@ export class SimulatedNode {
 
   #now(): Now {
     const machineMs = this.#wallMs()
-    return { monotonicMs: this.monotonicMs(), wallMs: this.clock?.now() ?? machineMs, machineMs }
+    return {
+      monotonicMs: this.monotonicMs(),
+      wallMs: this.clock?.now() ?? machineMs,
+      machineMs,
+      guessMs: this.clock?.guessMs,
+    }
   }
 
   #wallMs(): number {

@@ -218,7 +218,7 @@ export class ClusterView {
     if (partitions?.isClustered !== true) return { leads: true, complete: true, ...recordMetadata(store.getEntry(key)) }
     const bucket = partitions.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
-      const record = partitions.bucketKeys.localRecords(bucket).read(key, partitions.clock())
+      const record = partitions.bucketKeys.localRecords(bucket).read(key, partitions.multiMaster.clock.now())
       return { leads: false, complete: true, ...recordMetadata(entryOf(key, record)) }
     }
     const partition = partitions.of(key, 0, key.length)

@@ -1,5 +1,6 @@
 import { isAscii } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
+import { requestTimeOf } from '@caskade/cluster/internal'
 import { parse as parseContentType } from 'content-type'
 import { RequestError } from '../keyspace/request-error.js'
 import type { Router } from '../routing/router.js'
@@ -151,7 +152,8 @@ export function checkDeadline(headers: IncomingHttpHeaders, router: Router): voi
       'CASKADE_BAD_REQUEST',
       `caskade-deadline must be in whole milliseconds since the epoch, got ${JSON.stringify(deadline)}`,
     )
-  if ((router.partitions?.clock() ?? router.runtime.wallMs()) > Number(deadline))
+  const { partitions, runtime } = router
+  if ((partitions === undefined ? runtime.wallMs() : requestTimeOf(partitions.node.now)) > Number(deadline))
     throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
 }
 

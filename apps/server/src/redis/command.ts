@@ -104,7 +104,7 @@ export type PutEvent =
 export type BucketAccess = QuorumAccess | 'conditional' | 'modify'
 
 /** The parts of a node that CASKADE.READ and CASKADE.WRITE use in a multi-master bucket. */
-export interface QuorumNode extends Pick<CommandContext, 'clock'> {
+export interface QuorumNode {
   readonly notifications: {
     observe<T>(store: CommandStore, run: (store: CommandStore) => T, cause?: Omit<QueuedCommand, 'database'>): T
   }
@@ -136,7 +136,13 @@ export interface RecordCommandSpec {
    */
   inBucket(args: CommandArguments, bucket: MultiMasterBucket): QuorumOptions | Omit<ConditionalWrite, 'key'>
   /** The command's `QuorumRequest.body`. */
-  runOnFetched(node: QuorumNode, command: Command, store: CommandStore, args: CommandArguments): boolean
+  runOnFetched(
+    node: QuorumNode,
+    command: Command,
+    store: CommandStore,
+    args: CommandArguments,
+    clock: () => number,
+  ): boolean
   /** Writes the reply, once the key has been read or written. */
   replyFrom(fetched: FetchedKey, out: ReplyWriter): void
 }

@@ -244,7 +244,7 @@ export class MultiMasterRoute {
     const w = quorum.w ?? (level === 'all' ? n : 0)
     if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, got ${w}`)
     this.#partitions.conditionalWrites.checkProtocol()
-    return conditionalWriteOf(bucket, operations, w, this.#partitions.node.records.clock.now())
+    return conditionalWriteOf(bucket, operations, w, this.#partitions.multiMaster.clock.now())
   }
 
   async #writeAtLeader(write: ConditionalWrite): Promise<KeyOutcome> {
@@ -258,7 +258,12 @@ export class MultiMasterRoute {
    * for all keys before it throws an error.
    */
   async writeEach(keys: readonly KeyOperations[], quorum: Quorum, mode: PutMode): Promise<FailedCondition[]> {
-    const writers = keys.map((each) => this.#writerOf(each, quorum, mode))
+    const { isKnown } = this.#partitions.multiMaster.clock
+    const writers = keys.map((each) => {
+      const write = this.#writerOf(each, quorum, mode)
+      // A writer has turned the TTLs of siblings into expiry times, so it must be made again after a wait for the time.
+      return isKnown ? write : () => this.#awaitTime(each, quorum).then(() => this.#writerOf(each, quorum, mode)())
+    })
     // Conditional writes form a few chains, in which each gets its own timeout and a failure ends the rest.
     const chains: Promise<KeyOutcome['failed']>[] = []
     let conditionalCount = 0
@@ -278,6 +283,15 @@ export class MultiMasterRoute {
     }
     if (errors.length > 0) throw batchError(errors, keys.length)
     return failed
+  }
+
+  #awaitTime(key: KeyOperations, quorum: Quorum): Promise<void> {
+    const { clock, deadlineMs } = this.#partitions.multiMaster
+    const { bucket, operations } = key
+    const needsPeer =
+      hasConditionalWrite(key) ||
+      clock.writeNeedsPeer({ bucket, key: operations[0]!.key }, { level: levelOf(quorum, bucket), w: quorum.w })
+    return clock.ready(needsPeer, deadlineMs)
   }
 
   /**
@@ -319,7 +333,7 @@ export class MultiMasterRoute {
     const copied = siblings ?? (replaces && original.type === 'put' ? [original] : undefined)
     if (copied !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
       if (siblings === undefined) checkValueBytes(bucket, original.value.length)
-      const values = restoredValues(copied, this.#partitions.node.records.clock.now())
+      const values = restoredValues(copied, this.#partitions.multiMaster.clock.now())
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
       // value is still needed, only to trigger the keyspace events.
       const { type, key, tag, expiresAt, ttlMs, conditions, context } = original
@@ -348,15 +362,14 @@ export class MultiMasterRoute {
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
     const observer = this.#observer()
-    const { clock } = this.#partitions.node.records
     return new Promise((resolve, reject) => {
       new QuorumRun(this.#partitions, observer, new FetchedKey(bucket, key), {
         access: readsBeforeDelete ? 'replace' : 'overwrite',
         read: readBefore(bucket, level, w),
         write: { level, w, context, restoredRecord },
         addsSibling: isPut && !readsFirst,
-        body(fetched: CommandStore) {
-          observer.observe(fetched, (view) => applyWrites(view, operations, clock.now(), readsBeforeDelete))
+        body(fetched: CommandStore, clock: () => number) {
+          observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
           return true
         },
         succeeded: (fetched) => resolve(fetched.result!),
@@ -408,7 +421,7 @@ export class MultiMasterRoute {
       const { status } = await this.write(bucket, key, { operation, context: undefined, level, w }, true)
       return status === 'notFound' ? 'absent' : 'deleted'
     }
-    const { multiMaster, node } = this.#partitions
+    const { multiMaster } = this.#partitions
     const write = { value: undefined, context: result.context, condition: { ifVersion: result.version }, level, w }
     const written = await new Promise<KeyResult>((done) =>
       multiMaster.submitWrite(bucket, key, write, multiMaster.deadlineMs, done),
@@ -422,7 +435,7 @@ export class MultiMasterRoute {
       const fetched = new FetchedKey(bucket, key)
       fetched.reset(result)
       observer.observe(new FetchedStore(fetched), (view) =>
-        applyWrites(view, new OperationList([operation]), node.records.clock.now(), true),
+        applyWrites(view, new OperationList([operation]), multiMaster.clock.now(), true),
       )
     }
     return 'deleted'

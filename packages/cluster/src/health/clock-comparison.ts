@@ -30,13 +30,20 @@ export class ClockComparison {
   offsetMs = 0
   /** Whether a majority has confirmed this node's time since startup. */
   isConfirmed = false
+  /** While the time is unknown: whether `ClusterClock.guessMs` takes the clock of at least one peer into account. */
+  hasPeerTime = false
   readonly #self: MemberNumber
   readonly #clock: ClusterClock
   readonly #readings = new Map<MemberNumber, PeerClock & { readonly atMs: number }>()
   #isOutvoted = false
-  #disagreesSinceMs: number | undefined
+  readonly #journalMs: () => number
+  /** Since when this node has reached a peer, and since when it has reached enough of them to pick a time. */
+  #reachesPeerSinceMs: number | undefined
+  #reachesEnoughSinceMs: number | undefined
 
-  constructor(self: MemberNumber, clock: ClusterClock) {
+  /** `journalMs` returns a lower bound of the time from the node's strong partitions. */
+  constructor(self: MemberNumber, clock: ClusterClock, journalMs: () => number) {
+    this.#journalMs = journalMs
     this.#self = self
     this.#clock = clock
   }
@@ -65,6 +72,7 @@ export class ClockComparison {
   forget(member?: MemberNumber): void {
     if (member === undefined) this.#readings.clear()
     else this.#readings.delete(member)
+    this.hasPeerTime &&= this.#readings.size > 0
   }
 
   decide(topology: Topology, nowMs: number): void {
@@ -98,11 +106,12 @@ export class ClockComparison {
     // If all members responded but no majority of clocks agrees, the local clock does not count as wrong. While some
     // members are unresponsive, `#isOutvoted` keeps its value.
     else if (members.every((member) => this.#hasReading(member))) this.#isOutvoted = false
+    if (clock.isGuarded && clock.isKnown && !this.isConfirmed) this.#catchUpWithJournal(readings)
   }
 
   /**
    * Sets the time of a starting node although no majority of clocks agrees. Otherwise a node that reaches enough
-   * members to serve requests could wait forever.
+   * members to serve requests could wait forever. With fewer members, it only improves the node's guess.
    */
   #fallBack({ etcd, voters, rows }: Topology, readings: readonly PeerClock[], nowMs: number): void {
     const clock = this.#clock
@@ -112,10 +121,27 @@ export class ClockComparison {
       etcd === undefined
         ? countWithReading(voters) >= majorityOf(voters)
         : rows.some((each) => 2 * countWithReading(each.at(-1)!.owners) >= each.at(-1)!.owners.length)
-    if (!couldServe && readings.every(({ correctionMs }) => correctionMs === undefined)) return
-    this.#disagreesSinceMs ??= nowMs
-    if (nowMs - this.#disagreesSinceMs >= disagreementMs)
-      clock.correct(fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.machineMs))
+    const hasConfirmedPeer = readings.some(({ correctionMs }) => correctionMs !== undefined)
+    const correctionMs = fallbackCorrectionMs(readings, clock.lowerBoundMs - clock.machineMs)
+    const hasWaited = (sinceMs = nowMs): boolean => nowMs - sinceMs >= disagreementMs
+    this.#reachesPeerSinceMs = readings.length > 0 ? (this.#reachesPeerSinceMs ?? nowMs) : undefined
+    this.#reachesEnoughSinceMs = couldServe || hasConfirmedPeer ? (this.#reachesEnoughSinceMs ?? nowMs) : undefined
+    if (readings.length > 0) clock.guessCorrectionMs = correctionMs
+    this.hasPeerTime =
+      hasConfirmedPeer || readings.some((each) => correctionTo(each) === 0) || hasWaited(this.#reachesPeerSinceMs)
+    if (hasWaited(this.#reachesEnoughSinceMs)) clock.correct(correctionMs)
+  }
+
+  /**
+   * Picks the time again if the journal has overtaken it. A node that was down for long cannot tell that its clock is
+   * behind, until it follows a peer that has rejected this clock.
+   */
+  #catchUpWithJournal(readings: readonly PeerClock[]): void {
+    const clock = this.#clock
+    const minMs = this.#journalMs() - clock.machineMs
+    if (readings.length === 0 || minMs <= clock.correctionMs) return
+    const correctionMs = fallbackCorrectionMs(readings, minMs)
+    if (correctionMs > clock.correctionMs + clockOffsetMaxMs) clock.correct(correctionMs)
   }
 
   #hasReading(member: MemberNumber): boolean {

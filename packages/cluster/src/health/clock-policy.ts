@@ -5,6 +5,12 @@ import { majorityOf } from '../port/partition-config.js'
 /** Clocks that differ by more than this disagree. */
 export const clockOffsetMaxMs = 1000
 
+/**
+ * Each power loss moves the times in a journal up to 10 seconds ahead. A clock that is behind them by less than this may
+ * therefore be right.
+ */
+const journalLeadMaxMs = 60_000
+
 /** A sample of another node's clock, taken in one round trip. */
 export interface ClockReading {
   /** Local wall clock time at which the request was sent. */
@@ -69,7 +75,7 @@ export function majorityCorrectionMs(
  *
  * If a majority has confirmed the time of some peers, the node follows those peers. Otherwise it follows the median
  * clock. Of two middle clocks it takes the earlier one, because a fast clock expires records irreversibly. It avoids
- * offsets well below `minMs`, which would give a time before its own last run.
+ * offsets well below `minMs`, which would give a time before that of its journal.
  */
 export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number): number {
   const confirmed = peers.flatMap(({ correctionMs, ...reading }) =>
@@ -77,7 +83,10 @@ export function fallbackCorrectionMs(peers: readonly PeerClock[], minMs: number)
   )
   if (confirmed.length > 0) return lowerMedian(confirmed)
   const all = [0, ...peers.map(correctionTo)]
-  const plausible = all.filter((ms) => ms >= minMs - clockOffsetMaxMs)
+  // A clock that is slightly before the journal is more plausible than one that is further after it.
+  const leadMs = Math.min(...all.filter((ms) => ms >= minMs).map((ms) => ms - minMs))
+  const toleranceMs = Math.max(clockOffsetMaxMs, Math.min(journalLeadMaxMs, leadMs))
+  const plausible = all.filter((ms) => ms >= minMs - toleranceMs)
   return lowerMedian(plausible.length > 0 ? plausible : all)
 }
 

@@ -33,14 +33,16 @@ export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean
  *
  * While `isGuarded` is set, `now` offsets any jump of the system clock with an opposite correction, until the other
  * members' clocks have been checked. Between `distrust` and the first correction, `now` returns only a lower bound of
- * the true time.
+ * the true time, and `guessMs` has an estimate.
  */
 export class ClusterClock {
   /** The last reading of the machine's wall clock. */
   machineMs: number
   correctionMs = 0
-  /** The offset that was added to the system clock when the cluster time first became known after startup. */
+  /** What must be added to a reading of the system clock at startup to get the cluster time. Final once that is known. */
   startCorrectionMs = 0
+  /** What `guessMs` adds to the system clock, according to the peers that this node has reached. */
+  guessCorrectionMs = 0
   /** Number of jumps of the machine's clock. */
   jumps = 0
   /**
@@ -76,6 +78,11 @@ export class ClusterClock {
     return this.isKnown ? wallMs + this.correctionMs : Math.min(wallMs, this.lowerBoundMs)
   }
 
+  /** See `Now.guessMs`. It belongs to the last call of `now`. */
+  get guessMs(): number | undefined {
+    return this.isKnown ? undefined : Math.floor(this.machineMs + this.guessCorrectionMs)
+  }
+
   /** A lower bound of the true time. Valid only while `isKnown` is false. */
   get lowerBoundMs(): number {
     return Math.floor(this.#boundBaseMs + this.#readAtMs * (1 - driftShare))
@@ -98,16 +105,13 @@ export class ClusterClock {
     this.unconfirmedSinceMs = this.#readAtMs
   }
 
-  /**
-   * Falls back to the system clock if the time is unknown. Multi-master requests need this, because they must work
-   * without peers.
-   */
+  /** Falls back to the system clock if the time is unknown. Only for a node that no majority can outvote. */
   trust(): void {
     if (!this.isKnown) this.correct(0)
   }
 
   correct(correctionMs: number): void {
-    if (!this.isKnown) this.startCorrectionMs = correctionMs
+    if (!this.isKnown) this.startCorrectionMs += correctionMs
     this.correctionMs = correctionMs
     this.isKnown = true
     this.unconfirmedSinceMs = undefined
@@ -126,6 +130,9 @@ export class ClusterClock {
     if (!isJump) return
     this.jumps++
     if (this.isGuarded && this.isKnown) this.#cancel(jumpMs)
+    if (this.isKnown) return
+    this.startCorrectionMs += Math.round(jumpMs)
+    this.guessCorrectionMs = 0
   }
 
   #cancel(jumpMs: number): void {

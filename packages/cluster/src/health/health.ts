@@ -55,6 +55,8 @@ export interface HealthDeps extends HealthOptions {
   readonly store: ReplicaStore
   readonly send: SendCold
   readonly event: NodeSink['event']
+  /** Returns a lower bound of the time from the node's strong partitions, or 0. */
+  readonly journalMs: () => number
   /** Called when the set of health checks that any member fails has changed. */
   readonly changed: () => void
 }
@@ -118,7 +120,7 @@ export class Health implements ColdReceiver, Fitness {
     this.#deps = deps
     this.#startedAtMs = this.#roundAtMs = monotonicMs
     this.#jumps = clock.jumps
-    this.clocks = new ClockComparison(self, clock)
+    this.clocks = new ClockComparison(self, clock, deps.journalMs)
     this.#meter = new StarvationMeter(monotonicMs, deps.cpuMs)
     storeErrorOf(() => {
       if (store.lostUnsynced && deps.ignoresCrashes !== true) this.#crashes = decodeCrashes(store.getMeta(crashesName))
@@ -173,6 +175,22 @@ export class Health implements ColdReceiver, Fitness {
   /** Whether requests should still wait for the other members to confirm or correct this node's time. */
   awaitsTime({ monotonicMs }: Now): boolean {
     return monotonicMs < this.#unconfirmedSinceMs + confirmWaitMsMax
+  }
+
+  /** Whether this node has only its own clock for the time, so that it must not take part in requests with its peers. */
+  get lacksPeerTime(): boolean {
+    return !this.#deps.clock.isKnown && !this.clocks.hasPeerTime
+  }
+
+  /**
+   * Whether a waiting multi-master request may start. The second of two nodes then falls back to its own clock for
+   * good. In a larger cluster, no request changes the clock.
+   */
+  admitRequest(needsPeer: boolean, now: Now): boolean {
+    const { clock, topology } = this.#deps
+    if (this.awaitsTime(now)) return false
+    if (presentMembers(topology()).size < 3) clock.trust()
+    return !needsPeer || !this.lacksPeerTime
   }
 
   get #unconfirmedSinceMs(): number {

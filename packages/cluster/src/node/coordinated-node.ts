@@ -36,6 +36,7 @@ import { type StrongOptions, StrongPartitions } from '../strong/partitions/stron
 import { attachGenerations } from './attach-generations.js'
 import { BootNumber } from './boot-number.js'
 import type { GenerationExchange } from './generation-exchange.js'
+import { type HeldRequest, HeldRequests } from './held-requests.js'
 import { type StoredIdentity, storedIdentity, storeIdentity, storeRivalAddress } from './identity-store.js'
 import { JoiningNode } from './joining-node.js'
 import { MultiMasterNode } from './multi-master-node.js'
@@ -125,6 +126,9 @@ const readTimeoutMs = 2000
 const journalQuietMs = 4000
 const storeQuietMs = 10_000
 
+/** Returns a lower bound of the wall clock from a hybrid time of the journal, which may have been reserved ahead. */
+const boundOf = (time = 0): number => wallMsOf(Math.max(0, time - reservedAhead))
+
 /**
  * The state machine of a complete cluster member. It owns the node's stored identity, and wires together joining,
  * membership, topology coordination, health, relaying, the `MultiMasterNode` and the `StrongPartitions`.
@@ -147,10 +151,7 @@ export class CoordinatedNode {
   #relay: Relay | undefined
   #generations: GenerationExchange | undefined
   #oldCopy: OldCopyRecovery | undefined
-  /** Multi-master requests that wait until the other members have confirmed this node's clock and disk. */
-  readonly #heldRequests: ClientRequest[] = []
-  /** Earliest deadline of the requests that wait for other members (`#heldRequests`). */
-  #heldUntilMs = Number.POSITIVE_INFINITY
+  readonly #held = new HeldRequests()
   #strongAtMs = 0
   /**
    * Whether the start of the strong partitions is waiting for other members to confirm this node's clock or
@@ -188,9 +189,7 @@ export class CoordinatedNode {
           `${options.id} in cluster ${options.clusterId}`,
       )
     this.#boot = new BootNumber(store, options.sink.event)
-    const reservedTime = options.strong?.storage.reservedTime ?? 0
-    if (options.health !== undefined)
-      options.health.clock.lowerBoundMs = wallMsOf(Math.max(0, reservedTime - reservedAhead))
+    if (options.health !== undefined) options.health.clock.lowerBoundMs = boundOf(options.strong?.storage.reservedTime)
     const topology = storedTopology(store)
     if (member !== 0 && topology !== undefined) this.#node = this.#makeNode(topology)
     else this.#joining = this.#makeJoining()
@@ -285,7 +284,7 @@ export class CoordinatedNode {
       this.#node!.wakeAtMs,
       this.#health?.wakeAtMs ?? Number.POSITIVE_INFINITY,
       this.#node!.changes.wakeAtMs,
-      this.#heldUntilMs,
+      this.#held.wakeAtMs,
       this.#boot.wakeAtMs,
       this.#generations!.wakeAtMs,
     )
@@ -352,11 +351,22 @@ export class CoordinatedNode {
   #requestWhenConfirmed(request: ClientRequest, now: Now): void {
     const isConfirmed =
       this.#options.health?.clock.unconfirmedSinceMs === undefined && !this.#generations!.isChecking(now)
-    if (isConfirmed && this.#heldRequests.length === 0) this.#node!.request(request, now)
-    else {
-      this.#heldRequests.push(request)
-      this.#heldUntilMs = Math.min(this.#heldUntilMs, request.deadlineMs)
-    }
+    if (isConfirmed && this.#held.isEmpty) this.#node!.request(request, now)
+    else this.#holdRequest(request)
+  }
+
+  #holdRequest(request: ClientRequest): void {
+    this.hold({
+      needsPeer: this.#node!.needsPeer(request),
+      deadlineMs: request.deadlineMs,
+      resume: (now, refusal) =>
+        refusal === undefined ? this.#node!.request(request, now) : this.#options.sink.reply(request.id, refusal),
+    })
+  }
+
+  /** Resumes `request` in a later tick, once a multi-master request may use this node's time and disk. */
+  hold(request: HeldRequest): void {
+    this.#held.add(request)
   }
 
   /** Whether this node still waits for other members to confirm its clock or its disk. Both waits time out. */
@@ -367,22 +377,20 @@ export class CoordinatedNode {
   /**
    * Runs the health timers, and returns the current time with any clock correction applied.
    *
-   * Also starts the requests that were waiting for other members (`#heldRequests`), once that wait has ended or the
-   * earliest of their deadlines has passed.
+   * Also starts the held requests that need not wait any longer.
    */
   #tickHealth(inputNow: Now): Now {
     const options = this.#options.health
     if (options !== undefined) this.#health ??= this.#makeHealth(options, this.#node!, inputNow)
     const mayBeCorrected = this.#health?.onTimer(inputNow) === true
-    const releases =
-      this.#heldRequests.length > 0 && (!this.#awaitsPeers(inputNow) || inputNow.monotonicMs >= this.#heldUntilMs)
-    if (!mayBeCorrected && !releases) return inputNow
-    if (releases) options?.clock.trust()
-    const now = { ...inputNow, wallMs: options?.clock.now() ?? inputNow.wallMs }
-    if (releases) {
-      this.#heldUntilMs = Number.POSITIVE_INFINITY
-      for (const request of this.#heldRequests.splice(0)) this.#node!.request(request, now)
-    }
+    if (!mayBeCorrected && this.#held.isEmpty) return inputNow
+    const admits = (needsPeer: boolean): boolean =>
+      !this.#held.isEmpty &&
+      !this.#generations!.isChecking(inputNow) &&
+      this.#health?.admitRequest(needsPeer, inputNow) !== false
+    const admitted = { alone: admits(false), withPeer: admits(true) }
+    const now = { ...inputNow, wallMs: options?.clock.now() ?? inputNow.wallMs, guessMs: options?.clock.guessMs }
+    this.#held.release(admitted, now)
     return now
   }
 
@@ -526,8 +534,11 @@ export class CoordinatedNode {
     if (relay !== undefined) node.register(Object.values(relayType), relay)
     this.#relay = relay
     this.#copyPause = this.#makeCopyPause(node)
-    const clock = this.#options.health?.clock
-    if (clock !== undefined) node.holdWritesWhile((now) => this.#health?.awaitsTime(now) === true || !clock.isKnown)
+    node.holdWritesWhile((now) =>
+      this.#health === undefined
+        ? now.guessMs !== undefined
+        : this.#health.awaitsTime(now) || this.#health.lacksPeerTime,
+    )
     sink.adopted(topology)
     return node
   }
@@ -597,6 +608,7 @@ export class CoordinatedNode {
       store,
       send: node.send,
       event: sink.event,
+      journalMs: () => boundOf(this.#strong?.times.latest),
       changed: () => this.#strong?.onVerdict(),
     }
     const health = new Health(deps, now)
@@ -719,10 +731,7 @@ export class CoordinatedNode {
     if (strong !== undefined && this.#strong === undefined && this.#coordination !== undefined)
       this.#startStrong(strong, this.#node!, now)
     this.#node!.dispatchEarly(now)
-    const clock = this.#options.health?.clock
-    // Until the time is known, `now` is only a lower bound of it, which would make new marks look old.
-    if (clock?.isKnown === false) this.#node!.changes.onTimer({ ...now, wallMs: clock.machineMs }, undefined)
-    else this.#node!.changes.onTimer(now, this.#strong)
+    this.#node!.changes.onTimer(now, now.guessMs === undefined ? this.#strong : undefined)
     this.#strong?.tick(now)
   }
 

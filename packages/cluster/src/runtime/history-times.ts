@@ -43,7 +43,8 @@ export class HistoryTimes {
     this.#catalog = catalog
     this.#ownId = newTimelineId(node.runtime)
     const { wallMs, machineMs = wallMs } = node.now
-    this.#startedMs = Math.floor(machineMs)
+    this.#startedMs =
+      Math.floor(machineMs) - (node.clusterClock?.isKnown === false ? node.clusterClock.startCorrectionMs : 0)
     this.#records = records
   }
 
@@ -78,11 +79,13 @@ export class HistoryTimes {
       const [revision, history] = [this.#catalog.revision, this.#history]
       if (history === undefined) return
       const newest = history.timelines?.at(-1)
+      const isTimeKnown = this.#node.clusterClock?.isKnown !== false
       const reports = await this.#gather()
       const replicaSets = this.#node.topology!.rows.map((configs) => configs.at(-1)!.owners)
-      const step = reports.some((each) => each.revision > revision)
-        ? 'wait'
-        : timelineStep(newest, reports, replicaSets)
+      const step =
+        !isTimeKnown || reports.some((each) => each.revision > revision)
+          ? 'wait'
+          : timelineStep(newest, reports, replicaSets)
       if (step === 'go on') {
         this.#isInTimeline = true
         return

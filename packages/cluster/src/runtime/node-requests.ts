@@ -5,8 +5,10 @@ import type { ClusterClock } from '../health/cluster-clock.js'
 import type { ChangeFeed } from '../multi-master/changes/change-feed.js'
 import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
+import type { RequestQuorum } from '../node/request-intake.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import type { ErrorResult } from '../port/result.js'
 import type { Topology } from '../port/topology.js'
 import { type Asker, Command, type EncodedCommand, type HereOutcome } from '../strong/commands/command.js'
 import { waitingBytesMax } from '../strong/commands/command-router.js'
@@ -64,7 +66,29 @@ export abstract class NodeRequests {
 
   /** The current readings of the node's monotonic and wall clocks. */
   get now(): Now {
-    return { monotonicMs: this.runtime.nowMs(), wallMs: this.#clock(), machineMs: this.clusterClock?.machineMs }
+    const clock = this.clusterClock
+    return {
+      monotonicMs: this.runtime.nowMs(),
+      wallMs: this.#clock(),
+      machineMs: clock?.machineMs,
+      guessMs: clock?.guessMs,
+    }
+  }
+
+  /** Whether this node's own replica is not enough for a multi-master request. The node must be a member. */
+  needsPeer(request: RequestQuorum): boolean {
+    return this.core!.node!.needsPeer(request)
+  }
+
+  /**
+   * Waits until a multi-master request may use this node's time or its guess. If the monotonic deadline passes first, it
+   * resolves with the request's error. The node must be a member.
+   */
+  awaitTime(needsPeer: boolean, deadlineMs: number): Promise<ErrorResult | undefined> {
+    return new Promise((resolve) => {
+      this.core!.hold({ needsPeer, deadlineMs, resume: (_, refusal) => resolve(refusal) })
+      this.wake()
+    })
   }
 
   /** The newest topology that this node knows, or `undefined` while it is standalone or still joining. */

@@ -18,6 +18,20 @@ export const clockJumpBugs = {
   ),
 }
 
+const [comparison, policy] = [inFile('clock-comparison.js'), inFile('clock-policy.js')]
+
+/** Deliberate bugs in the start of a node with a wrong clock. The randomized test `runRestartHistory` must find each. */
+export const clockRestartBugs = {
+  'a request makes the node trust its clock': inFile('health.js')('presentMembers(topology()).size < 3', 'true'),
+  'a request that needs a peer does not wait': inFile('health.js')('!needsPeer || !this.lacksPeerTime', 'true'),
+  'a request that needs no peer waits for one': inFile('health.js')('!needsPeer || !this.lacks', '!this.lacks'),
+  "a guess ignores the peer's clock": comparison('clock.guessCorrectionMs = correctionMs', 'void 0'),
+  'two clocks that differ serve no request': comparison('hasWaited(this.#reachesPeerSinceMs)', 'false'),
+  'a node keeps a time that its journal has overtaken': comparison('this.#catchUpWithJournal(readings)', 'void 0'),
+  'a journal that is slightly ahead rules out the right clock': policy('Math.min(journalLeadMaxMs, leadMs)', '0'),
+  'the earlier clock wins although it predates the journal': policy('ms >= minMs - toleranceMs', 'true'),
+}
+
 /** Deliberate bugs in the handling of gray failures. The simulator must find each. */
 export const healthBugs = {
   'an unfit node counts as a spare': inFile('cluster-overview.js')('isFit(liveness.fitness, number)', 'true'),

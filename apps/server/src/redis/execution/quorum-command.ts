@@ -54,7 +54,7 @@ export function prepareAtQuorum(
 /** Runs an encoded command on records that a quorum read has fetched, and returns its reply. */
 export function runOnFetched(node: RespNode, store: CommandStore, bytes: Uint8Array, now: number): Uint8Array {
   load(bytes, 0)
-  return runHandler(node, findCommand(node, args)!, store, now)
+  return runHandler(node, findCommand(node, args)!, store, now, node.clock)
 }
 
 /** Points `args` at an encoded command, and makes `out` use its RESP version. */
@@ -63,8 +63,14 @@ function load(bytes: Uint8Array, start: number): void {
   out.protocol = bytes[start] === 3 ? 3 : 2
 }
 
-function runHandler(node: RespNode, command: Command, store: CommandStore, now: number): Uint8Array {
-  const { clock, valueBytesMax, counters, scripts, collections } = node
+function runHandler(
+  node: RespNode,
+  command: Command,
+  store: CommandStore,
+  now: number,
+  clock: () => number,
+): Uint8Array {
+  const { valueBytesMax, counters, scripts, collections } = node
   runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, 0, args, out)
   return takeReply()
 }
@@ -151,13 +157,13 @@ class QuorumCommand implements QuorumRequest {
     }
   }
 
-  body(store: CommandStore): boolean {
+  body(store: CommandStore, clock: () => number): boolean {
     const node = this.#node
     const command = this.#command
     load(this.#bytes, this.#start)
-    if (command.recordSpec !== undefined) return command.recordSpec.runOnFetched(node, command, store, args)
+    if (command.recordSpec !== undefined) return command.recordSpec.runOnFetched(node, command, store, args, clock)
     const { errors } = out
-    this.#reply = runHandler(node, command, store, node.now)
+    this.#reply = runHandler(node, command, store, node.now, clock)
     return out.errors === errors
   }
 

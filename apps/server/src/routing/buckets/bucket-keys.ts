@@ -166,7 +166,7 @@ export class BucketKeys {
         keyOf(prefix),
         from,
         limit,
-        this.#partitions.node.records.clock.now(),
+        this.#partitions.multiMaster.clock.now(),
         partition,
       )
       return { keys: keys.map(textOf), last: last && textOf(last) }

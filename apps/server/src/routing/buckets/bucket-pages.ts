@@ -147,9 +147,10 @@ export class BucketPages {
   async #scan(bucket: MultiMasterBucket, range: BucketRange): Promise<ScannedPage> {
     const { node, runtime, multiMaster } = this.#partitions
     const { deadlineMs } = multiMaster
+    if (!multiMaster.clock.isKnown) await multiMaster.clock.ready(bucket.replication.r > 1, deadlineMs)
     const beganMs = runtime.nowMs()
     const host: QuorumScanHost = {
-      wallMs: () => node.records.clock.now(),
+      wallMs: multiMaster.clock.now,
       hasFailed: (member) =>
         runtime.nowMs() < (this.#failedAtMs.get(member) ?? Number.NEGATIVE_INFINITY) + failedMemberBackoffMs,
     }
@@ -187,9 +188,9 @@ export class BucketPages {
   }
 
   #handleRequest(request: BucketScanRequest): unknown {
-    const { node } = this.#partitions
+    const { node, multiMaster } = this.#partitions
     if (node.isClosed) return undefined
     if (request.canWait && node.replicaStore?.prepareScan?.() === false) return null
-    return node.scans?.handleRequest(request, node.records.clock.now())
+    return node.scans?.handleRequest(request, multiMaster.clock.now())
   }
 }

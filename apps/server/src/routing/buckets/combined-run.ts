@@ -99,7 +99,7 @@ function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
  * their writes is replicated, and the replies from their first write on wait for it.
  */
 export function runFollowers(partitions: Partitions, first: QuorumRun): void {
-  const { clock } = partitions.node.records
+  const { clock } = partitions.multiMaster
   const combinesWrites = isCombinable(first.request) && mayReadOwnWrites(first.fetched.bucket)
   const before = recordAfter(first.fetched)
   const lastWriter = combinesWrites ? lastWriterAfter(first) : undefined

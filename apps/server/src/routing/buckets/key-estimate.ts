@@ -19,7 +19,7 @@ export function* localBucketKeys(partitions: Partitions | undefined): Steps<numb
       let after: Uint8Array | undefined
       do {
         yield new Pause(undefined, countedMax)
-        const { keys, last } = records.page(noPrefix, after, countedMax, partitions.clock())
+        const { keys, last } = records.page(noPrefix, after, countedMax, partitions.multiMaster.clock.now())
         count += keys.length
         after = last
       } while (after !== undefined)

@@ -7,7 +7,7 @@ import {
   mayMissWrites,
   type RestoredRecord,
 } from '@caskade/cluster/internal'
-import { copyBytes, type Entry, type StoreClock } from '@caskade/engine'
+import { copyBytes, type Entry } from '@caskade/engine'
 import {
   bucketChangingError,
   bucketLabel,
@@ -17,6 +17,7 @@ import {
 import type { RecordOperation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
+import { RequestClock } from './request-clock.js'
 
 export interface ReadOptions {
   readonly level?: Level
@@ -88,10 +89,12 @@ const valuesBytesMax = 4 << 20
  * delays write results under backpressure.
  */
 export class MultiMaster {
+  readonly clock: RequestClock
   readonly #partitions: Partitions
 
   constructor(partitions: Partitions) {
     this.#partitions = partitions
+    this.clock = new RequestClock(partitions)
   }
 
   /** The monotonic deadline for a request that begins now. */
@@ -113,7 +116,7 @@ export class MultiMaster {
     done: ResultCallback,
   ): void {
     if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
-    const { requests, records } = this.#partitions.node
+    const { requests } = this.#partitions.node
     const { level, r, context: sessionContext, isForUpdate, isPlain, widensTo } = options
     const id = requests.nextId()
     requests.submit(
@@ -130,7 +133,7 @@ export class MultiMaster {
         widensTo,
         deadlineMs,
       },
-      (result) => done(result.status === 'error' ? result : withoutExpired(result, records.clock)),
+      (result) => done(result.status === 'error' ? result : withoutExpired(result, this.clock)),
     )
   }
 
@@ -143,15 +146,15 @@ export class MultiMaster {
   ): void {
     if (!admits(this.#partitions.buckets?.of(key), bucket, done)) return
     const { node } = this.#partitions
-    const { requests, records } = node
+    const { requests } = node
     const name = bucket.multiMaster
     const { value, context, level, w, condition, conditional, replacesAll } = write
-    const expiresAt = expiryIn(bucket, write.expiresAt, records.clock)
+    const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)
     const restoredRecord = write.restoredRecord && {
       replaces: write.restoredRecord.replaces,
       values: write.restoredRecord.values.map((each) => ({
         value: each.value,
-        expiresAt: expiryIn(bucket, each.expiresAt, records.clock),
+        expiresAt: expiryIn(bucket, each.expiresAt, this.clock),
       })),
     }
     const id = requests.nextId()
@@ -201,7 +204,7 @@ function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done:
 }
 
 /** Returns the expiry time that a value gets, for which a command has `requested` one or none. */
-export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: StoreClock): number {
+export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: RequestClock): number {
   const expiresAt = Math.min(requested || (ttlMs && clock.now() + ttlMs), expiresAtMax)
   // The result is unused. The call registers the expiry time with the store's clock, which then persists the current
   // time when needed, so that a restart cannot revive the expired record.
@@ -213,7 +216,7 @@ export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undef
  * Removes expired siblings from a read result, using the store's expiry clock, which never goes backwards. The replicas
  * have already checked expiry, but against the system clock, which may have been set back.
  */
-export function withoutExpired(result: SuccessResult, clock: StoreClock): SuccessResult {
+export function withoutExpired(result: SuccessResult, clock: RequestClock): SuccessResult {
   // The key may be missing because it has just expired. `clock.now()` makes the store's expiry clock remember the
   // current time. That clock never goes backwards, so the key stays expired even if the system clock is set back.
   if (result.status === 'notFound') clock.now()

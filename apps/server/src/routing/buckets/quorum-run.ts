@@ -47,7 +47,7 @@ export interface QuorumRequest extends QuorumOptions {
    * Runs the command against `store`, which holds each key's newest value (the latest of its siblings). It is called
    * again if the request is retried. Returning false discards the command's writes.
    */
-  body(store: CommandStore): boolean
+  body(store: CommandStore, clock: () => number): boolean
   /** For a `rewrite` of one key: returns the same command as a conditional write. */
   asConditional?(): ConditionalRequest
   /** Called with the first key when the request has succeeded. Either this or `failed` is called, once. */
@@ -114,9 +114,6 @@ export class QuorumRun extends OrderedRun {
     nowMs?: number,
   ) {
     super(partitions, fetched.key, nowMs)
-    // Multi-master requests must work without peers. So if this node has not yet learned the cluster's time from its
-    // peers, make it use the system clock. This must happen before any expiry time is computed.
-    partitions.node.clusterClock?.trust()
     this.#partitions = partitions
     this.#observer = observer
     this.request = request
@@ -125,13 +122,32 @@ export class QuorumRun extends OrderedRun {
 
   start(): void {
     this.fetched.reset(undefined)
-    this.#read(this.request.read ?? quorum)
+    if (this.#partitions.multiMaster.clock.isKnown || this.request.access === 'read')
+      this.#read(this.request.read ?? quorum)
+    else this.#startWithTime()
+  }
+
+  /** Starts a write on a node that does not know the time yet. It must wait before it computes any expiry time. */
+  #startWithTime(): void {
+    const { clock } = this.#partitions.multiMaster
+    let needsPeer = false
+    for (let each: FetchedKey | undefined = this.fetched; each; each = each.next)
+      needsPeer ||= clock.writeNeedsPeer(each, this.request.write)
+    clock.ready(needsPeer, this.deadlineMs).then(
+      () => this.#read(this.request.read ?? quorum),
+      (error: unknown) => {
+        this.request.failed(error)
+        this.startNext()
+      },
+    )
   }
 
   /** The next request, if it may run on the record that this one leaves. Keyspace events need every write and read. */
   get follower(): QuorumRun | undefined {
     const { next, fetched } = this
     if (!(next instanceof QuorumRun) || next.runsAlone || this.#observer.isOn) return undefined
+    // A follower would skip the wait in `start`.
+    if (!this.#partitions.multiMaster.clock.isKnown) return undefined
     // A read whose value may be stored again, such as DUMP, must verify the checksum itself.
     if (next.request.access === 'read' && next.request.read?.isPlain !== true) return undefined
     const { key } = next.fetched
@@ -204,21 +220,20 @@ export class QuorumRun extends OrderedRun {
   }
 
   #runBody(): void {
-    const { node } = this.#partitions
+    const { clock } = this.#partitions.multiMaster
     const { effects } = this.#partitions.leader
     let writes = false
     this.#thrown = undefined
     effects.hold()
     try {
-      writes = this.request.body(new FetchedStore(this.fetched))
+      writes = this.request.body(new FetchedStore(this.fetched), clock.now)
     } catch (error) {
       this.#thrown = error
     }
     this.#effect = effects.release()
     for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) {
       each.isWritten &&= writes
-      if (each.isWritten && each.value !== undefined)
-        each.expiresAt = expiryIn(each.bucket, each.expiresAt, node.records.clock)
+      if (each.isWritten && each.value !== undefined) each.expiresAt = expiryIn(each.bucket, each.expiresAt, clock)
     }
   }
 

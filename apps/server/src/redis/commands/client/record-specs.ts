@@ -74,7 +74,7 @@ export const writeSpec: RecordCommandSpec = {
   },
   repliesWithVersion: (args) => args.length(args.count - writeTail + tail.since) > 0,
   inBucket: writeInBucket,
-  runOnFetched({ notifications, clock }, _command, store, args) {
+  runOnFetched({ notifications }, _command, store, args, clock) {
     notifications.observe(store, (view) => applyWrites(view, scratchOperations.reset(args), clock(), true))
     return true
   },

@@ -68,6 +68,8 @@ export class ConditionalWrites {
     const { node, runtime } = this.#partitions
     const partition = this.#partitions.of(write.key, 0, write.key.length)
     for (; runtime.nowMs() < deadlineMs && !node.isClosed; await runtime.sleep(retryMs)) {
+      // The leader compares the request's deadline with its own clock.
+      if (node.clusterClock?.isKnown === false) continue
       const { leader } = node.topology!.rows[partition]!.at(-1)!
       const result = await (leader === node.member
         ? this.#runHere(write, partition, deadlineMs)
