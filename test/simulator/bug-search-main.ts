@@ -1,6 +1,7 @@
 // Program of a child process that has a deliberate bug. It runs seeds until a violation matches, and prints the seed.
 import { caskadeCluster } from './caskade-cluster.js'
 import { changesPlan } from './change-plans.js'
+import { clockPlan } from './clock-plans.js'
 import { plans as collectionPlans } from './collection-plans.js'
 import { conditionPlan } from './condition-plans.js'
 import { nestingPlan } from './nesting-plans.js'
@@ -8,7 +9,7 @@ import { simulationRun } from './simulation-run.js'
 
 /** Any change of the nodes may change which seeds find a bug. */
 const seedsMax = 30
-const plans = { ...collectionPlans, changesPlan, conditionPlan, nestingPlan }
+const plans = { ...collectionPlans, changesPlan, clockPlan, conditionPlan, nestingPlan }
 
 const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
 for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {

@@ -73,6 +73,17 @@ export interface ChangesPlan {
   readonly config: Partial<NodeConfig>
 }
 
+/** A node starts with a wrong clock before the others, or is cut off from them. */
+export interface ClocksPlan {
+  readonly wrongNode: number
+  /** The error of its clock. */
+  readonly byMs: number
+  /** It reaches no other node from its start until this time. */
+  readonly aloneUntilMs: number
+  /** From this time on it reaches a majority, which may be too few to outvote its clock. */
+  readonly majorityAtMs: number
+}
+
 export interface Location {
   readonly host: string
   readonly zone: string
@@ -109,6 +120,8 @@ export interface Plan {
   readonly hasNesting?: boolean
   /** Takes the place of the loads of strong partitions. */
   readonly changes?: ChangesPlan
+  /** With `changes`: clients use the buckets through the router, with the buckets' names as prefixes. */
+  readonly clocks?: ClocksPlan
   readonly faults: readonly PlannedFault[]
   /** See `NodeConfig`. Absent: never. */
   readonly recopyAfterMs?: number

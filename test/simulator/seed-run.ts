@@ -2,6 +2,7 @@ import type { Violation } from '@caskade/cluster/checking'
 import { withAlteredBuckets } from './altering-policy.js'
 import { caskadeCluster } from './caskade-cluster.js'
 import { changesPlan } from './change-plans.js'
+import { clockPlan } from './clock-plans.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { hasCollections, withCollections } from './collection-plans.js'
 import { conditionPlan } from './condition-plans.js'
@@ -27,7 +28,7 @@ import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 import { statusPlan, withZones } from './zone-plans.js'
 
-const ownPlans = { conditions: conditionPlan, nesting: nestingPlan, changes: changesPlan }
+const ownPlans = { conditions: conditionPlan, nesting: nestingPlan, changes: changesPlan, clocks: clockPlan }
 
 /** The options of a run besides its seed. They are plain data, because they are passed to worker threads. */
 export interface SeedRunOptions {

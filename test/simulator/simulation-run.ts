@@ -6,6 +6,7 @@ import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { partitionOf, partitions } from './caskade-cluster.js'
 import { ChangeLoad } from './change-load.js'
 import { Client } from './client.js'
+import { ClockLoad } from './clock-load.js'
 import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
 import { ConditionLoad } from './condition-load.js'
@@ -95,6 +96,7 @@ class SimulationRun {
   #conditions: ConditionLoad | undefined
   #nesting: NestingLoad | undefined
   #changes: ChangeLoad | undefined
+  #clocks: ClockLoad | undefined
   /** The first violation of each broken rule. */
   readonly #brokenRules = new Map<string, Violation>()
   readonly #keys: { bucket: PlannedOperation['bucket']; key: string }[]
@@ -176,6 +178,7 @@ class SimulationRun {
     this.#conditions = plan.conditions && new ConditionLoad(world, plan)
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
     this.#changes = plan.changes && new ChangeLoad(world, plan)
+    this.#clocks = plan.clocks && new ClockLoad(world, plan)
     const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined && plan.changes === undefined
     const strong = hasStrongLoad ? new StrongLoad(world, partitions) : undefined
     this.#strong = strong
@@ -205,6 +208,7 @@ class SimulationRun {
     this.#collections?.stop()
     this.#conditions?.stop()
     this.#nesting?.stop()
+    this.#clocks?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
     await world.run(world.nowMs + (plan.recoveryMs ?? recoveryMs))
@@ -223,6 +227,7 @@ class SimulationRun {
     if (this.#indexes !== undefined) world.failures.push(...(await this.#indexes.check()))
     if (this.#collections !== undefined) world.failures.push(...(await this.#collections.check()))
     if (this.#history !== undefined) world.failures.push(...(await this.#history.check()))
+    if (this.#clocks !== undefined) world.failures.push(...this.#clocks.check())
     if (this.#changes !== undefined) world.failures.push(...(await this.#changes.check()))
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
@@ -417,6 +422,7 @@ class SimulationRun {
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
         ...(this.#changes && prefixed('changes', this.#changes.counts)),
+        ...(this.#clocks && prefixed('clocks', this.#clocks.counts)),
         ...prefixed('path', world.paths.counts),
         ...prefixed('fault', nemesis.injected),
         ...prefixed('network', { ...world.network.counts }),

@@ -1,0 +1,36 @@
+import { ciCases } from '@caskade/engine/testing'
+import { expect, test } from 'vitest'
+import { seedWithBug } from './bug-search.js'
+import { caskadeCluster } from './caskade-cluster.js'
+import { clockBugs } from './clock-bugs.js'
+import { clockPlan } from './clock-plans.js'
+import { simulationRun } from './simulation-run.js'
+
+const timeout = 600_000
+const alone = ['readsAlone', 'servedByMajority']
+
+test.for(
+  ciCases(
+    [
+      { seed: 4, reached: [...alone, 'writesByWrongClock', 'listingsAlone', 'refused'] },
+      { seed: 33, reached: [...alone, 'writesByWrongClock'] },
+      { seed: 7, reached: alone },
+      ...Array.from({ length: 20 }, (_, i) => ({ seed: 8 + i, reached: alone })),
+    ],
+    0,
+    1,
+    2,
+  ),
+)(
+  'a node that starts with a wrong clock harms only its own writes: seed $seed',
+  { timeout },
+  async ({ seed, reached }) => {
+    const { violations, counts } = await simulationRun(clockPlan(seed), { cluster: caskadeCluster })
+    expect(violations).toEqual([])
+    for (const name of reached) expect(counts[`clocks.${name}`], name).toBeGreaterThan(0)
+  },
+)
+
+test.for(ciCases(clockBugs, 3))('the checks notice that $title', { timeout }, async ({ violation, ...bug }) => {
+  await seedWithBug(bug, { seed: 2, plan: 'clockPlan', violation })
+})
