@@ -1,3 +1,4 @@
+import { databasePrefixes, keyBytesMax } from '@caskade/engine'
 import { keyName, storedKey } from '../../keyspace/keys.js'
 import { keyPermission, noAclChecks } from '../acl-checks.js'
 import { type Command, keyIndexes, type QueuedCommand } from '../command.js'
@@ -13,9 +14,16 @@ export type ScriptUser = Pick<User, 'isRestricted' | 'denial'>
 /** Matches each use of `call` or `pcall` in a script, and captures the command name if that is a string literal. */
 const scriptCalls = /call\b(?:\s*\(\s*(["'])(\w+)\1\s*[,)])?/g
 
-/** Returns the keys with their database prefix, as latin1 strings. Skips the empty key, which never has a record. */
-const keysAt = ({ args, database }: QueuedCommand, indexes: readonly number[]): string[] =>
-  indexes.filter((index) => args.length(index) > 0).map((index) => keyName(storedKey(database, args.view(index))))
+/**
+ * Returns the keys with their database prefix, as latin1 strings. Skips those that never have a record: the empty key,
+ * and one that is too long for this database, as in the target of MOVE.
+ */
+function keysAt({ args, database }: QueuedCommand, indexes: readonly number[]): string[] {
+  const lengthMax = keyBytesMax - databasePrefixes[database]!.length
+  return indexes
+    .filter((index) => args.length(index) > 0 && args.length(index) <= lengthMax)
+    .map((index) => keyName(storedKey(database, args.view(index))))
+}
 
 export const declaredKeys = (queued: QueuedCommand): string[] => keysAt(queued, keyIndexes(queued.command, queued.args))
 

@@ -165,6 +165,11 @@ describe.each(routes)('$route', ({ node, other }) => {
     expect(await settled()).toEqual([])
   })
 
+  test('a MOVE of a key that is too long for its target keeps the connection open', async () => {
+    const { all } = await trackingClient(node())
+    expect(await all(`GET ${newKey()}`, `MOVE ${'k'.repeat(65_535)} 1`, 'PING')).toEqual(['_', ':0', '+PONG'])
+  })
+
   test('only keys that were read are tracked', async () => {
     const { all, writer, settled } = await connect()
     const key = newKey()
