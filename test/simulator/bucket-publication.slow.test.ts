@@ -242,4 +242,23 @@ describe('beside a bucket in trouble', () => {
     await strike(deployment)
     expect(await prefixesWhere(async (prefix) => (await readers.get(prefix)!()).includes('reset  '))).toEqual(covering)
   })
+
+  test('other buckets are published at once while its reads wait for a replica', async () => {
+    const deployment = await withTroubledBucket({ n: 2, r: 1, w: 1 })
+    const { world, use, advance } = deployment
+    // The node is alive, but answers no reads, as during a refetch.
+    world.nodes[2]!.process!.node!.local.watermarks.incomplete.has = () => true
+    const { id, end } = await use(({ history }) => history.read({}))
+    await writeTroubled(deployment, 3000)
+    await advance(300)
+    // Only a leader that stores a write publishes it unasked.
+    const { partitions } = deployment.routers[0]!
+    const leaderOf = (key: string) =>
+      world.topology!.rows[partitions!.of(Buffer.from(key), 0, key.length)]!.at(-1)!.leader
+    const healthy = keys(100).filter((key) => leaderOf(key) !== 3)
+    await write(deployment, healthy)
+    await advance(500)
+    const request = { since: cursorOf(id, end), prefix: Buffer.from('m:'), multiMaster: true }
+    expect((await use(({ history }) => history.read(request))).changes).toHaveLength(healthy.length)
+  })
 })

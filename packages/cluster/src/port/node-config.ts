@@ -26,7 +26,7 @@ export interface NodeConfig {
   readonly hintBytesMax: number
   /** Rate limit for hinted handoff, across all peers. */
   readonly hintReplayBytesPerSecond: number
-  /** Number of marks of unpublished changes that a node keeps in memory. Further ones are only on disk. */
+  /** Number of marks of unpublished changes that a node keeps in memory for one bucket. All may have twice as many. */
   readonly marksInMemoryMax: number
   /** Maximum interval between anti-entropy comparisons of a partition's live replicas. `Infinity` disables them. */
   readonly repairIntervalMs: number

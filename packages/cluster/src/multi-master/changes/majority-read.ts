@@ -6,10 +6,10 @@ import { conditionalQuorum, isQuorum } from '../replication/quorum.js'
 import { maskOf } from '../replication/route.js'
 
 const timeoutMs = 5000
-/** Bounds the records that a replica's reads hold in memory, and those of a leader. */
+/** The `SharedBudget` for the records that a replica's reads hold in memory, and that of a leader. */
 export const readBytesMax = 16 << 20
 
-/** Bounds the reads in flight of a replica, and those of a leader. The rest of the limit is left to clients. */
+/** The `SharedBudget` for the reads in flight of a replica, and that of a leader. The rest is left to clients. */
 export const readsMaxOf = ({ config }: MultiMasterDeps): number => Math.max(1, config.requestsInFlightMax >> 3)
 
 /** Returns a read whose result is on a majority when it ends, so that every later one finds it. */

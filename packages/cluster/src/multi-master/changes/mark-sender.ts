@@ -17,6 +17,8 @@ import { writeMarkedRecord } from './mark-format.js'
 import type { MarkMessages } from './mark-messages.js'
 import type { Marks } from './marks.js'
 import type { Publisher } from './publisher.js'
+import { SharedBudget } from './shared-budget.js'
+import { groupIdOf } from './spilled-marks.js'
 
 /** How long a new write waits for the confirmation that the leader sends unasked. */
 const unaskedMs = 1000
@@ -24,9 +26,12 @@ const queryTimeoutMs = 500
 const requestTimeoutMs = 3000
 /** The pause before marks are tried again, after they could not be published. */
 const retryMs = 1000
-/** While a leader confirms nothing, it gets one mark in this time. Retries use the disk space reserved for deletions. */
+/**
+ * While a leader confirms nothing of a bucket, it gets one of its marks in this time. Retries use the disk space reserved
+ * for deletions.
+ */
 const probeMs = 10_000
-/** Maximum number of marks about which other nodes are being asked. */
+/** Limits the marks about which other nodes are being asked. */
 const askedMax = 8192
 const markedPerTurn = 512
 
@@ -37,6 +42,15 @@ export interface MarkSenderDeps {
   readonly queries: MarkMessages
   readonly requests: MarkMessages
 }
+
+/** The marks of one bucket that wait for room in stage 2 or 3. A stalled bucket's marks are in no other's way. */
+interface BucketQueues {
+  readonly bucket: number
+  readonly toQuery: MarkList
+  readonly toRead: MarkList
+}
+
+const groupOf = ({ partition, key }: Mark): number => groupIdOf(partition, bucketOfKey(key))
 
 /**
  * A replica's part of publication (docs/cluster/bucket-changes.md). It takes each mark through these stages, until a
@@ -53,60 +67,83 @@ export interface MarkSenderDeps {
 export class MarkSender {
   readonly #deps: MultiMasterDeps
   readonly #parts: MarkSenderDeps
-  readonly #waiting = new MarkList(unaskedMs)
-  readonly #toQuery = new MarkList()
-  readonly #querying = new MarkList(queryTimeoutMs)
-  readonly #toRead = new MarkList()
-  readonly #reading = new MarkList()
-  readonly #requested = new MarkList(requestTimeoutMs)
-  /** The partitions whose last request has timed out, each with the time of its next attempt. */
+  /** Counts the marks from the beginning of stage 2 until their read, and holds back the sweeps. */
+  readonly #backlog: SharedBudget
+  /** Counts the marks from their query until their read. */
+  readonly #queried = new SharedBudget(askedMax)
+  readonly #requests = new SharedBudget(askedMax)
+  readonly #pendingReads: SharedBudget
+  readonly #readBytes = new SharedBudget(readBytesMax)
+  readonly #waiting = new MarkList([], unaskedMs)
+  readonly #queues = new Map<number, BucketQueues>()
+  readonly #querying: MarkList
+  readonly #reading = new MarkList([])
+  readonly #requested = new MarkList([this.#requests], requestTimeoutMs)
+  /** The groups (`groupIdOf`) whose last request has timed out, each with the time of its next attempt. */
   readonly #failing = new Map<number, number>()
-  #pendingReads = 0
-  #readBytes = 0
   #sweepAtMs = 0
+  /** The buckets that the last sweep has skipped for their backlog. */
+  readonly #backlogged = new Set<number>()
   #nowMs = 0
 
   constructor(deps: MultiMasterDeps, parts: MarkSenderDeps) {
     this.#deps = deps
     this.#parts = parts
+    this.#backlog = new SharedBudget(Math.min(askedMax, deps.config.marksInMemoryMax))
+    this.#pendingReads = new SharedBudget(readsMaxOf(deps))
+    this.#querying = new MarkList([this.#backlog, this.#queried], queryTimeoutMs)
   }
 
   get wakeAtMs(): number {
-    const { marks } = this.#parts
-    if (marks.hasChanged || this.#mayQuery || this.#mayRead) return 0
-    const sweepAtMs = this.#maySweep ? this.#sweepAtMs : Number.POSITIVE_INFINITY
-    return Math.min(this.#waiting.wakeAtMs, this.#querying.wakeAtMs, this.#requested.wakeAtMs, sweepAtMs)
+    if (this.#parts.marks.hasChanged) return 0
+    for (const queues of this.#queues.values()) if (this.#mayQuery(queues) || this.#mayRead(queues)) return 0
+    return Math.min(this.#waiting.wakeAtMs, this.#querying.wakeAtMs, this.#requested.wakeAtMs, this.#nextSweepMs)
   }
 
-  get #mayQuery(): boolean {
-    return this.#toQuery.size > 0 && this.#querying.size + this.#toRead.size < askedMax
+  #mayQuery({ bucket, toQuery }: BucketQueues): boolean {
+    return toQuery.size > 0 && this.#queried.hasRoomFor(bucket)
   }
 
-  get #mayRead(): boolean {
-    const hasCapacity = this.#pendingReads < readsMaxOf(this.#deps) && this.#readBytes < readBytesMax
-    return this.#toRead.size > 0 && hasCapacity && this.#requested.size < askedMax
+  #mayRead({ bucket, toRead }: BucketQueues): boolean {
+    const hasCapacity = this.#pendingReads.hasRoomFor(bucket) && this.#readBytes.hasRoomFor(bucket)
+    return toRead.size > 0 && hasCapacity && this.#requests.hasRoomFor(bucket)
   }
 
-  get #maySweep(): boolean {
-    const { spilled } = this.#parts.marks
-    const backlog = this.#toQuery.size + this.#querying.size + this.#toRead.size
-    return spilled.groups.size > 0 && backlog < Math.min(askedMax, this.#deps.config.marksInMemoryMax)
+  get #nextSweepMs(): number {
+    if (this.#parts.marks.spilled.groups.size === 0) return Number.POSITIVE_INFINITY
+    for (const bucket of this.#backlogged) if (this.#backlog.hasRoomFor(bucket)) return 0
+    return this.#sweepAtMs
   }
 
   onTimer(now: Now, journal: HistoryJournal): void {
     const nowMs = now.monotonicMs
     this.#nowMs = nowMs
-    if (this.#maySweep && nowMs >= this.#sweepAtMs) this.#sweep(journal)
+    if (nowMs >= this.#nextSweepMs) this.#sweep(journal)
     if (this.#parts.marks.hasChanged) for (const mark of this.#parts.marks.takeChanged()) this.#onChanged(mark)
-    while (this.#waiting.wakeAtMs <= nowMs) this.#toQuery.push(this.#waiting.first!, nowMs)
-    while (this.#querying.wakeAtMs <= nowMs) this.#toRead.push(this.#querying.first!, nowMs)
+    while (this.#waiting.wakeAtMs <= nowMs) this.#enqueue(this.#waiting.first!, 'toQuery')
+    while (this.#querying.wakeAtMs <= nowMs) this.#enqueue(this.#querying.first!, 'toRead')
     while (this.#requested.wakeAtMs <= nowMs) {
       const mark = this.#requested.first!
-      if (!this.#failing.has(mark.partition)) this.#failing.set(mark.partition, 0)
+      if (!this.#failing.has(groupOf(mark))) this.#failing.set(groupOf(mark), 0)
       this.#fail(mark)
     }
-    for (let i = 0; i < markedPerTurn && this.#mayQuery; i++) this.#query(this.#toQuery.first!, journal)
-    for (let i = 0; i < markedPerTurn && this.#mayRead; i++) this.#read(this.#toRead.first!, now, journal)
+    const limit = markedPerTurn / this.#queues.size
+    for (const queues of this.#queues.values()) {
+      const { bucket, toQuery, toRead } = queues
+      for (let i = 0; i < limit && this.#mayQuery(queues); i++) this.#query(toQuery.first!, journal)
+      for (let i = 0; i < limit && this.#mayRead(queues); i++) this.#read(toRead.first!, now, journal)
+      if (toQuery.size + toRead.size === 0) this.#queues.delete(bucket)
+    }
+  }
+
+  #enqueue(mark: Mark, queue: 'toQuery' | 'toRead'): void {
+    const bucket = bucketOfKey(mark.key)
+    let queues = this.#queues.get(bucket)
+    if (queues === undefined) {
+      queues = { bucket, toQuery: new MarkList([this.#backlog]), toRead: new MarkList([this.#backlog, this.#queried]) }
+      this.#queues.set(bucket, queues)
+    }
+    queues[queue].push(mark, this.#nowMs)
   }
 
   /** Repeats the requests that went to a former leader. */
@@ -114,7 +151,7 @@ export class MarkSender {
     this.#failing.clear()
     for (const mark of [...this.#requested])
       if (before.topology.rows[mark.partition]!.at(-1)!.leader !== this.#parts.publisher.leaderOf(mark.partition))
-        this.#toRead.push(mark, this.#nowMs)
+        this.#enqueue(mark, 'toRead')
   }
 
   /** Clears the mark whose record has this hash. If its record has changed since it was sent, the mark begins again. */
@@ -148,7 +185,7 @@ export class MarkSender {
 
   #clear(mark: Mark): void {
     if (mark.queued !== undefined) mark.queued.isDone = true
-    if (this.#failing.size > 0) this.#failing.delete(mark.partition)
+    if (this.#failing.size > 0) this.#failing.delete(groupOf(mark))
     this.#parts.marks.clear(mark)
   }
 
@@ -163,12 +200,12 @@ export class MarkSender {
   #schedule(mark: Mark): void {
     const { self, routes } = this.#deps
     const bucket = this.#bucketOf(mark)
-    if (!mark.isNewWrite || bucket === undefined) return void this.#toQuery.push(mark, this.#nowMs)
+    if (!mark.isNewWrite || bucket === undefined) return void this.#enqueue(mark, 'toQuery')
     // If the leader is no replica, it sees no writes. The replica that coordinates them then asks it at once.
     const { members, minters } = routes.route(mark.partition, bucket.n)
     const isFirst = members[minters[0]!] === self && this.#parts.publisher.leaderOf(mark.partition) !== self
-    const list = isFirst ? this.#toRead : this.#waiting
-    list.push(mark, this.#nowMs)
+    if (isFirst) this.#enqueue(mark, 'toRead')
+    else this.#waiting.push(mark, this.#nowMs)
   }
 
   /** Returns `undefined` for the mark of a reset. */
@@ -189,12 +226,11 @@ export class MarkSender {
     if (!this.#parts.publisher.publishes(mark.key)) return void this.#clear(mark)
     const members = bucket === undefined ? [] : routes.route(mark.partition, bucket.n).members
     const others = members.filter((member) => member !== self && isReachable(this.#deps, member))
-    if (bucket === undefined || others.length < conditionalQuorum(bucket))
-      return void this.#toRead.push(mark, this.#nowMs)
+    if (bucket === undefined || others.length < conditionalQuorum(bucket)) return void this.#enqueue(mark, 'toRead')
     mark.answered = 0
     this.#querying.push(mark, this.#nowMs)
     this.#readOwn(mark, (record) => {
-      if (record === undefined) this.#toRead.push(mark, this.#nowMs)
+      if (record === undefined) this.#enqueue(mark, 'toRead')
       else for (const member of others) writeMarkedRecord(this.#parts.queries.to(member), mark)
     })
   }
@@ -202,7 +238,7 @@ export class MarkSender {
   #read(mark: Mark, now: Now, journal: HistoryJournal): void {
     const bucket = this.#bucketOf(mark)
     if (!this.#isPublishable(mark.partition, bucket, journal)) return void this.#fail(mark)
-    if (!this.#parts.publisher.publishes(mark.key)) return void this.#toQuery.push(mark, this.#nowMs)
+    if (!this.#parts.publisher.publishes(mark.key)) return void this.#enqueue(mark, 'toQuery')
     if (bucket === undefined) {
       this.#send(mark, undefined)
       return void this.#request(mark)
@@ -213,15 +249,15 @@ export class MarkSender {
       this.#reading.push(mark, this.#nowMs)
       const { moves, bytes } = mark
       const end = (isOnMajority: boolean): void => {
-        this.#pendingReads--
-        this.#readBytes -= bytes
+        this.#pendingReads.add(bucket.number, -1)
+        this.#readBytes.add(bucket.number, -bytes)
         if (mark.moves === moves && isOnMajority) this.#request(mark)
         else if (mark.moves === moves) this.#fail(mark)
       }
       const found = (_: number, record: Uint8Array | undefined, provenMs: number): void =>
         end(covers(record, own, provenMs))
-      this.#pendingReads++
-      this.#readBytes += bytes
+      this.#pendingReads.add(bucket.number, 1)
+      this.#readBytes.add(bucket.number, bytes)
       this.#parts.reads.start(majorityRead({ found, reply: () => end(false) }, 0, bucket, mark.key, later), later)
     })
   }
@@ -268,8 +304,14 @@ export class MarkSender {
     const { store, routes, config } = this.#deps
     const { marks } = this.#parts
     const { groups } = marks.spilled
+    this.#sweepAtMs = 0
+    this.#backlogged.clear()
     for (const [id, group] of groups) {
-      const probeAtMs = this.#failing.get(group.partition)
+      if (!this.#backlog.hasRoomFor(group.bucket)) {
+        this.#backlogged.add(group.bucket)
+        continue
+      }
+      const probeAtMs = this.#failing.get(id)
       const isDue = Math.max(group.retryAtMs, probeAtMs ?? 0) <= this.#nowMs
       if (!isDue || !this.#isPublishable(group.partition, routes.bucketByNumber(group.bucket), journal)) continue
       if (store.prepareScan?.() === false) return
@@ -277,7 +319,7 @@ export class MarkSender {
       groups.set(id, group)
       const limit = Math.min(markedPerTurn, config.pageRecordsMax, config.marksInMemoryMax)
       const error = storeErrorOf(() => marks.unspill(group, probeAtMs === undefined ? limit : 1))
-      if (probeAtMs !== undefined) this.#failing.set(group.partition, this.#nowMs + probeMs)
+      if (probeAtMs !== undefined) this.#failing.set(id, this.#nowMs + probeMs)
       if (error !== undefined) group.retryAtMs = this.#nowMs + retryMs
       if (error === 'CASKADE_CORRUPTION') marks.spilled.isDamaged = true
       return

@@ -1,4 +1,6 @@
+import { bucketOfKey } from '../replication/stored-key.js'
 import type { MarkedRecord } from './mark-format.js'
+import type { SharedBudget } from './shared-budget.js'
 
 /** A key whose local record may be unpublished, while its mark is in memory. */
 export class Mark implements MarkedRecord {
@@ -48,9 +50,12 @@ export class MarkList {
   first: Mark | undefined
   size = 0
   #last: Mark | undefined
+  readonly #budgets: readonly SharedBudget[]
   readonly #timeoutMs: number
 
-  constructor(timeoutMs = Number.POSITIVE_INFINITY) {
+  /** Each mark in the list counts as 1 in all `budgets`. */
+  constructor(budgets: readonly SharedBudget[], timeoutMs = Number.POSITIVE_INFINITY) {
+    this.#budgets = budgets
     this.#timeoutMs = timeoutMs
   }
 
@@ -68,6 +73,7 @@ export class MarkList {
     else this.#last.next = mark
     this.#last = mark
     this.size++
+    for (const budget of this.#budgets) budget.add(bucketOfKey(mark.key), 1)
   }
 
   remove(mark: Mark): void {
@@ -79,6 +85,7 @@ export class MarkList {
     mark.list = mark.previous = mark.next = undefined
     mark.moves++
     this.size--
+    for (const budget of this.#budgets) budget.add(bucketOfKey(mark.key), -1)
   }
 
   *[Symbol.iterator](): Generator<Mark> {

@@ -17,15 +17,18 @@ import {
   slotPrefix,
   writeSlot,
 } from './mark-format.js'
+import { SharedBudget } from './shared-budget.js'
 import { type MarkGroup, SpilledMarks } from './spilled-marks.js'
 
 /** A change counts as a new write if its timestamp is at most this old. */
 const newWriteMs = 1000
-/** The memory for keys, as an average over `marksInMemoryMax` marks. */
+/** A mark with a longer key counts as more than one of `marksInMemoryMax`. */
 const keyBytesPerMark = 256
 /** The assumed size of a record that only other nodes may have. */
 const unknownRecordBytes = 64 << 10
 const cleanedPerCall = 1024
+
+const bytesOf = (key: Uint8Array): number => Math.max(keyBytesPerMark, key.length)
 
 /**
  * A node's marks of unpublished changes (docs/cluster/bucket-changes.md). A mark is stored ahead of its record, in the
@@ -41,8 +44,7 @@ export class Marks {
   size = 0
   readonly spilled: SpilledMarks
   readonly #store: ReplicaStore
-  readonly #sizeMax: number
-  #keyBytes = 0
+  readonly #memory: SharedBudget
   /** The chains of marks, by cell. A `Map` would rehash all the time, because its keys come and go. */
   readonly #chains: (Mark | undefined)[]
   /** The marks by slot. */
@@ -58,7 +60,7 @@ export class Marks {
 
   constructor(store: ReplicaStore, sizeMax: number) {
     this.#store = store
-    this.#sizeMax = sizeMax
+    this.#memory = new SharedBudget(sizeMax * keyBytesPerMark)
     this.#chains = new Array(2 ** Math.min(16, Math.ceil(Math.log2(sizeMax)))).fill(undefined)
     this.spilled = new SpilledMarks(store)
   }
@@ -124,7 +126,7 @@ export class Marks {
     let mark = this.find(partition, key)
     if (mark !== undefined) mark.changedMs ||= this.wallMs
     // A reset enters memory even if that is full, because the spilled marks may be about to be discarded.
-    else if ((this.size < this.#sizeMax && this.#keyBytes < this.#sizeMax * keyBytesPerMark) || isResetKey(key))
+    else if (this.#memory.hasRoomFor(bucketOfKey(key)) || isResetKey(key))
       mark = this.#create(partition, new Uint8Array(key), sinceMs, mayUseReserve)
     else return void this.spilled.add({ partition, key, sinceMs }, mayUseReserve)
     this.setRecord(mark, record)
@@ -166,7 +168,7 @@ export class Marks {
     this.#free.push(mark.slot)
     mark.slot = -1
     this.size--
-    this.#keyBytes -= mark.key.length
+    this.#memory.add(bucketOfKey(mark.key), -bytesOf(mark.key))
   }
 
   /** Moves a mark out of memory, and returns its group. */
@@ -229,7 +231,7 @@ export class Marks {
     mark.sibling = this.#chains[cell]
     this.#chains[cell] = this.#slots[mark.slot] = mark
     this.size++
-    this.#keyBytes += mark.key.length
+    this.#memory.add(bucketOfKey(mark.key), bytesOf(mark.key))
     return mark
   }
 

@@ -12,6 +12,8 @@ import { bucketOfKey, leafOfKey } from '../replication/stored-key.js'
 import { hasMajority, majorityRead, readBytesMax, readsMaxOf } from './majority-read.js'
 import { cellOf, isResetKey, type MarkedRecord } from './mark-format.js'
 import { isOversized, resetKeyOf, resetWrite, stateWrite, visibleKeys } from './published-state.js'
+import { SharedBudget } from './shared-budget.js'
+import { groupIdOf } from './spilled-marks.js'
 
 /** Minimum interval between two rounds. Within it, writes to a key merge, and a partition's keys share an entry. */
 const roundMs = 100
@@ -29,28 +31,36 @@ export interface QueuedKey extends MarkedRecord {
   isDone: boolean
 }
 
+/** The waiting keys of one partition and bucket. */
+interface KeyQueue {
+  readonly partition: number
+  readonly bucket: number
+  readonly keys: QueuedKey[]
+}
+
 /** A key of a running batch. */
 interface BatchKey {
   readonly key: Uint8Array
   readonly leaf: number
-  /** `undefined` for the key of a reset, which needs no read. */
-  readonly bucket: Bucket | undefined
   requests: QueuedKey[] | undefined
   record: Uint8Array | undefined
   hasFailed: boolean
 }
 
-/** The keys that become one journal entry. It is the client of their reads, whose ids are indexes in `keys`. */
+/** The keys of a queue that are read together. It is the client of their reads, whose ids are indexes in `keys`. */
 class Batch {
   readonly keys: BatchKey[] = []
   bytes = 0
   pendingReads = 0
-  readonly partition: number
+  readonly queue: KeyQueue
+  /** `undefined` for resets, which need no read. */
+  readonly bucket: Bucket | undefined
   readonly term: number
   readonly #onRead: (batch: Batch) => void
 
-  constructor(partition: number, term: number, onRead: (batch: Batch) => void) {
-    this.partition = partition
+  constructor(queue: KeyQueue, bucket: Bucket | undefined, term: number, onRead: (batch: Batch) => void) {
+    this.queue = queue
+    this.bucket = bucket
     this.term = term
     this.#onRead = onRead
   }
@@ -72,6 +82,15 @@ class Batch {
   }
 }
 
+/** The batches that become one journal entry. */
+interface Entry {
+  readonly partition: number
+  readonly term: number
+  readonly batches: Batch[]
+  readonly writes: HistoryWrite[]
+  bytes: number
+}
+
 /** Tells a member that the history has the record with this hash. */
 export type Confirm = (member: MemberNumber, cell: number, high: number, low: number) => void
 
@@ -79,9 +98,9 @@ export type Confirm = (member: MemberNumber, cell: number, high: number, low: nu
  * The leader's part of publication (docs/cluster/bucket-changes.md). It reads each queued key from a majority, commits
  * the results to the partition's history, and confirms them to the replicas.
  *
- * A partition has one batch at a time, and a batch commits only if this node has led since before its reads began. So
- * each state of a key in the history is at least as new as the one before. Nothing here is durable, and nothing is
- * retried: the marks do both.
+ * A partition has one batch at a time for each bucket, and a batch commits only if this node has led since before its
+ * reads began. So each state of a key in the history is at least as new as the one before, and no bucket waits for the
+ * reads of another. Nothing here is durable, and nothing is retried: the marks do both.
  */
 export class Publisher {
   /** Number of states that this node has committed. */
@@ -89,25 +108,25 @@ export class Publisher {
   readonly #deps: MultiMasterDeps
   readonly #reads: PackedReads
   readonly #confirm: Confirm
-  /** The waiting keys of each partition. A partition with a queue is in `#waiting` or `#ready`, or has a batch. */
-  readonly #queues: (QueuedKey[] | undefined)[]
-  #queuedBytes = 0
-  /** The partitions that wait for the next round. */
-  #waiting: number[] = []
-  /** The partitions that wait only for other batches to end. */
-  readonly #ready: number[] = []
+  /** The queues by `groupIdOf`. Each is in `#waiting` or `#ready`, or has a batch. */
+  readonly #queues = new Map<number, KeyQueue>()
+  readonly #queuedBytes = new SharedBudget(queuedBytesMax)
+  /** The queues that wait for the next round. */
+  #waiting: KeyQueue[] = []
+  /** For each bucket, the queues that wait only for other batches to end. */
+  readonly #ready = new Map<number, KeyQueue[]>()
   /** The batches whose reads have ended. */
   #read: Batch[] = []
   #roundAtMs = 0
-  #pendingReads = 0
-  #batchBytes = 0
+  readonly #pendingReads: SharedBudget
+  readonly #batchBytes = new SharedBudget(readBytesMax)
   #isVisible: (key: Uint8Array) => boolean
 
   constructor(deps: MultiMasterDeps, reads: PackedReads, confirm: Confirm) {
     this.#deps = deps
     this.#reads = reads
     this.#confirm = confirm
-    this.#queues = new Array(deps.routes.topology.partitions).fill(undefined)
+    this.#pendingReads = new SharedBudget(readsMaxOf(deps))
     this.#isVisible = visibleKeys(deps.routes.topology)
   }
 
@@ -124,115 +143,141 @@ export class Publisher {
     return this.#deps.routes.topology.rows[partition]!.at(-1)!.leader
   }
 
-  /** Queues a key, unless too many are waiting. */
+  /** Queues a key, unless too many of its bucket are waiting. */
   add({ partition, key, high, low, bytes }: MarkedRecord, requester: MemberNumber): QueuedKey | undefined {
-    if (this.#queuedBytes > queuedBytesMax) return undefined
-    this.#queuedBytes += queuedOverheadBytes + key.length
+    const bucket = bucketOfKey(key)
+    if (!this.#queuedBytes.hasRoomFor(bucket)) return undefined
+    this.#queuedBytes.add(bucket, queuedOverheadBytes + key.length)
+    let queue = this.#queues.get(groupIdOf(partition, bucket))
+    if (queue === undefined) {
+      queue = { partition, bucket, keys: [] }
+      this.#queues.set(groupIdOf(partition, bucket), queue)
+      this.#waiting.push(queue)
+    }
     const queued = { partition, key, high, low, bytes, requester, isDone: false }
-    if (this.#queues[partition] === undefined) this.#waiting.push(partition)
-    this.#queues[partition] ??= []
-    this.#queues[partition].push(queued)
+    queue.keys.push(queued)
     return queued
   }
 
   get wakeAtMs(): number {
-    if (this.#read.length > 0 || (this.#ready.length > 0 && this.#hasCapacity)) return 0
+    if (this.#read.length > 0) return 0
+    for (const bucket of this.#ready.keys()) if (this.#hasCapacity(bucket)) return 0
     return this.#waiting.length > 0 ? this.#roundAtMs : Number.POSITIVE_INFINITY
   }
 
-  get #hasCapacity(): boolean {
-    return this.#pendingReads < readsMaxOf(this.#deps) && this.#batchBytes < readBytesMax
+  #hasCapacity(bucket: number): boolean {
+    return this.#pendingReads.hasRoomFor(bucket) && this.#batchBytes.hasRoomFor(bucket)
   }
 
   onTimer(now: Now, journal: HistoryJournal): void {
     if (this.#waiting.length > 0 && now.monotonicMs >= this.#roundAtMs) {
       this.#roundAtMs = now.monotonicMs + roundMs
-      this.#ready.push(...this.#waiting)
+      for (const queue of this.#waiting) this.#makeReady(queue)
       this.#waiting = []
     }
-    let begun = 0
-    while (begun < this.#ready.length && this.#hasCapacity) this.#begin(this.#ready[begun++]!, now, journal)
-    if (begun > 0) this.#ready.splice(0, begun)
-    if (this.#read.length === 0) return
-    const read = this.#read
-    this.#read = []
-    for (const batch of read) this.#commit(batch, now, journal)
-  }
-
-  #begin(partition: number, now: Now, journal: HistoryJournal): void {
-    const queue = this.#queues[partition]!
-    const term = journal.leadsSince(partition)
-    if (term === 0) {
-      // A leader that is not serving yet keeps its queue.
-      if (this.leaderOf(partition) !== this.#deps.self) for (const queued of queue.splice(0)) this.#dequeue(queued)
-      this.#next(partition, false)
-      return
+    for (const [bucket, ready] of this.#ready) {
+      let begun = 0
+      while (begun < ready.length && this.#hasCapacity(bucket)) this.#begin(ready[begun++]!, now, journal)
+      if (begun === ready.length) this.#ready.delete(bucket)
+      else ready.splice(0, begun)
     }
-    const batch = new Batch(partition, term, this.#onRead)
-    this.#fill(batch, queue)
-    this.#batchBytes += batch.bytes
-    this.#pendingReads += batch.pendingReads
-    if (batch.pendingReads === 0) this.#read.push(batch)
-    for (const [id, { key, bucket }] of batch.keys.entries())
-      if (bucket !== undefined) this.#reads.start(majorityRead(batch, id, bucket, key, now), now)
+    if (this.#read.length > 0) for (const entry of this.#takeEntries(now)) this.#commit(entry, now, journal)
   }
 
-  /** Moves keys from the queue into the batch. It skips those without a majority, which would only delay the others. */
-  #fill(batch: Batch, queue: QueuedKey[]): void {
+  #makeReady(queue: KeyQueue): void {
+    if (this.#ready.get(queue.bucket)?.push(queue) === undefined) this.#ready.set(queue.bucket, [queue])
+  }
+
+  #begin(queue: KeyQueue, now: Now, journal: HistoryJournal): void {
+    const { partition } = queue
+    const term = journal.leadsSince(partition)
+    const bucket = this.#deps.routes.bucketByNumber(queue.bucket)
+    // A leader that is not serving yet keeps its queue. The marks of dropped keys ask again.
+    const isDropped =
+      term === 0
+        ? this.leaderOf(partition) !== this.#deps.self
+        : bucket !== undefined && !hasMajority(this.#deps, partition, bucket)
+    if (isDropped) for (const queued of queue.keys.splice(0)) this.#dequeue(queued)
+    if (isDropped || term === 0) return void this.#next(queue, false)
+    const batch = new Batch(queue, bucket, term, this.#onRead)
+    this.#fill(batch)
+    this.#batchBytes.add(queue.bucket, batch.bytes)
+    if (bucket === undefined || batch.keys.length === 0) return void this.#read.push(batch)
+    batch.pendingReads = batch.keys.length
+    this.#pendingReads.add(queue.bucket, batch.pendingReads)
+    for (const [id, { key }] of batch.keys.entries()) this.#reads.start(majorityRead(batch, id, bucket, key, now), now)
+  }
+
+  /** Moves keys from the batch's queue into it. */
+  #fill(batch: Batch): void {
     const deps = this.#deps
+    const { keys } = batch.queue
     const keysMax = Math.min(batchKeysMax, deps.config.pageRecordsMax, readsMaxOf(deps))
-    let readable: Bucket | undefined
     let taken = 0
-    for (; taken < queue.length && batch.keys.length < keysMax && batch.bytes < batchBytesMax; taken++) {
-      const queued = queue[taken]!
+    for (; taken < keys.length && batch.keys.length < keysMax && batch.bytes < batchBytesMax; taken++) {
+      const queued = keys[taken]!
       const { key, isDone } = queued
       this.#dequeue(queued)
       if (isDone || !this.publishes(key)) continue
       let each = batch.find(key)
       if (each === undefined) {
-        const bucket = deps.routes.bucketByNumber(bucketOfKey(key))
-        if (bucket !== undefined && bucket !== readable && !hasMajority(deps, batch.partition, bucket)) continue
-        readable = bucket
-        each = { key, leaf: leafOfKey(key), bucket, requests: undefined, record: undefined, hasFailed: false }
+        each = { key, leaf: leafOfKey(key), requests: undefined, record: undefined, hasFailed: false }
         batch.keys.push(each)
         batch.bytes += key.length + queued.bytes
-        if (bucket !== undefined) batch.pendingReads++
       }
       if (queued.requester !== 0) each.requests = [...(each.requests ?? []), queued]
     }
-    queue.splice(0, taken)
+    keys.splice(0, taken)
   }
 
   #dequeue(queued: QueuedKey): void {
     queued.isDone = true
-    this.#queuedBytes -= queuedOverheadBytes + queued.key.length
+    this.#queuedBytes.add(bucketOfKey(queued.key), -(queuedOverheadBytes + queued.key.length))
   }
 
   readonly #onRead = (batch: Batch): void => {
     invariant(batch.pendingReads > 0, 'each read of a batch must end once')
-    this.#pendingReads--
+    this.#pendingReads.add(batch.queue.bucket, -1)
     if (--batch.pendingReads === 0) this.#read.push(batch)
   }
 
-  #commit(batch: Batch, now: Now, journal: HistoryJournal): void {
-    const writes: HistoryWrite[] = []
-    let bytes = 0
-    for (const each of batch.keys) {
-      // The records may be larger than the replicas' own, so the others must wait for another entry.
-      each.hasFailed ||= bytes > readBytesMax
-      const write = each.hasFailed ? undefined : this.#writeOf(each, now)
-      if (write === undefined) continue
-      writes.push(write)
-      bytes += write.value.length
+  /** Turns the batches whose reads have ended into entries. Small batches of a partition share one. */
+  #takeEntries(now: Now): Entry[] {
+    const entries: Entry[] = []
+    const latest = new Map<number, Entry>()
+    for (const batch of this.#read) {
+      const { partition } = batch.queue
+      let entry = latest.get(partition)
+      if (entry?.term !== batch.term || entry.bytes >= batchBytesMax) {
+        entry = { partition, term: batch.term, batches: [], writes: [], bytes: 0 }
+        entries.push(entry)
+        latest.set(partition, entry)
+      }
+      entry.batches.push(batch)
+      for (const each of batch.keys) {
+        // The records may be larger than the replicas' own, so the others must wait for another entry.
+        each.hasFailed ||= entry.bytes > readBytesMax
+        const write = each.hasFailed ? undefined : this.#writeOf(each, now)
+        if (write === undefined) continue
+        entry.writes.push(write)
+        entry.bytes += write.value.length
+      }
     }
+    this.#read = []
+    return entries
+  }
+
+  #commit({ partition, term, batches, writes }: Entry, now: Now, journal: HistoryJournal): void {
     const done = (isCommitted: boolean): void => {
-      this.#batchBytes -= batch.bytes
       if (isCommitted) this.published += writes.length
-      if (isCommitted) for (const each of batch.keys) if (!each.hasFailed) this.#confirmKey(batch.partition, each)
-      this.#next(batch.partition, batch.bytes >= batchBytesMax || batch.keys.length >= batchKeysMax)
+      for (const batch of batches) {
+        this.#batchBytes.add(batch.queue.bucket, -batch.bytes)
+        if (isCommitted) for (const each of batch.keys) if (!each.hasFailed) this.#confirmKey(batch, each)
+        this.#next(batch.queue, batch.bytes >= batchBytesMax || batch.keys.length >= batchKeysMax)
+      }
     }
     if (writes.length === 0) done(true)
-    else journal.appendHistory(batch.partition, batch.term, writes, now, done)
+    else journal.appendHistory(partition, term, writes, now, done)
   }
 
   #writeOf({ key, record, requests }: BatchKey, now: Now): HistoryWrite | undefined {
@@ -244,7 +289,7 @@ export class Publisher {
     return record === undefined && requests === undefined ? undefined : stateWrite(key, record, now.wallMs)
   }
 
-  #confirmKey(partition: number, { key, bucket, record, requests }: BatchKey): void {
+  #confirmKey({ queue: { partition }, bucket }: Batch, { key, record, requests }: BatchKey): void {
     const cell = cellOf(partition, key)
     if (requests !== undefined)
       for (const { requester, high, low } of requests) this.#confirm(requester, cell, high, low)
@@ -254,9 +299,9 @@ export class Publisher {
     for (const member of this.#deps.routes.route(partition, bucket!.n).members) this.#confirm(member, cell, high, low)
   }
 
-  #next(partition: number, isBehind: boolean): void {
-    if (this.#queues[partition]!.length === 0) this.#queues[partition] = undefined
-    else if (isBehind) this.#ready.push(partition)
-    else this.#waiting.push(partition)
+  #next(queue: KeyQueue, isBehind: boolean): void {
+    if (queue.keys.length === 0) this.#queues.delete(groupIdOf(queue.partition, queue.bucket))
+    else if (isBehind) this.#makeReady(queue)
+    else this.#waiting.push(queue)
   }
 }

@@ -54,13 +54,13 @@ export class SpilledMarks {
   }
 
   has(partition: number, key: Uint8Array): boolean {
-    const hasGroup = this.groups.has(idOf(partition, bucketOfKey(key)))
+    const hasGroup = this.groups.has(groupIdOf(partition, bucketOfKey(key)))
     return hasGroup && this.#store.borrow(marksPartition, spilledKey(partition, key)) !== undefined
   }
 
   add({ partition, key, sinceMs }: StoredMark, mayUseReserve: boolean): MarkGroup {
     const bucket = bucketOfKey(key)
-    let group = this.groups.get(idOf(partition, bucket))
+    let group = this.groups.get(groupIdOf(partition, bucket))
     if (group === undefined || sinceMs < group.sinceMs) {
       this.#store.putReserved(marksPartition, groupKey(partition, bucket), encodeGroup(sinceMs))
       group ??= this.#addGroup(partition, bucket, sinceMs)
@@ -94,15 +94,15 @@ export class SpilledMarks {
       group.sinceMs = addedSinceMs
     } else {
       this.#store.remove(marksPartition, groupKey(partition, bucket))
-      this.groups.delete(idOf(partition, bucket))
+      this.groups.delete(groupIdOf(partition, bucket))
     }
   }
 
   #addGroup(partition: number, bucket: number, sinceMs: number): MarkGroup {
     const group = { partition, bucket, sinceMs, addedSinceMs: sinceMs, after: undefined, retryAtMs: 0 }
-    this.groups.set(idOf(partition, bucket), group)
+    this.groups.set(groupIdOf(partition, bucket), group)
     return group
   }
 }
 
-const idOf = (partition: number, bucket: number): number => (partition << 16) | bucket
+export const groupIdOf = (partition: number, bucket: number): number => (partition << 16) | bucket
