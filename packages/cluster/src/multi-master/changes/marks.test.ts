@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { marksPartition } from '../../store/replica-store.js'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { clientKeyOf, storedKey } from '../replication/stored-key.js'
+import { resetKey } from './mark-format.js'
 import { Marks } from './marks.js'
 
 const keyOf = (name: string) => storedKey(1, Buffer.from(name))
@@ -80,4 +81,72 @@ test('a mark from before the time is known does not hide the age of older ones',
   add(marks, 'new')
   marks.setTime(5000)
   expect(marks.oldestByBucket().get(1)).toBe(1000)
+})
+
+test('a bucket that has filled the memory leaves room for another, and for a reset', () => {
+  const marks = opened(new ModelReplicaStore(), 2, 1000)
+  add(marks, ...'abc')
+  for (const bucket of [2, 2, 3, 4])
+    marks.add(3, storedKey(bucket, Buffer.from(`${bucket}${marks.size}`)), undefined, false)
+  marks.add(0, resetKey, undefined, true)
+  expect(namesOf(marks)).toEqual(['', '22', '33', 'a', 'b'])
+})
+
+test('a long key takes the memory of several marks, until it is cleared', () => {
+  const marks = opened(new ModelReplicaStore(), 4, 1000)
+  add(marks, 'x'.repeat(1020), 'a')
+  expect(marks.size).toBe(1)
+  marks.clear(marks.all[0]!)
+  add(marks, ...'bcdef')
+  expect(namesOf(marks)).toEqual([...'bcde'])
+})
+
+test('a spilled mark that joins the one in memory keeps its time through a restart', () => {
+  const store = new ModelReplicaStore()
+  const marks = opened(store, 8, 1000)
+  add(marks, 'a')
+  const group = marks.spill(marks.all[0]!)
+  marks.setTime(2000)
+  add(marks, 'a')
+  marks.unspill(group, 10)
+  expect([marks, opened(store, 8, 3000)].map((each) => each.oldestByBucket().get(1))).toEqual([1000, 1000])
+})
+
+test('a key in two slots gets one mark with the earlier time, and both slots are deleted in the end', () => {
+  const store = new ModelReplicaStore()
+  const before = opened(store, 8, 1000)
+  add(before, ...'abc')
+  for (const mark of before.all.slice(1).reverse()) before.clear(mark)
+  before.setTime(2000)
+  add(before, 'c')
+  const marks = opened(store, 8, 3000)
+  expect(marks.all.map(({ slot, sinceMs }) => [slot, sinceMs])).toEqual([
+    [0, 1000],
+    [1, 1000],
+  ])
+  for (const mark of marks.all) marks.clear(mark)
+  for (let i = 0; i < 2; i++) marks.cleanSlots()
+  expect(storedCount(store)).toBe(0)
+})
+
+test('a nearly full disk takes a mark only if it may use the reserve, and a refused mark leaves no trace', () => {
+  const store = new ModelReplicaStore()
+  const marks = opened(store, 8, 1000)
+  store.shortage = 'reserve'
+  expect(() => add(marks, 'a')).toThrow('values are refused')
+  marks.add(3, keyOf('b'), undefined, true)
+  marks.rewrite()
+  marks.unspill(marks.spill(marks.all[0]!), 5)
+  expect([namesOf(marks), storedCount(store)]).toEqual([['b'], 1])
+})
+
+test('hundreds of marks are loaded from their slots, and takeChanged() returns each once', () => {
+  const store = new ModelReplicaStore()
+  const keys = Array.from({ length: 300 }, (_, i) => `k${i}`).sort()
+  add(opened(store, 512, 1000), ...keys)
+  const marks = opened(store, 512, 2000)
+  add(marks, 'k0')
+  expect([namesOf(marks), marks.takeChanged().length, marks.hasChanged]).toEqual([keys, 300, false])
+  for (const mark of marks.all) if (mark.slot % 2 === 1) marks.clear(mark)
+  expect(keys.map((name) => marks.has(3, keyOf(name)))).toEqual(keys.map((_, i) => i % 2 === 0))
 })

@@ -75,7 +75,10 @@ export class Marks {
       const known = this.find(stored.partition, stored.key)
       if (known === undefined)
         this.#noteChange(this.#insert(new Mark(stored.partition, stored.key, slot, stored.sinceMs)))
-      else known.sinceMs = Math.min(known.sinceMs, stored.sinceMs)
+      else {
+        known.sinceMs = Math.min(known.sinceMs, stored.sinceMs)
+        this.#free.push(this.#slots.push(undefined) - 1)
+      }
     }
   }
 
@@ -182,7 +185,10 @@ export class Marks {
   unspill(group: MarkGroup, limit: number): void {
     this.spilled.sweep(group, limit, ({ partition, key, sinceMs }) => {
       const mark = this.find(partition, key) ?? this.#create(partition, key, sinceMs, true)
-      mark.sinceMs = Math.min(mark.sinceMs, sinceMs)
+      if (sinceMs < mark.sinceMs) {
+        this.#writeSlot(mark.slot, { partition, key, sinceMs }, true)
+        mark.sinceMs = sinceMs
+      }
       if (mark.list === undefined) this.#noteChange(mark)
     })
   }

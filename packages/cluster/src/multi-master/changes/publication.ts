@@ -107,7 +107,13 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const marks = this.#marks
     if (record === undefined || this.copied?.record !== record) marks.add(partition, key, record, mayUseReserve)
     else if (!this.copied.isPublished || marks.find(partition, key) !== undefined)
-      marks.add(partition, key, record, mayUseReserve, Math.min(marks.wallMs, recordTimestampMs(record)))
+      marks.add(
+        partition,
+        key,
+        record,
+        mayUseReserve,
+        Math.min(marks.wallMs || Number.POSITIVE_INFINITY, recordTimestampMs(record)),
+      )
   }
 
   isUnpublished(partition: number, key: Uint8Array, record: Uint8Array): boolean {
