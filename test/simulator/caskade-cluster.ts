@@ -83,7 +83,7 @@ function topologyOf(plan: Plan): Topology {
     target: claim,
     rows: configs,
     ...((changes ? changes.switchesAtMs.length % 2 === 0 : strong?.history) && { catalog: firstCatalog }),
-    ...((conditions ?? plan.clocks) && {
+    ...((conditions ?? changes ?? plan.clocks) && {
       prefixes: buckets.map(({ name }) => ({
         prefix: `${name}:`,
         multiMaster: name,

@@ -63,4 +63,28 @@ export const changeBugs: readonly ChangeBug[] = [
     seed: 45,
     violation: missing,
   },
+  {
+    title: 'a reader gets the resets of all buckets',
+    file: 'change-selection.js',
+    text: 'scopeOverlaps(value, prefix)',
+    instead: 'true',
+    seed: 6,
+    violation: 'no fault explains the reset',
+  },
+  {
+    title: 'a reader gets no reset of its own bucket',
+    file: 'change-selection.js',
+    text: 'scopeOverlaps(value, prefix)',
+    instead: 'value.length === 0',
+    seed: 6,
+    violation: `go back|${missing}`,
+  },
+  {
+    title: 'the lag of a bucket includes that of the others',
+    file: 'publication-lag.js',
+    text: 'coversBucket(topology, prefix, bucket)',
+    instead: 'true',
+    seed: 6,
+    violation: 'no fault explains that',
+  },
 ]

@@ -7,15 +7,19 @@ import type { Plan } from './plan.js'
 import { randomStream } from './random-stream.js'
 import { type SimulatedNode, wallClockBeginsMs } from './simulated-node.js'
 import type { World } from './world.js'
-import { WriteWatch } from './write-watch.js'
+import { prefixOf, WriteWatch } from './write-watch.js'
 
 const sampleEveryMs = 50
 /** Clocks count whole milliseconds, and a node reads them once in a turn. */
 const roundingMs = 5
 /** After the faults, all changes must be published, and the mirror must catch up, each within this time. */
 const drainMs = 60_000
+/** The most by which a bucket that has a majority lags, which includes the detection of a dead leader. */
+const lagMsMax = 10_000
 const foreverMs = 2 ** 50
 const corruptions = ['bit-rot', 'store-damaged', 'log-damaged']
+
+type Found = Parameters<ChangeMirror['differences']>[0]
 
 export const hasChangeMessage = (frame: Uint8Array): boolean =>
   messageTypesIn(frame).some((type) => type >= 122 && type <= 125)
@@ -23,13 +27,13 @@ export const hasChangeMessage = (frame: Uint8Array): boolean =>
 export const unpublishedMsOf = (node: SimulatedNode): number | undefined =>
   node.process?.node?.changes.agesAt(node.wallMs).reduce((max, [, ms]) => Math.max(max, ms), 0)
 
-/** Switches the history, follows it with a mirror, and checks the publication of multi-master changes. */
+/** Switches the history, follows each bucket with a mirror, and checks the publication of multi-master changes. */
 export class ChangeLoad {
   readonly #world: World
   readonly #plan: Plan
   readonly #random: SeededRandom
   readonly #watch: WriteWatch
-  readonly #mirror: ChangeMirror
+  readonly #mirrors: readonly ChangeMirror[]
   /** The first violation of each kind. */
   readonly #violations = new Map<string, string>()
   #isWanted: boolean
@@ -43,7 +47,7 @@ export class ChangeLoad {
     this.#plan = plan
     this.#random = randomStream(plan.seed, 'changes')
     this.#watch = new WriteWatch(world)
-    this.#mirror = new ChangeMirror(world, this.#watch)
+    this.#mirrors = world.topology!.buckets.map(({ name }) => new ChangeMirror(world, this.#watch, name))
     this.#isWanted = switchesAtMs.length % 2 === 0
     for (const atMs of switchesAtMs) world.at(atMs, () => (this.#isWanted = !this.#isWanted))
     // The strong partitions may then report losses.
@@ -61,7 +65,10 @@ export class ChangeLoad {
   }
 
   get counts(): Record<string, number> {
-    return { ...this.#mirror.counts, statuses: this.#statuses }
+    const counts: Record<string, number> = { statuses: this.#statuses }
+    for (const [name, count] of this.#mirrors.flatMap((mirror) => Object.entries(mirror.counts)))
+      counts[name] = (counts[name] ?? 0) + count
+    return counts
   }
 
   get #isOn(): boolean {
@@ -90,6 +97,7 @@ export class ChangeLoad {
       const write = this.#watch.oldestUnpublished(node)
       const own = node.process?.topology?.catalog?.value
       if (write === undefined || node.isPaused || node.clock?.isKnown === false || this.#mayLoseMarks(node)) continue
+      if (world.nodes.some((each) => this.#mayPassOnLostMarks(each))) continue
       if (own?.switched !== switched || !own?.history?.since) continue
       node.use(() => {
         const stated = unpublishedMsOf(node)
@@ -119,7 +127,7 @@ export class ChangeLoad {
     )
   }
 
-  /** If all members respond, the age in the history's status covers the writes of them all. */
+  /** If all members respond, the age in the history's status covers their writes to the bucket that it asks about. */
   #askStatus(): void {
     const world = this.#world
     const again = (): void => world.after(this.#random.between(200, 1000), () => this.#askStatus())
@@ -127,15 +135,20 @@ export class ChangeLoad {
     const askedAtMs = world.nowMs
     if (this.#isOver) return
     if (server === undefined) return void again()
+    const { bucket } = this.#random.pick(this.#mirrors)
     server.use(
-      ({ history }) => history.status(),
+      ({ history }) => history.status(prefixOf(bucket)),
       (status) => {
         again()
+        const lag = status?.isOn && bucket === this.#plan.changes!.unharmed ? status.multiMaster : undefined
+        // A node that returns has old marks.
+        if (lag !== undefined && lag.unreachableNodes > 0 && lag.unpublishedMs > lagMsMax)
+          this.#report('lag', `no fault explains that ${bucket} lags by ${lag.unpublishedMs} ms`)
         if (!status?.isOn || status.multiMaster?.unreachableNodes !== 0) return
         this.#statuses++
         const stated = status.multiMaster.unpublishedMs
         for (const node of this.#members) {
-          const { storedAtMs, text } = this.#watch.oldestUnpublished(node) ?? { storedAtMs: askedAtMs }
+          const { storedAtMs, text } = this.#watch.oldestUnpublished(node, bucket) ?? { storedAtMs: askedAtMs }
           if (this.#understates(node, stated, askedAtMs - storedAtMs) && !this.#mayLoseMarks(node))
             this.#report(
               'status',
@@ -155,31 +168,35 @@ export class ChangeLoad {
   /** Call it after the cluster has recovered. */
   async check(): Promise<string[]> {
     const world = this.#world
-    const mirror = this.#mirror
+    const mirrors = this.#mirrors
     await this.#waitUntil('the history is on', () => this.#isOn && !this.#isSwitching)
     // Reads repair replicas, which marks keys. So first all must be published without them.
     await this.#drain()
-    await this.#readAll()
-    const found = await this.#readAll()
+    const found: Found[] = []
+    for (const mirror of mirrors) await this.#readAll(mirror)
+    for (const mirror of mirrors) found.push(await this.#readAll(mirror))
     await this.#drain()
     const time = hybridTimeOf(wallClockBeginsMs + Math.ceil(world.nowMs) + this.#watch.clockErrorMs)
-    const hasReached = (target: number) => this.#waitUntil('the mirror has caught up', () => mirror.time >= target)
-    if ((await hasReached(time)) && (await hasReached(mirror.latest)))
-      for (const message of mirror.differences(found)) this.#report('mirror', message)
-    const [resetAtMs] = this.#watch.resetsAtMs
-    if (resetAtMs !== undefined && !this.#mayReset())
-      this.#report('reset', `no fault explains the reset at ${resetAtMs}`)
+    for (const [i, mirror] of mirrors.entries()) {
+      const hasReached = (target: number) => this.#waitUntil('the mirror has caught up', () => mirror.time >= target)
+      if ((await hasReached(time)) && (await hasReached(mirror.latest)))
+        for (const message of mirror.differences(found[i]!)) this.#report('mirror', message)
+      if (mirror.resetAtMs !== undefined && !this.#mayReset(mirror.bucket))
+        this.#report('reset', `no fault explains the reset of ${mirror.bucket} at ${mirror.resetAtMs}`)
+      mirror.stop()
+    }
     this.#isOver = true
-    mirror.stop()
     // A clock that stays wrong is noted every 10 s, and the last checks need a topology that is at rest.
     for (const { process } of world.nodes) process?.server?.member.history?.close()
-    return [...mirror.violations.slice(0, 1), ...this.#violations.values()]
+    return [...mirrors.flatMap(({ violations }) => violations).slice(0, 1), ...this.#violations.values()]
   }
 
-  #mayReset(): boolean {
+  /** Whether a fault may have cost this bucket a change. */
+  #mayReset(bucket: string): boolean {
     const { events, nodes } = this.#world
+    if (bucket === this.#plan.changes!.unharmed) return false
     if (events['bucket-writes-may-be-lost'] || events['machines-given-up']) return true
-    const hasSoleReplicas = this.#plan.buckets.some(({ n }) => n === 1)
+    const hasSoleReplicas = this.#plan.buckets.some(({ name, n }) => name === bucket && n === 1)
     return nodes.some((node) => this.#mayLoseMarks(node) || (node.hasLostDisk && hasSoleReplicas))
   }
 
@@ -189,6 +206,11 @@ export class ChangeLoad {
       const { node, second } = details as { node: number; second?: number }
       return corruptions.includes(kind) && (node === index || second === index)
     })
+  }
+
+  /** Until the reset of a node with corrupt marks is published, the copies of its records lack marks too. */
+  #mayPassOnLostMarks(node: SimulatedNode): boolean {
+    return this.#mayLoseMarks(node) && unpublishedMsOf(node) !== 0
   }
 
   async #drain(): Promise<void> {
@@ -201,9 +223,9 @@ export class ChangeLoad {
   }
 
   /** Keys that are beyond repair are left out. The other checkers report any further read that fails. */
-  async #readAll(): Promise<Parameters<ChangeMirror['differences']>[0]> {
-    let result: Parameters<ChangeMirror['differences']>[0] | undefined
-    this.#mirror.readKeys('all', 20, (found) => (result = found))
+  async #readAll(mirror: ChangeMirror): Promise<Found> {
+    let result: Found | undefined
+    mirror.readKeys('all', 20, (found) => (result = found))
     await this.#waitUntil('all keys are read', () => result !== undefined)
     return result ?? new Map()
   }

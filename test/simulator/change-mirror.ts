@@ -6,7 +6,7 @@ import { randomStream } from './random-stream.js'
 import { wallClockBeginsMs } from './simulated-node.js'
 import type { World } from './world.js'
 import { probeKeyPrefix } from './write-probe.js'
-import { storedValueOf, textOf, type WriteWatch } from './write-watch.js'
+import { prefixOf, storedValueOf, textOf, type WriteWatch } from './write-watch.js'
 
 interface Value {
   readonly value: string
@@ -18,7 +18,7 @@ const retryMs = 100
 const timeoutMs = 2000
 
 /**
- * A consumer that keeps a copy of the multi-master buckets. It reads the history through random nodes, and reads the keys
+ * A consumer that keeps a copy of one multi-master bucket. It reads the history through random nodes, and reads the keys
  * themselves only at its start, after a reset, and after the history was off.
  */
 export class ChangeMirror {
@@ -28,6 +28,9 @@ export class ChangeMirror {
   time = 0
   /** The time of the latest commit. After a power cut, it may be ahead of the clocks. */
   latest = 0
+  /** When it got its first reset of multi-master keys. */
+  resetAtMs: number | undefined
+  readonly bucket: string
   readonly #world: World
   readonly #watch: WriteWatch
   readonly #random: SeededRandom
@@ -35,10 +38,11 @@ export class ChangeMirror {
   #states!: PublishedStates
   #isStopped = false
 
-  constructor(world: World, watch: WriteWatch) {
+  constructor(world: World, watch: WriteWatch, bucket: string) {
+    this.bucket = bucket
     this.#world = world
     this.#watch = watch
-    this.#random = randomStream(world.options.seed, 'mirror')
+    this.#random = randomStream(world.options.seed, `mirror of ${bucket}`)
     this.#begin()
   }
 
@@ -60,10 +64,10 @@ export class ChangeMirror {
       .map(([key, own, stored]) => `the mirror has [${own}] for ${key}, but the bucket has [${stored}]`)
   }
 
-  /** Reads all keys that were ever written. A key that fails is read again, up to `attempts` times in all. */
+  /** Reads all keys that the bucket has ever had. A key that fails is read again, up to `attempts` times in all. */
   readKeys(level: Level | 'majority', attempts: number, done: (found: Map<string, readonly Value[]>) => void): void {
     const found = new Map<string, readonly Value[]>()
-    const keys = [...this.#watch.buckets]
+    const keys = [...this.#watch.buckets].filter(([, bucket]) => bucket === this.bucket)
     let left = keys.length
     const ended = (): void => {
       if (--left <= 0) done(found)
@@ -100,7 +104,7 @@ export class ChangeMirror {
     this.time = 0
     this.counts.snapshots++
     this.#states = new PublishedStates(() => this.#watch.clockErrorMs)
-    this.#world.trace.log(this.#world.nowMs, 'the mirror begins a snapshot')
+    this.#world.trace.log(this.#world.nowMs, `the mirror of ${this.bucket} begins a snapshot`)
     this.readKeys('majority', Number.POSITIVE_INFINITY, (found) => {
       this.#values.clear()
       for (const [key, values] of found) this.#values.set(key, values)
@@ -117,6 +121,7 @@ export class ChangeMirror {
           continue
         }
         this.counts.resets++
+        if (change.multiMaster !== undefined) this.resetAtMs ??= this.#world.nowMs
         // A key that has lost its replicas may be published before the reset that reports the loss.
         if (change.multiMaster !== undefined && this.#world.events['machines-given-up']) this.violations.length = 0
         return this.#takeSnapshot(cursorOf(id, change))
@@ -145,7 +150,14 @@ export class ChangeMirror {
       const server = random.pick(this.#world.nodes).process?.server
       if (server === undefined) return this.#read(since, onPage)
       server.use(
-        ({ history }) => history.read({ since, multiMaster: true, limit: random.pick([3, 1000]), waitMs: 1 }),
+        ({ history }) =>
+          history.read({
+            since,
+            prefix: prefixOf(this.bucket),
+            multiMaster: true,
+            limit: random.pick([3, 1000]),
+            waitMs: 1,
+          }),
         (page, error) => {
           if (page !== undefined) onPage(page)
           else if (error?.code === 'CASKADE_TOO_OLD') this.#begin()

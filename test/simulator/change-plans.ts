@@ -5,6 +5,7 @@ import { conditionPlan } from './condition-plans.js'
 import { frequentRepair, withLogDamage } from './damage-plans.js'
 import { eventualPlan } from './eventual-plans.js'
 import type { PlannedFault } from './fault.js'
+import { diskLost } from './faults/disk.js'
 import { allClocksWrong } from './faults/rollback.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { quorumPlan } from './quorum-plans.js'
@@ -12,7 +13,7 @@ import { randomStream } from './random-stream.js'
 import { outageAt, withOutages, withRecopy } from './recopy-plans.js'
 import { withBuckets, withShapes } from './shape-policy.js'
 import { withSmallQuorums } from './small-quorum-policy.js'
-import { drawPlan } from './swarm-policy.js'
+import { drawOperations, drawPlan } from './swarm-policy.js'
 
 /** The history waits until all clocks have passed its times, so a run must outlast a wrong clock. */
 const clockJumpMsMax = 4000
@@ -50,7 +51,31 @@ function absence(seed: number, random: SeededRandom): Plan {
   return { ...plan, operations, recopyAfterMs: random.pick([2000, Number.POSITIVE_INFINITY]) }
 }
 
-const bases = [swarm, conditionPlan, swarm, quorumPlan, swarm, absence, swarm, oneReplica, swarm, eventualPlan]
+const unharmed: Bucket = { name: 'siblings', rule: 'siblings', n: 3, r: 2, w: 2 }
+
+/** One node has a fault that the bucket `unharmed` tolerates, and another bucket does not. */
+function neighbour(seed: number, random: SeededRandom): Plan {
+  const drawn = drawPlan({ seed, nodes: random.pick([3, 4, 5]), strong: true, faults: [] })
+  const node = random.below(drawn.nodes)
+  const [quorums, fault] = random.pick<[Pick<Bucket, 'n' | 'r' | 'w'>, PlannedFault]>([
+    [{ n: 2, r: 1, w: 1 }, outageAt(2000, 18_000, { nodes: [node], how: 'stop' })],
+    [
+      { n: 1, r: 1, w: 1 },
+      { kind: diskLost.name, atMs: 6000, durationMs: 2000, details: { node } },
+    ],
+  ])
+  const buckets: Bucket[] = [{ name: 'lww', rule: 'lww', ...quorums }, unharmed]
+  const plan = withOutages({ ...drawn, replicas: 3, strong: { ...drawn.strong!, owners: 3 } }, 22_000, [fault])
+  return {
+    ...plan,
+    buckets,
+    operations: drawOperations(random, { buckets, nodes: plan.nodes, untilMs: plan.healAtMs }),
+    recopyAfterMs: Number.POSITIVE_INFINITY,
+    features: [`lww n=${quorums.n} r=${quorums.r} w=${quorums.w}`, fault.kind],
+  }
+}
+
+const bases = [swarm, conditionPlan, swarm, quorumPlan, swarm, absence, neighbour, oneReplica, swarm, eventualPlan]
 
 /** The history has the siblings of a key, and cannot apply a merge function. */
 const withoutUnion = (bucket: Bucket): Bucket =>
@@ -66,10 +91,11 @@ function withSmallJump(fault: PlannedFault): PlannedFault {
 /**
  * Adds the history to one of the other plans of multi-master buckets. By the last digit of the seed, that plan has:
  *
- * - an even digit: random faults, any N, R and W, and often changes of N, re-replication or a damaged log.
+ * - 0, 2, 4 or 8: random faults, any N, R and W, and often changes of N, re-replication or a damaged log.
  * - 1: conditional writes.
  * - 3: changes of the replication factor and of quorums, and machines that are lost for good.
  * - 5: a long absence of a node with writes of its own.
+ * - 6: a fault that harms only one of two buckets.
  * - 7: one replica.
  * - 9: `eventual` writes without a majority.
  */
@@ -78,7 +104,7 @@ export function changesPlan(seed: number): Plan {
   const base = bases[seed % bases.length]!
   // The kind of a plan of conditional writes depends on the seed's last two bits.
   const drawn = base(base === conditionPlan ? Math.floor(seed / bases.length) : seed, random)
-  const plan = base !== eventualPlan && random.chance(0.3) ? withSmallQuorums(drawn) : drawn
+  const plan = base !== eventualPlan && base !== neighbour && random.chance(0.3) ? withSmallQuorums(drawn) : drawn
   const switches = random.pick([0, 0, 0, 1, 1, 2, 3])
   const switchesAtMs = Array.from({ length: switches }, () => random.between(600, plan.healAtMs)).sort((a, b) => a - b)
   const marksInMemoryMax = random.pick([2, 4, undefined])
@@ -95,7 +121,11 @@ export function changesPlan(seed: number): Plan {
     faults: plan.faults.filter(({ kind }) => kind !== allClocksWrong.name).map(withSmallJump),
     hasHealth: plan.hasHealth ?? random.chance(0.8),
     ...(plan.repair === undefined && random.chance(0.3) && { repair: frequentRepair }),
-    changes: { switchesAtMs, config: marksInMemoryMax === undefined ? {} : { marksInMemoryMax } },
+    changes: {
+      switchesAtMs,
+      config: marksInMemoryMax === undefined ? {} : { marksInMemoryMax },
+      unharmed: base === neighbour ? unharmed.name : undefined,
+    },
     features: [
       ...plan.features.filter((each) => each !== 'history'),
       `switches=${switches}`,

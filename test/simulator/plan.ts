@@ -71,6 +71,8 @@ export interface ChangesPlan {
   /** The times at which the history is switched. It is on after the last one. */
   readonly switchesAtMs: readonly number[]
   readonly config: Partial<NodeConfig>
+  /** A bucket that tolerates the plan's faults. Its readers get no reset, and it does not lag while a node is away. */
+  readonly unharmed?: string | undefined
 }
 
 /** A node starts with a wrong clock before the others, or is cut off from them. */

@@ -187,7 +187,7 @@ interface Workload {
   readonly paddingMax: number
 }
 
-function drawOperations(
+export function drawOperations(
   random: SeededRandom,
   run: { buckets: readonly Bucket[]; nodes: number; untilMs: number },
 ): PlannedOperation[] {

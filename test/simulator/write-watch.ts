@@ -8,6 +8,7 @@ import {
   type VersionVector,
 } from '@caskade/cluster/testing'
 import type { HistorySibling } from '@caskade/engine'
+import { scopeOverlaps } from '@caskade/engine/internal'
 import type { ModelDisk } from './disk.js'
 import type { SimulatedNode } from './simulated-node.js'
 import type { World } from './world.js'
@@ -26,6 +27,8 @@ export interface StoredWrite {
   readonly text: string
 }
 
+export const prefixOf = (bucket: string): Uint8Array => Buffer.from(`${bucket}:`)
+
 export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
 
 /** The history has the first byte of a stored value as its tag. */
@@ -35,10 +38,10 @@ export const storedValueOf = ({ tag, value }: HistorySibling): string => String.
 export class WriteWatch {
   /** The bucket of each key that a node has stored. */
   readonly buckets = new Map<string, string>()
-  /** Writes that were minted earlier need no event, because the history was off or has a reset. */
+  /** Writes that were minted earlier need no event, because the history was off. */
   owedSinceMs = 0
-  /** The times at which resets of multi-master keys were committed. */
-  readonly resetsAtMs: number[] = []
+  /** For each bucket, the time of the latest reset that its readers get. Earlier writes need no event either. */
+  readonly #resetAtMs = new Map<string, number>()
   readonly #world: World
   readonly #mintedAtMs = new Map<string, number>()
   readonly #stored = new Map<SimulatedNode, Map<string, StoredWrite>>()
@@ -59,18 +62,19 @@ export class WriteWatch {
   }
 
   /** The oldest write that the node has, and that no published state has seen. */
-  oldestUnpublished(node: SimulatedNode): StoredWrite | undefined {
+  oldestUnpublished(node: SimulatedNode, bucket?: string): StoredWrite | undefined {
     this.#takeChanges()
     const writes = this.#stored.get(node)!
     for (const [name, write] of writes) if (!this.#isOwed(write) || !has(node, write)) writes.delete(name)
-    return writes.values().next().value
+    return [...writes.values()].find(({ key }) => bucket === undefined || this.buckets.get(key) === bucket)
   }
 
   #isOwed({ key, partition, actor, counter, mintedAtMs }: StoredWrite): boolean {
     const { strongLog, events } = this.#world
     // The commits of a partition are not recorded after it has reported a loss, or has been given up.
     const isGivenUp = events['machines-given-up'] !== undefined && strongLog.diverged.has(partition)
-    if (mintedAtMs < this.owedSinceMs || strongLog.lost.has(partition) || isGivenUp) return false
+    const owedSinceMs = Math.max(this.owedSinceMs, this.#resetAtMs.get(this.buckets.get(key)!) ?? 0)
+    if (mintedAtMs < owedSinceMs || strongLog.lost.has(partition) || isGivenUp) return false
     return !covers(this.#published.get(key) ?? [], actor, counter)
   }
 
@@ -96,14 +100,15 @@ export class WriteWatch {
   }
 
   #takeChanges(): void {
-    const { strongLog, trace, nowMs } = this.#world
+    const { strongLog, trace, nowMs, topology } = this.#world
     for (; this.#changesTaken < strongLog.history.length; this.#changesTaken++) {
-      const { type, key: bytes, multiMaster } = strongLog.history[this.#changesTaken]!
+      const { type, key: bytes, value, multiMaster } = strongLog.history[this.#changesTaken]!
       const key = textOf(bytes)
       const values = multiMaster?.siblings.map((each) => storedValueOf(each).slice(0, 30))
       if (trace.isLogged) trace.log(nowMs, `the history gets ${type} ${key} [${values}]`)
-      if (type === 'reset') this.owedSinceMs = Math.max(this.owedSinceMs, nowMs)
-      if (type === 'reset' && multiMaster !== undefined) this.resetsAtMs.push(nowMs)
+      if (type === 'reset')
+        for (const { name } of topology!.buckets)
+          if (scopeOverlaps(value, prefixOf(name))) this.#resetAtMs.set(name, nowMs)
       if (multiMaster === undefined || multiMaster.context.length === 0) continue
       this.#published.set(key, joinVectors(this.#published.get(key) ?? [], decodeContext(multiMaster.context).history))
     }

@@ -87,12 +87,13 @@ export const eventualWritesChecked = defineFault<EventualOutage>({
     const random = randomStream(world.options.seed, 'eventual writes')
     const untilMs = world.nowMs + durationMs - timeoutMs
     const sideOf = (isFailed: boolean) => world.nodes.filter(({ index }) => outage.nodes.includes(index) === isFailed)
+    const prefix = world.topology!.prefixes?.[0]?.prefix ?? ''
     const write = (number: number): void => {
       if (world.nowMs >= untilMs) return
       const side = sideOf(outage.how === 'cut' && random.chance(0.5))
       const node = random.pick(side)
       if (node.process?.topology !== undefined)
-        writeAndCheck(world, node, `eventual${number}`, random.chance(0.2) ? 'delete' : 'put', side)
+        writeAndCheck(world, node, `${prefix}eventual${number}`, random.chance(0.2) ? 'delete' : 'put', side)
       world.after(writeEveryMs, () => write(number + 1))
     }
     write(0)
