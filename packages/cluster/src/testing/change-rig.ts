@@ -79,7 +79,7 @@ export class ChangeRig extends ReplicaRig {
   readonly reads: ClientRead[] = []
   /** The size of each message. */
   readonly messageBytes: number[] = []
-  readonly #appends: ((isCommitted: boolean) => void)[] = []
+  readonly appends: ((isCommitted: boolean) => void)[] = []
   readonly #lines: string[] = []
   /** The text of each record by its cell and hash. */
   readonly #texts = new Map<string, string>()
@@ -91,7 +91,7 @@ export class ChangeRig extends ReplicaRig {
     leadsSince: () => this.term,
     appendHistory: (partition, term, writes, _, done) => {
       this.#lines.push(`append p${partition} t${term} ${writes.map(writeText).join(' ')}`)
-      this.#appends.push(done)
+      this.appends.push(done)
     },
   }
 
@@ -121,7 +121,7 @@ export class ChangeRig extends ReplicaRig {
 
   /** Begins a new process on the same store, without a turn. */
   start(): void {
-    this.reads.length = this.#appends.length = 0
+    this.reads.length = this.appends.length = 0
     this.deps.local.marks = undefined
     const start = (read: ClientRead): void => {
       this.#lines.push(`read ${nameOf(read.key)}`)
@@ -194,7 +194,7 @@ export class ChangeRig extends ReplicaRig {
 
   /** Ends the oldest append. */
   commit(isCommitted = true): string[] {
-    this.#appends.shift()!(isCommitted)
+    this.appends.shift()!(isCommitted)
     return this.turn()
   }
 

@@ -137,6 +137,7 @@ test('a nearly full disk takes a mark only if it may use the reserve, and a refu
   marks.add(3, keyOf('b'), undefined, true)
   marks.rewrite()
   marks.unspill(marks.spill(marks.all[0]!), 5)
+  marks.unspill(marks.spilled.add({ partition: 3, key: keyOf('b'), sinceMs: 1 }, true), 5)
   expect([namesOf(marks), storedCount(store)]).toEqual([['b'], 1])
 })
 
@@ -149,4 +150,24 @@ test('hundreds of marks are loaded from their slots, and takeChanged() returns e
   expect([namesOf(marks), marks.takeChanged().length, marks.hasChanged]).toEqual([keys, 300, false])
   for (const mark of marks.all) if (mark.slot % 2 === 1) marks.clear(mark)
   expect(keys.map((name) => marks.has(3, keyOf(name)))).toEqual(keys.map((_, i) => i % 2 === 0))
+})
+
+test('a slot that was used since the last cleaning is kept for one more, and then deleted again', () => {
+  const store = new ModelReplicaStore()
+  const marks = opened(store, 8, 1000)
+  const useSlots = (keys: string) => {
+    add(marks, ...keys)
+    for (const mark of marks.all) marks.clear(mark)
+  }
+  const clean = () => {
+    marks.cleanSlots()
+    return storedCount(store)
+  }
+  useSlots('abc')
+  const counts = [clean()]
+  useSlots('de')
+  useSlots('f')
+  counts.push(clean(), clean())
+  useSlots('g')
+  expect([...counts, clean(), clean()]).toEqual([3, 2, 0, 1, 0])
 })

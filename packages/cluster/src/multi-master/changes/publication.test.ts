@@ -218,6 +218,8 @@ describe('damage', () => {
     expect(rig.run(500)).toEqual(['500 to 2: request reset:2'])
     rig.confirmRequests('reset:2')
     expect(rig.ages).toEqual({ a: 500, b: 500 })
+    rig.run(2000)
+    expect(stateOf(rig).trustedAfterMs, 'the marks are discarded once').toBe(trustedMs + 3000)
   })
 
   test('to the log resets the buckets with spilled marks, and the node no longer vouches for earlier records', () => {
@@ -318,6 +320,14 @@ describe('the upkeep', () => {
     const { ticket } = rig.store
     restart(rig)
     expect([rig.store.ticket, rig.write('b=1@5'), rig.run(5000)]).toEqual([ticket, [], []])
+  })
+
+  test('stores no state while the time is only a guess', () => {
+    const rig = new ChangeRig()
+    rig.feed.onTimer({ ...rig.now, wallMs: 5, guessMs: 7 }, undefined)
+    expect(rig.store.get(marksPartition, stateKey)).toBeUndefined()
+    rig.run(1000)
+    expect(stateOf(rig).trustedAfterMs).toBe(trustedMs + 1000)
   })
 
   test('deletes the slots of confirmed marks, so that a restart does not publish their keys again', () => {

@@ -122,6 +122,14 @@ describe('the queue of a partition and bucket', () => {
     expect(rig.commit(false)).toEqual(readsOf(keys.slice(count)))
   })
 
+  test('asks for a turn as soon as its full batch has ended', () => {
+    const rig = leader()
+    rig.receive(2, 'request', 'a1=1*1100000', 'a2=1')
+    rig.found('a1=1')
+    rig.appends.shift()!(false)
+    expect(rig.run(0)).toEqual(['0 read a2'])
+  })
+
   test('is kept until the leader serves', () => {
     const rig = leader()
     rig.term = 0
