@@ -19,7 +19,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'changes/marks.js',
     text: 'const group = this.spilled.add(mark, true);',
     instead: 'const group = {};',
-    seed: 45,
+    seed: 55,
     violation: missing,
   },
   {
@@ -27,7 +27,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'changes/publication.js',
     text: 'this.#marks.load();',
     instead: '',
-    seed: 7,
+    seed: 37,
     violation: missing,
   },
   {
@@ -43,7 +43,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'history-appends.js',
     text: "done(outcome === 'ok' && readResult(reply).result === 'done')",
     instead: 'done(true)',
-    seed: 302,
+    seed: 542,
     violation: missing,
   },
   {
@@ -60,7 +60,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'mark-scan.js',
     text: 'stampMs > afterMs',
     instead: 'false',
-    seed: 45,
+    seed: 215,
     violation: missing,
   },
   {
@@ -68,7 +68,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'change-selection.js',
     text: 'scopeOverlaps(value, prefix)',
     instead: 'true',
-    seed: 6,
+    seed: 46,
     violation: 'no fault explains the reset',
   },
   {
@@ -76,7 +76,7 @@ export const changeBugs: readonly ChangeBug[] = [
     file: 'change-selection.js',
     text: 'scopeOverlaps(value, prefix)',
     instead: 'value.length === 0',
-    seed: 6,
+    seed: 86,
     violation: `go back|${missing}`,
   },
   {
