@@ -127,10 +127,12 @@ export class ChangeRig extends ReplicaRig {
       this.#lines.push(`read ${nameOf(read.key)}`)
       this.reads.push(read)
     }
-    this.feed = new ChangeFeed(this.deps, { start } as unknown as PackedReads, (to, type, body) => {
+    this.feed = new ChangeFeed(this.deps, { start } as unknown as PackedReads, (to, type, body, canWait) => {
       this.messageBytes.push(body.length)
       const name = Object.entries(markType).find(([, each]) => each === type)![0]
-      this.#lines.push(`to ${Number.parseInt(to, 16)}: ${name} ${this.#entriesOf(type, body).join(' ')}`)
+      this.#lines.push(
+        `to ${Number.parseInt(to, 16)}: ${canWait ? '' : 'urgent '}${name} ${this.#entriesOf(type, body).join(' ')}`,
+      )
       return true
     })
   }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ChangeRig, ledBy, names, prefixOf } from '../../testing/change-rig.js'
+import { buckets, ChangeRig, ledBy, names, prefixOf } from '../../testing/change-rig.js'
 import type { RigOptions } from '../../testing/replica-rig.js'
 
 /** Member 2 leads. */
@@ -56,6 +56,11 @@ describe('the stages of a mark', () => {
     const rig = replica()
     rig.unreachable.add(3)
     expect(rig.write('a=1@5')).toEqual(['read a'])
+  })
+
+  test('the mark of a new write to a bucket that is not in the topology is cleared', () => {
+    const rig = replica({ buckets: buckets.slice(0, 1) })
+    expect([rig.write('b=1'), rig.ages]).toEqual([[], {}])
   })
 
   test('a key without a local record is read, and requested under a number that is used once', () => {
@@ -231,6 +236,17 @@ describe('a mark that cannot be published', () => {
     rig.store.full = true
     rig.found('a!')
     expect(rig.run(1000)).toEqual(queries('a=1@5', '1000 '))
+  })
+
+  test('waits a second again if it fails at the moment of its retry', () => {
+    const rig = replica()
+    rig.write('b=1@5', 'bx=1@5')
+    rig.found('b!')
+    rig.hasLeader = false
+    rig.run(1000)
+    rig.found('bx!')
+    rig.hasLeader = true
+    expect([rig.run(999), rig.run(1).length]).toEqual([[], 2])
   })
 
   test('does not postpone the retry of those that have failed before it', () => {
