@@ -164,9 +164,12 @@ export const machinesLost = defineFault<{ nodes: number[] }>({
       }
       // Both commands accept the loss that `give-up` reports, and the checkers excuse no other.
       const excuse = (topology: Topology): void => {
-        for (const { name, mayLoseWrites, withoutCopy } of bucketLosses(topology, numbers))
+        for (const { name, mayLoseWrites, withoutCopy } of bucketLosses(topology, numbers)) {
+          // The report names a bucket by its prefix, if it has one.
+          const bucket = topology.prefixes?.find(({ prefix }) => prefix === name)?.multiMaster ?? name
           for (const partition of [...mayLoseWrites, ...withoutCopy])
-            world.excusedUntilMs.set(`${name}/${partition}`, world.nowMs)
+            world.excusedUntilMs.set(`${bucket}/${partition}`, world.nowMs)
+        }
       }
       excuse(view.topology)
       const removals = lost.flatMap(({ number, state }) =>
