@@ -18,6 +18,23 @@ export function checkAcknowledgement(world: World, write: Write): void {
 }
 
 /**
+ * After a full repair, no change of expiry has a value that an acknowledged plain write has replaced. Under `siblings`,
+ * that holds if the only faults are stalls within the timeout. Under `lww`, it holds if no stamp is ahead of a clock, and
+ * the write began after the change's read.
+ */
+export function checkRevival(world: World): void {
+  const { siblings } = world.replicas.map((node) => node.record).reduce((a, b) => merge(world.resolution, a, b))
+  const isWithdrawn = world.resolution === 'siblings' && world.hasOnlyStalls && !world.hasUncheckedRewrite
+  for (const { name, origin, request } of siblings)
+    for (const [write, beganAt] of world.plainWrites) {
+      if (!origin || !write.ancestors.has(origin)) continue
+      const isOutranked = world.resolution === 'lww' && !world.hasSkew && beganAt > request!.readAt
+      if (isWithdrawn || isOutranked || !world.has('excuse-late-rewrites'))
+        throw new Violation(`${name} revives ${origin.name}, which the acknowledged ${write.name} has replaced`)
+    }
+}
+
+/**
  * After a full repair, each acknowledged conditional write is there, or a write that has seen it. A plain write may
  * replace it in an ordinary conflict, and so may the conditional writes after that.
  */

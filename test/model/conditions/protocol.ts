@@ -1,11 +1,12 @@
 /*
  * A conditional write runs at the leader of the strong partition:
  * 1. It waits in the key's queue. Each leadership first commits a reservation: its term, a step and a ceiling.
- * 2. It reads at a majority, with read repair.
+ * 2. It reads at a majority, with read repair. A replica that has lost power completes no majority until it is verified.
  * 3. The leader confirms that no successor has reserved, and evaluates the condition.
  * 4. The leader chooses a stamp above those of all earlier conditional writes, even of those that it has not read.
+ *    The part that follows the clock is chosen before the read.
  * 5. A replica mints with exactly that stamp, or refuses.
- * 6. The replica writes to a majority.
+ * 6. The replica writes to a majority. Under `siblings`, it withdraws a change of expiry whose value has been replaced.
  * 7. The leader confirms again, and acknowledges.
  */
 import { checkAcknowledgement, checkRead, checkRefusal, checkSurvival } from './invariants.js'
@@ -20,6 +21,7 @@ import {
   type NewWrite,
   type Request,
   type Write,
+  withdraw,
 } from './records.js'
 import { type Node, type Process, type Reservation, Violation, type World } from './world.js'
 
@@ -27,6 +29,8 @@ import { type Node, type Process, type Reservation, Violation, type World } from
 const reservedTicks = 60
 
 type Outcome = Write | 'refused' | 'uncertain'
+type Answers = Map<Node, KeyRecord> | undefined
+type Snapshot = Pick<Node, 'record' | 'isUnverified'>
 
 /** Returns whether the replica accepts the record. It rejects late writes up to the repaired time. */
 export function store(world: World, node: Node, record: KeyRecord): boolean {
@@ -35,41 +39,124 @@ export function store(world: World, node: Node, record: KeyRecord): boolean {
   return true
 }
 
-function replicate(
-  world: World,
-  from: Node,
-  to: readonly Node[],
-  count: number,
-  record: KeyRecord,
-): Process<Map<Node, KeyRecord> | undefined> {
+function replicate(world: World, from: Node, to: readonly Node[], count: number, record: KeyRecord): Process<Answers> {
   const isCutOff = world.random.chance(world.partialWriteRate)
   return world.ask<Node, KeyRecord>(from, to, count, (node, reply) => {
     if (!isCutOff && store(world, node, record)) reply(node.record)
   })
 }
 
-/** Mints, and writes to `quorum` replicas. Returns the write, and the latest stamp in the answers if enough came. */
+/** Sends a change of expiry to the replicas, which refuse it if it has missed one of their writes. */
+function* replicateRewrite(
+  world: World,
+  node: Node,
+  base: KeyRecord,
+  record: KeyRecord,
+  quorum: number,
+): Process<Answers> {
+  const write = record.siblings.at(-1)!
+  const others = world.replicas.filter((each) => each !== node)
+  // Another change of expiry replaces nothing. Two of them would otherwise withdraw each other.
+  const hasValue = (each: Write): boolean =>
+    base.siblings.includes(each) || (each.origin === write.origin && world.has('withdraw-for-other-value'))
+  const hasReplaced = (other: KeyRecord): boolean => !merge(world.resolution, base, other).siblings.some(hasValue)
+  const isRefusal = (other: KeyRecord): boolean =>
+    !covers(other, write) && !hasSeen(record, other) && hasReplaced(other)
+  const refusalIn = (answers: ReadonlyMap<Node, KeyRecord>) => [...answers.values()].find(isRefusal)
+  const answers = yield* world.ask<Node, KeyRecord>(
+    node,
+    others,
+    (answers) => answers.size >= quorum - 1 || refusalIn(answers) !== undefined,
+    (other, reply) => {
+      if (isRefusal(other.record) || store(world, other, record)) reply(other.record)
+    },
+  )
+  const refusal = answers && refusalIn(answers)
+  if (!refusal) return answers
+  world.note('node', node.id, 'withdraws', write.name)
+  node.record = withdraw(node.record, refusal, write)
+  world.start(readRepair(world, node))
+  return undefined
+}
+
+/** Mints, and writes to `quorum` replicas. Returns the write, and the merge of the answers if enough came. */
 function* mintAndWrite(
   world: World,
   node: Node,
   context: KeyRecord,
   newWrite: NewWrite,
   quorum: number,
-): Process<[Write, number | undefined]> {
-  node.record = mint(world.resolution, node.record, context, node.id, newWrite)
+): Process<[Write, KeyRecord | undefined]> {
+  const base = node.record
+  node.record = mint(world.resolution, base, context, node.actor, newWrite)
+  const { record } = node
   const write = node.record.siblings.at(-1)!
   world.note('node', node.id, 'mints', write.name, 'at', write.stamp)
   checkSurvival(world)
   const others = world.replicas.filter((each) => each !== node)
-  const answers = yield* replicate(world, node, others, quorum - 1, node.record)
-  return [write, answers && Math.max(0, ...[...answers.values()].map(latestStamp))]
+  // The node may stall before it sends the record.
+  if (write.origin && world.random.chance(0.3)) yield* stall(world, node)
+  // A minter that lacks the old value cannot recognize a change of expiry. A leader that is a replica always has it.
+  if (write.origin && !hasSeen(base, context)) world.hasUncheckedRewrite = true
+  // Under `lww`, a merge would bring a withdrawn write back, and later stamps rely on having read its stamp.
+  const mayWithdraw = world.resolution === 'siblings'
+  const isChecked = write.origin && mayWithdraw && hasSeen(base, context) && world.has('refuse-outdated-rewrite')
+  const answers = yield* isChecked
+    ? replicateRewrite(world, node, base, record, quorum)
+    : replicate(world, node, others, quorum - 1, record)
+  return [write, answers && [...answers.values()].reduce((a, b) => merge(world.resolution, a, b), record)]
 }
 
+function* stall(world: World, node: Node): Process {
+  const { actor } = node
+  node.pausedUntil = world.now + world.random.below(20)
+  yield (resume) => world.after(0, node, () => node.actor === actor && resume())
+}
+
+/** A write that replaces all values. If a replica keeps another one, it is minted once more. */
 export function* plainWrite(world: World, node: Node, name: string): Process {
-  const stamp = Math.max(world.clockOf(node), latestStamp(node.record) + 1, node.fence + 1)
-  const newWrite = { name, stamp, expiresAt: Number.POSITIVE_INFINITY, ancestors: ancestorsOf(node.record) }
-  const [write, latest] = yield* mintAndWrite(world, node, node.record, newWrite, world.majority)
-  if (latest !== undefined) world.acknowledged.push(write)
+  const beganAt = world.now
+  const above = (record: KeyRecord): NewWrite => ({
+    name,
+    stamp: Math.max(world.clockOf(node), latestStamp(record) + 1, node.fence + 1),
+    expiresAt: Number.POSITIVE_INFINITY,
+    ancestors: ancestorsOf(record),
+  })
+  let [write, found] = yield* mintAndWrite(world, node, node.record, above(node.record), world.majority)
+  if (found?.siblings.some((each) => each !== write) && world.has('plain-write-replaces-all')) {
+    node.record = merge(world.resolution, node.record, found)
+    const ancestors = new Set([...write.ancestors, ...ancestorsOf(node.record)])
+    ;[write, found] = yield* mintAndWrite(
+      world,
+      node,
+      node.record,
+      { ...above(node.record), ancestors },
+      world.majority,
+    )
+  }
+  if (found === undefined) return
+  world.acknowledged.push(write)
+  world.plainWrites.set(write, beganAt)
+}
+
+/** The node goes back to its last fsync, and then fetches the records of enough other replicas. */
+export function* losePower(world: World, node: Node): Process {
+  world.note('node', node.id, 'loses power')
+  Object.assign(node, { record: node.synced, actor: world.actors++, isUnverified: true })
+  const left = new Set(world.replicas.filter((each) => each !== node))
+  let forgetful = 1
+  // A write may be on no compared replica only if the others, together with the forgetful ones, are a majority.
+  const isVerified = (): boolean =>
+    left.size === 0 || left.size + forgetful - (world.has('verify-with-enough') ? 0 : 1) < world.majority
+  for (let attempt = 0; attempt < 8 && !isVerified(); attempt++) {
+    const other = world.random.pick([...left])
+    const answer = (yield* world.ask<Node, Snapshot>(node, [other], 1, (each, reply) => reply({ ...each })))?.get(other)
+    if (!answer) continue
+    node.record = merge(world.resolution, node.record, answer.record)
+    left.delete(other)
+    forgetful += Number(answer.isUnverified)
+  }
+  node.isUnverified = !isVerified()
 }
 
 /** Steps 5 and 6, at a replica. */
@@ -91,7 +178,8 @@ function* mintConditional(
   request.isMinted = true
   checkRefusal(request)
   const quorum = world.majority - (world.has('majority-write') ? 0 : 1)
-  const [write, latest] = yield* mintAndWrite(world, node, read, newWrite, quorum)
+  const [write, found] = yield* mintAndWrite(world, node, read, newWrite, quorum)
+  const latest = found && latestStamp(found)
   if (latest !== undefined && latest <= write.stamp) return reply(write)
   if (latest !== undefined && !world.has('no-remint'))
     yield* mintAndWrite(world, node, read, { ...newWrite, stamp: latest + 1 }, quorum)
@@ -107,6 +195,7 @@ export class Leadership {
   readonly #world: World
   readonly #node: Node
   readonly #term: number
+  readonly #actor: number
   #reservation: Reservation | undefined
   /** The latest stamp that it has chosen within its ceiling. */
   #time = 0
@@ -118,16 +207,19 @@ export class Leadership {
     this.#world = world
     this.#node = node
     this.#term = ++world.term
+    this.#actor = node.actor
     world.note('node', node.id, 'leads term', this.#term)
   }
 
   *write(name: string): Process {
     const world = this.#world
+    if (this.#node.actor !== this.#actor) return
     const request: Request = {
       name,
       term: this.#term,
       beganAt: world.now,
       endedAt: Number.POSITIVE_INFINITY,
+      readAt: world.now,
       isMinted: false,
       isRefused: false,
     }
@@ -155,6 +247,10 @@ export class Leadership {
     const world = this.#world
     const { random } = world
     if (world.has('reserve-before-read') && !(yield* this.#reserve())) return 'refused'
+    const early = world.has('reserve-before-read') && world.has('stamp-before-read')
+    const earlyTime = early ? yield* this.#nextTime() : 0
+    if (earlyTime === undefined) return 'refused'
+    request.readAt = world.now
     const read = yield* this.#read()
     if (!read) return 'refused'
     world.note(
@@ -170,11 +266,16 @@ export class Leadership {
     const clock = world.clockOf(this.#node)
     // Some requests need the key to be absent. The others write whatever they find, as an increment does.
     if (random.chance(0.1) && read.siblings.some((each) => each.expiresAt > clock)) return 'refused'
-    const stamp = yield* this.#stamp(read)
-    if (stamp === undefined) return 'refused'
+    const time = early ? earlyTime : yield* this.#nextTime()
+    if (time === undefined) return 'refused'
+    // A record that was collected during the read has left only a fence.
+    if (time < this.#aboveFence) return 'refused'
+    const stamp = this.#stamp(time, read)
     const isBeyondCeiling = stamp > this.#reservation!.ceiling
     const expiresAt = random.pick([0, clock + 10, Number.POSITIVE_INFINITY])
-    const write: NewWrite = { name: request.name, stamp, expiresAt, ancestors: ancestorsOf(read), request }
+    const [sole] = read.siblings.length === 1 ? read.siblings : []
+    const origin = sole && (world.hasOnlyStalls || random.chance(0.3)) ? (sole.origin ?? sole) : undefined
+    const write: NewWrite = { name: request.name, stamp, expiresAt, ancestors: ancestorsOf(read), origin, request }
     // The leader prefers itself, but nothing may depend on that.
     const minter = world.replicas.includes(this.#node) && random.chance(0.5) ? this.#node : random.pick(world.replicas)
     let isHandled = false
@@ -219,11 +320,17 @@ export class Leadership {
     const r = world.has('majority-read') ? (random.chance(0.7) ? majority : replicas.length) : Math.max(1, majority - 1)
     const skipped = r < replicas.length ? random.pick(replicas) : undefined
     const asked = replicas.filter((node) => node !== skipped)
-    const answers = yield* world.ask<Node, KeyRecord>(this.#node, asked, r, (node, reply) => reply(node.record))
+    const isEnough = (answers: ReadonlyMap<Node, Snapshot>): boolean => {
+      const verified = [...answers.values()].filter((each) => !each.isUnverified).length
+      const overlaps = verified >= Math.min(r, replicas.length - majority + 1) || answers.size === replicas.length
+      return answers.size >= r && (overlaps || !world.has('unverified-completes-no-read'))
+    }
+    const targets = replicas.some((node) => node.isUnverified) ? replicas : asked
+    const answers = yield* world.ask<Node, Snapshot>(this.#node, targets, isEnough, (node, reply) => reply({ ...node }))
     if (!answers) return undefined
-    const read = [...answers.values()].reduce((a, b) => merge(world.resolution, a, b))
+    const read = [...answers.values()].map((each) => each.record).reduce((a, b) => merge(world.resolution, a, b))
     if (!world.has('read-repair')) return read
-    const stale = replicas.filter((node) => !answers.has(node) || !hasSeen(answers.get(node)!, read))
+    const stale = replicas.filter((node) => !answers.has(node) || !hasSeen(answers.get(node)!.record, read))
     // The read ends once fewer than a majority lack the result. A plain read ends once fewer than R do.
     const copies = replicas.length + 1 - (world.has('repair-to-majority') ? majority : r)
     const missing = copies - (replicas.length - stale.length)
@@ -240,21 +347,33 @@ export class Leadership {
     return answers?.get(undefined) === this.#term
   }
 
-  *#stamp(read: KeyRecord): Process<number | undefined> {
+  get #aboveFence(): number {
+    return this.#node.fence + (this.#world.has('step-above-fence') ? this.#reservation!.step : 1)
+  }
+
+  /** Returns the partition's next stamp. */
+  *#nextTime(): Process<number | undefined> {
     const world = this.#world
     const node = this.#node
-    const { step } = this.#reservation!
     const previous = world.has('above-previous-stamp') ? this.#time : 0
-    const least = Math.max(previous + 1, this.#floor + 1, node.fence + (world.has('step-above-fence') ? step : 1))
+    const least = Math.max(previous + 1, this.#floor + 1, this.#aboveFence)
     // A leader also renews its ceiling before it has to.
     if (!(yield* this.#reserve(Math.max(least, world.random.chance(0.5) ? world.clockOf(node) : 0)))) return undefined
     const { ceiling } = this.#reservation!
     const clock = world.clockOf(node)
     this.#time = Math.max(least, world.has('below-own-ceiling') ? Math.min(clock, ceiling) : clock)
+    if (this.#time > clock) world.hasSkew = true
+    return this.#time
+  }
+
+  #stamp(time: number, read: KeyRecord): number {
+    const world = this.#world
+    const { step, ceiling } = this.#reservation!
     // A collected record stays in the model, for the invariants, but its stamp is unknown to the leader.
     const latest = isCollectable(world, read, world.collectedThrough) ? 0 : latestStamp(read)
-    const stamp = Math.max(this.#time, latest + (world.has('step-for-future-keys') ? step : 1))
-    if (stamp <= ceiling && world.has('advance-to-stamp')) this.#time = stamp
+    const stamp = Math.max(time, latest + (world.has('step-for-future-keys') ? step : 1))
+    if (stamp <= ceiling && world.has('advance-to-stamp')) this.#time = Math.max(this.#time, stamp)
+    if (stamp > time) world.hasSkew = true
     return stamp
   }
 }

@@ -8,6 +8,8 @@ export interface Request {
   readonly term: number
   readonly beganAt: number
   endedAt: number
+  /** When its last read began. */
+  readAt: number
   isMinted: boolean
   isRefused: boolean
 }
@@ -19,6 +21,8 @@ export interface NewWrite {
   readonly expiresAt: number
   /** For the invariants: the siblings that the writer read, and their ancestors. */
   readonly ancestors: ReadonlySet<Write>
+  /** For a change of expiry: the write whose value it stores again. */
+  readonly origin?: Write | undefined
   /** A plain write has none. */
   readonly request?: Request
 }
@@ -29,7 +33,7 @@ export interface Write extends NewWrite {
 }
 
 export interface KeyRecord {
-  /** A counter for each node. */
+  /** A counter for each actor. A node gets a new actor after a power cut. */
   readonly history: readonly number[]
   readonly siblings: readonly Write[]
 }
@@ -42,6 +46,12 @@ export const latestStamp = ({ siblings }: KeyRecord): number => Math.max(0, ...s
 
 export const ancestorsOf = ({ siblings }: KeyRecord): Set<Write> =>
   new Set(siblings.flatMap((each) => [each, ...each.ancestors]))
+
+/** Merges two records, and leaves out a change of expiry that `other` has refused. The history still covers it. */
+export function withdraw(own: KeyRecord, other: KeyRecord, rewrite: Write): KeyRecord {
+  const { history, siblings } = merge('siblings', own, other)
+  return { history, siblings: siblings.filter((each) => each !== rewrite) }
+}
 
 const joined = (a: KeyRecord, b: KeyRecord): number[] => a.history.map((count, i) => Math.max(count, b.history[i]!))
 

@@ -11,9 +11,12 @@ export const conditionRules = {
   'reserve-before-read': 1,
   'reserve-only-as-leader': 1,
   'majority-read': 2,
+  'unverified-completes-no-read': 2,
+  'verify-with-enough': 2,
   'read-repair': 2,
   'repair-to-majority': 2,
   'confirm-after-read': 3,
+  'stamp-before-read': 4,
   'above-old-ceiling': 4,
   'below-own-ceiling': 4,
   'above-previous-stamp': 4,
@@ -25,7 +28,12 @@ export const conditionRules = {
   'mint-once': 5,
   'no-remint': 5,
   'majority-write': 6,
+  'refuse-outdated-rewrite': 6,
+  'withdraw-for-other-value': 6,
+  'plain-write-replaces-all': 6,
   'confirm-before-ack': 7,
+  /** Not a step, but the exception to the invariant for changes of expiry. Without it, the model shows that race. */
+  'excuse-late-rewrites': 0,
 } as const
 
 export type ConditionRule = keyof typeof conditionRules
@@ -34,7 +42,12 @@ export class Violation extends Error {}
 
 export interface Node {
   readonly id: number
+  /** Rises with each power cut, which ends the node's processes. */
+  actor: number
   record: KeyRecord
+  /** What a power cut leaves of `record`. */
+  synced: KeyRecord
+  isUnverified: boolean
   clockOffset: number
   pausedUntil: number
   /** The highest fence that it knows. It mints nothing up to this stamp. */
@@ -51,6 +64,7 @@ export interface Reservation {
 export type Process<Result = void> = Generator<(resume: () => void) => void, Result, void>
 
 const timeoutTicks = 12
+export const powerCutsMax = 2
 
 export class World {
   readonly random: SeededRandom
@@ -59,6 +73,13 @@ export class World {
   readonly replicas: Node[]
   readonly majority: number
   readonly hasPlainWrites: boolean
+  readonly hasPowerCuts: boolean
+  /** A history that has changes of expiry, plain writes that replace them, short stalls and no other fault. */
+  readonly hasOnlyStalls: boolean
+  /** Whether any stamp may be ahead of a clock. */
+  hasSkew = false
+  hasUncheckedRewrite = false
+  actors: number
   /** How often a record that is sent reaches no other replica. */
   readonly partialWriteRate: number
   /** The term of the newest leadership. */
@@ -67,6 +88,8 @@ export class World {
   /** Deleted and expired records up to this stamp have been collected. */
   collectedThrough = 0
   readonly acknowledged: Write[] = []
+  /** When each acknowledged plain write began. */
+  readonly plainWrites = new Map<Write, number>()
   readonly log: (string | number)[][] = []
   now = 0
   readonly #without: ConditionRule | undefined
@@ -76,24 +99,30 @@ export class World {
   constructor(seed: number, without?: ConditionRule) {
     const random = new SeededRandom(seed)
     const n = random.pick([1, 2, 3, 3, 3, 4, 5])
-    const history = Array.from({ length: n + random.below(3) }, () => 0)
+    this.actors = n + random.below(3)
+    const history = Array.from({ length: this.actors + powerCutsMax }, () => 0)
     this.random = random
     this.resolution = random.pick(['lww', 'lww', 'siblings'] as const)
-    this.nodes = history.map((_, id) => ({
+    this.nodes = history.slice(0, this.actors).map((_, id) => ({
       id,
+      actor: id,
       record: { history, siblings: [] },
+      synced: { history, siblings: [] },
+      isUnverified: false,
       clockOffset: 0,
       pausedUntil: 0,
       fence: 0,
     }))
     this.replicas = this.nodes.slice(0, n)
     this.majority = (n >> 1) + 1
-    this.hasPlainWrites = random.chance(0.25)
-    this.partialWriteRate = random.pick([0, 0.3, 0.6])
+    this.hasOnlyStalls = random.chance(0.1)
+    this.hasPlainWrites = this.hasOnlyStalls || random.chance(0.25)
+    this.hasPowerCuts = !this.hasOnlyStalls && n >= 3 && random.chance(0.25)
+    this.partialWriteRate = this.hasOnlyStalls ? 0 : random.pick([0, 0.3, 0.6])
     this.#without = without
-    const rate = (): number => random.pick([0, 0, 0.05, 0.2])
+    const rate = (): number => (this.hasOnlyStalls ? 0 : random.pick([0, 0, 0.05, 0.2]))
     this.#faults = { loss: rate(), delay: rate(), copy: rate() }
-    this.note(`${this.resolution} with N = ${n} on ${history.length} nodes`)
+    this.note(`${this.resolution} with N = ${n} on ${this.actors} nodes`)
   }
 
   has(rule: ConditionRule): boolean {
@@ -133,33 +162,35 @@ export class World {
   }
 
   /**
-   * Returns the first `count` answers of different targets, or `undefined` after a timeout. The target `undefined` is the
-   * strong partition.
+   * Returns the first `count` answers of different targets, or the first that satisfy it, or `undefined` after a timeout.
+   * The target `undefined` is the strong partition. A power cut of `from` ends the process.
    */
   *ask<Target extends Node | undefined, Answer>(
     from: Node,
     targets: readonly Target[],
-    count: number,
+    count: number | ((answers: ReadonlyMap<Target, Answer>) => boolean),
     handle: (target: Target, reply: (answer: Answer) => void) => void,
   ): Process<Map<Target, Answer> | undefined> {
     const answers = new Map<Target, Answer>()
+    const areEnough = (): boolean => (typeof count === 'number' ? answers.size >= count : count(answers))
+    const { actor } = from
     yield (resume) => {
       let isOpen = true
       const end = (): void => {
-        if (!isOpen) return
+        if (!isOpen || from.actor !== actor) return
         isOpen = false
         resume()
       }
       const receive = (target: Target, answer: Answer): void => {
-        if (isOpen && answers.set(target, answer).size >= count) end()
+        if (isOpen && answers.set(target, answer) && areEnough()) end()
       }
-      this.after(count > 0 ? timeoutTicks : 0, from, end)
+      this.after(areEnough() ? 0 : this.hasOnlyStalls ? 10 * timeoutTicks : timeoutTicks, from, end)
       for (const target of targets)
         this.send(from, target, () =>
           handle(target, (answer) => this.send(target, from, () => receive(target, answer))),
         )
     }
-    return answers.size >= count ? answers : undefined
+    return areEnough() ? answers : undefined
   }
 
   /** Runs until no event is left. */
