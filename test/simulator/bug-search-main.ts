@@ -4,12 +4,14 @@ import { changesPlan } from './change-plans.js'
 import { clockPlan } from './clock-plans.js'
 import { plans as collectionPlans } from './collection-plans.js'
 import { conditionPlan } from './condition-plans.js'
+import { expiryPlan } from './expiry-plans.js'
 import { nestingPlan } from './nesting-plans.js'
+import { powerPlan } from './power-plans.js'
 import { simulationRun } from './simulation-run.js'
 
 /** Any change of the nodes may change which seeds find a bug. */
 const seedsMax = 30
-const plans = { ...collectionPlans, changesPlan, clockPlan, conditionPlan, nestingPlan }
+const plans = { ...collectionPlans, changesPlan, clockPlan, conditionPlan, expiryPlan, nestingPlan, powerPlan }
 
 const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
 for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {

@@ -40,7 +40,7 @@ interface Key {
 }
 
 const kinds: readonly Key['kind'][] = ['register', 'register', 'seeded', 'seeded', 'seeded', 'seeded', 'INCR', 'APPEND']
-const requester = { session: undefined, context: undefined, setSession(): void {}, setContext(): void {} }
+export const requester = { session: undefined, context: undefined, setSession(): void {}, setContext(): void {} }
 const refusals = /UNAVAILABLE|TRYAGAIN|OVERLOADED|DISK_FULL|MISCONF|siblings/
 /** Time that a response may take beyond the request's timeout. */
 const graceMs = 100
@@ -291,6 +291,7 @@ export class ConditionLoad {
     if (world.trace.isLogged) world.trace.log(world.nowMs, JSON.stringify(operation))
     if (this.#isCalm && (outcome === 'refused' || outcome === 'unknown'))
       this.#violations.push(`${key}: without faults, a request at ${invokedAt} is ${outcome}`)
+    if (isPlain && outcome === 'unchanged' && world.mayHaveMissedWrites(invokedAt, operation.answeredAt)) return
     // A failed read would count as an increment with an unknown outcome.
     if (!isPlain || operation.writes !== undefined || outcome === 'unchanged') history.push(operation)
     if (isPlain) return

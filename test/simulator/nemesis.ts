@@ -3,8 +3,10 @@ import { faultKinds } from './faults/all-faults.js'
 import { logDamaged } from './faults/disk.js'
 import { badBlocks, coldStart, grayFaults } from './faults/gray.js'
 import { operator, statedFailures } from './faults/operator.js'
+import { forgottenWrites } from './faults/power.js'
 import { quorumFaults } from './faults/quorums.js'
 import { rollbackFaults } from './faults/rollback.js'
+import { leaderStalled } from './faults/stalls.js'
 import { crashTwoInChange, failureInWrite, restartDuring } from './faults/targeted.js'
 import { bucketAltered } from './faults/topology.js'
 import { linkCut, zoneLost } from './faults/zones.js'
@@ -49,6 +51,8 @@ export class Nemesis {
         restartDuring,
         crashTwoInChange,
         failureInWrite,
+        forgottenWrites,
+        leaderStalled,
         ...grayFaults,
         ...quorumFaults,
         ...rollbackFaults,

@@ -63,6 +63,8 @@ export interface ConditionsPlan {
   /** At first, the last replica of each partition leads it. It has no keys of buckets with a smaller N. */
   readonly isLeaderLast: boolean
   readonly expiryChance: number
+  /** Whether `ExpiryLoad` uses the buckets too. */
+  readonly hasExpiryChanges?: boolean
   readonly timeoutMs: number
 }
 

@@ -9,10 +9,14 @@ const hotRecords = 500
  * Without faults and without anything to collect, scans read each copy once for its hash tree. Beyond that they read
  * only the leaves of writes that are under way during a comparison, for which as much again is allowed.
  */
-export function recordsScanned({ faults, operations, hasNesting, changes }: Plan, { nodes }: World): string[] {
+export function recordsScanned(
+  { faults, operations, hasNesting, changes, conditions }: Plan,
+  { nodes }: World,
+): string[] {
   if (
     faults.length > 0 ||
     hasNesting ||
+    conditions?.hasExpiryChanges ||
     changes !== undefined ||
     operations.some(({ kind, expiresInMs }) => kind === 'delete' || expiresInMs > 0)
   )

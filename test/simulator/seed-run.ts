@@ -9,6 +9,7 @@ import { conditionPlan } from './condition-plans.js'
 import { withLogDamage } from './damage-plans.js'
 import { engineDisk } from './engine-disk.js'
 import { checksEventualWrites, eventualPlan } from './eventual-plans.js'
+import { expiryPlan } from './expiry-plans.js'
 import { faultKinds } from './faults/all-faults.js'
 import { grayPlan } from './gray-plans.js'
 import { hasHotKey, withHotKey } from './hot-key-load.js'
@@ -17,6 +18,7 @@ import { naiveCluster } from './naive-cluster.js'
 import { nestingPlan } from './nesting-plans.js'
 import { withPaths } from './path-plans.js'
 import type { Plan } from './plan.js'
+import { powerPlan } from './power-plans.js'
 import { changesQuorums, quorumPlan } from './quorum-plans.js'
 import { withRecopy } from './recopy-plans.js'
 import { oldCopyPlan, withOldCopy, withWrongClocks } from './rollback-plans.js'
@@ -28,7 +30,15 @@ import { drawNodes, drawPlan, hasStrong } from './swarm-policy.js'
 import { type MakeDisk, modelDisk } from './world.js'
 import { statusPlan, withZones } from './zone-plans.js'
 
-const ownPlans = { conditions: conditionPlan, nesting: nestingPlan, changes: changesPlan, clocks: clockPlan }
+const ownPlans = {
+  conditions: conditionPlan,
+  nesting: nestingPlan,
+  changes: changesPlan,
+  clocks: clockPlan,
+  power: powerPlan,
+  expiry: expiryPlan,
+}
+export const ownPlanNames = Object.keys(ownPlans) as (keyof typeof ownPlans)[]
 
 /** The options of a run besides its seed. They are plain data, because they are passed to worker threads. */
 export interface SeedRunOptions {

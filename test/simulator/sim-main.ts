@@ -5,7 +5,16 @@ import { faultKinds } from './faults/all-faults.js'
 import { shrinkPlan } from './plan-shrink.js'
 import { changesQuorums } from './quorum-plans.js'
 import { describeHistory, describePlan } from './run-report.js'
-import { checksStatus, isFidelity, isGray, planOf, runPlan, type SeedRunOptions, type SeedSummary } from './seed-run.js'
+import {
+  checksStatus,
+  isFidelity,
+  isGray,
+  ownPlanNames,
+  planOf,
+  runPlan,
+  type SeedRunOptions,
+  type SeedSummary,
+} from './seed-run.js'
 import { seedsRun } from './seeds-run.js'
 
 const usage = `npm run -s sim -- [options]
@@ -21,7 +30,8 @@ The same seed gives the same run. The last line is one JSON object; exit code 1 
                    quorums that do not overlap (small) or a check of eventual writes (eventual), or only
                    those without strong partitions (multi-master). "conditions" gives every seed a plan of conditional writes instead,
                    "nesting" one in which nested buckets are also created and deleted, and "changes" one in which the history
-                   publishes the changes of multi-master buckets. In those of "clocks", a node restarts alone with a wrong clock
+                   publishes the changes of multi-master buckets. In those of "clocks", a node restarts alone with a wrong clock,
+                   in those of "power", a minority forgets acknowledged writes, and in those of "expiry", a leader stalls in EXPIRE
   --trace          with --seed: every frame, fault and event, in order
   --nodes N        nodes of the cluster, 1 to 64; default: 10, in some runs fewer
   --faults LIST    only these kinds of fault, separated by commas: ${[...faultKinds.keys()].join(', ')}
@@ -81,8 +91,7 @@ for (const fault of faults ?? []) if (!faultKinds.has(fault)) fail(`there is no 
 const { fidelity, only } = values
 if (!isFidelity(fidelity)) fail(`--fidelity must be model or engine, not ${fidelity}`)
 
-const ownPlan =
-  only === 'conditions' || only === 'nesting' || only === 'changes' || only === 'clocks' ? only : undefined
+const ownPlan = ownPlanNames.find((name) => name === only)
 const options: SeedRunOptions = { nodes, cluster: 'caskade', faults, fidelity, ownPlan }
 if (ownPlan !== undefined && (nodes !== undefined || faults !== undefined || fidelity !== 'model'))
   fail(`--only ${only} chooses its own nodes, faults and fidelity`)
@@ -97,10 +106,7 @@ const kinds = new Map<string, (seed: number) => boolean>([
   ['quorums', changesQuorums],
   ['small', (seed) => planOf(seed, options).features.includes('small quorums')],
   ['eventual', checksEventualWrites],
-  ['conditions', () => true],
-  ['nesting', () => true],
-  ['changes', () => true],
-  ['clocks', () => true],
+  ...ownPlanNames.map((name) => [name, () => true] as const),
   ['multi-master', (seed) => !hasStrong(seed)],
 ])
 const isWanted = only === undefined ? () => true : kinds.get(only)

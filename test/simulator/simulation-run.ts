@@ -11,6 +11,7 @@ import type { MakeCluster } from './cluster-under-test.js'
 import { CollectionLoad } from './collection-load.js'
 import { ConditionLoad } from './condition-load.js'
 import { hadResponsiveQuorum } from './eventual-plans.js'
+import { ExpiryLoad } from './expiry-load.js'
 import { diskLost } from './faults/disk.js'
 import { HistoryLoad } from './history-load.js'
 import { HotKeyLoad } from './hot-key-load.js'
@@ -94,6 +95,7 @@ class SimulationRun {
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
   #conditions: ConditionLoad | undefined
+  #expiries: ExpiryLoad | undefined
   #nesting: NestingLoad | undefined
   #changes: ChangeLoad | undefined
   #clocks: ClockLoad | undefined
@@ -176,6 +178,7 @@ class SimulationRun {
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
     this.#conditions = plan.conditions && new ConditionLoad(world, plan)
+    this.#expiries = plan.conditions?.hasExpiryChanges ? new ExpiryLoad(world, plan) : undefined
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
     this.#changes = plan.changes && new ChangeLoad(world, plan)
     this.#clocks = plan.clocks && new ClockLoad(world, plan)
@@ -207,6 +210,7 @@ class SimulationRun {
     this.#indexes?.stop()
     this.#collections?.stop()
     this.#conditions?.stop()
+    this.#expiries?.stop()
     this.#nesting?.stop()
     this.#clocks?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
@@ -230,6 +234,7 @@ class SimulationRun {
     if (this.#clocks !== undefined) world.failures.push(...this.#clocks.check())
     if (this.#changes !== undefined) world.failures.push(...(await this.#changes.check()))
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
+    if (this.#expiries !== undefined) world.failures.push(...(await this.#expiries.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     const probes = await this.#phase('probe')
     await this.#changeOnceMore()
@@ -373,7 +378,8 @@ class SimulationRun {
 
   #historyWith(after: FinalObservations, damagedNodes: number): History {
     const world = this.#world
-    const isExcused = ({ bucket, key, beganAtMs }: Operation) =>
+    const isExcused = ({ bucket, key, beganAtMs, endedAtMs }: Operation) =>
+      world.mayHaveMissedWrites(beganAtMs, endedAtMs) ||
       beganAtMs < (world.excusedUntilMs.get(`${bucket.name}/${partitionOf(key)}`) ?? 0)
     const checked = (each: Operation): Operation => {
       if (isExcused(each)) return { ...each, w: 0, strict: false }
@@ -383,7 +389,9 @@ class SimulationRun {
     return {
       operations: this.#log.operations.map(checked),
       ...after,
-      listings: this.#listings?.listings.filter((each) => each.hadAllReplicas || !hadSmallQuorums(world, each)) ?? [],
+      listings: (this.#listings?.listings ?? [])
+        .filter((each) => each.hadAllReplicas || !hadSmallQuorums(world, each))
+        .filter((each) => !world.mayHaveMissedWrites(each.beganAtMs, each.endedAtMs)),
       topologies: world.topologies,
       changes: world.changes,
       finalTopologies: world.finalTopologies(),
@@ -420,6 +428,7 @@ class SimulationRun {
         ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
+        ...(this.#expiries && prefixed('expiries', this.#expiries.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
         ...(this.#changes && prefixed('changes', this.#changes.counts)),
         ...(this.#clocks && prefixed('clocks', this.#clocks.counts)),

@@ -79,6 +79,10 @@ export class World {
   readonly strongLog = new StrongLog()
   /** By BUCKET/PARTITION: `give-up` says that writes may be lost there, if they began before this time. */
   readonly excusedUntilMs = new Map<string, number>()
+  /** The periods of `leaderStalled`. A short one ends before the leader is replaced, and before its requests time out. */
+  readonly stalls: { readonly fromMs: number; readonly toMs: number; readonly isShort: boolean }[] = []
+  /** The periods in which a dead replica may have the only copy of a forgotten write, so that plain requests miss it. */
+  readonly deadReplicas: [fromMs: number, toMs: number][] = []
   /** The topologies that were the newest at some time, each with the time at which it became so. */
   readonly newestTopologies: { readonly atMs: number; readonly topology: Topology }[] = []
   readonly situations: Situations = new Situations(this)
@@ -295,6 +299,11 @@ export class World {
     if (harmed < (hasOneReplica ? 1 : 2) && !this.strongLog.lost.has(partition))
       this.failures.push(`strong partition ${partition} reports a loss, although only ${harmed} disks were harmed`)
     this.strongLog.lost.add(partition)
+  }
+
+  /** Whether a plain request that ran during this time may have missed a forgotten write. */
+  mayHaveMissedWrites(fromMs: number, toMs: number): boolean {
+    return this.deadReplicas.some(([from, to]) => from < toMs && fromMs < to)
   }
 
   #digest(topology: Topology): string {

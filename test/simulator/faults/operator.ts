@@ -29,7 +29,7 @@ export function statedTolerance(world: World, { process, isPaused }: SimulatedNo
       isSilent: strong === undefined,
       refusesWrites: strong?.refusesWrites ?? false,
       damagedPartitions: strong?.damage.partitions ?? 0,
-      partitionsBehind: strong?.partitionsBehind ?? 0,
+      partitionsBehind: Math.max(strong?.partitionsBehind ?? 0, other?.node?.repair.verification.partitions ?? 0),
       brokenLinks: other?.brokenLinks ?? [],
     }
   })

@@ -208,7 +208,7 @@ export class ClusterView {
 
   #handleRequest(request: ViewRequest): unknown {
     if (request.about === 'node') return this.selfReport?.()
-    if (request.about === 'behind') return this.#options.partitions?.node.strong?.partitionsBehind ?? 0
+    if (request.about === 'behind') return this.#options.partitions?.node.partitionsBehind ?? 0
     if (request.about === 'sample') return this.sample?.()
     return this.#localReplicaStatus(Buffer.from(request.key, 'base64'))
   }

@@ -17,6 +17,7 @@ import type { ListedKey } from './buckets/bucket-pages.js'
 import { conditionalWriteOf, needsLeader, onlyMustExist } from './buckets/conditions/conditional-operations.js'
 import { type ConditionalRequest, ConditionalRun } from './buckets/conditions/conditional-run.js'
 import type { ConditionalWrite } from './buckets/conditions/conditional-write-format.js'
+import { type ExpiryRequest, ExpiryRun } from './buckets/expiry-run.js'
 import { FetchedKey, FetchedStore } from './buckets/fetched-store.js'
 import {
   type BucketEntry,
@@ -126,10 +127,12 @@ export class MultiMasterRoute {
    * Prepares the execution of a request. Start it with `startAfter`. The bytes of the keys must not change
    * until the request has ended. `nowMs` saves reading the monotonic clock.
    */
-  prepare(keys: KeyList, request: QuorumRequest | ConditionalRequest, nowMs?: number): OrderedRun {
+  prepare(keys: KeyList, request: QuorumRequest | ExpiryRequest | ConditionalRequest, nowMs?: number): OrderedRun {
     if ('modifies' in request)
       return new ConditionalRun(this.#partitions, keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request)
     const first = this.#fetchedKey(keys, 0)
+    if ('asConditional' in request && request.access === 'rewrite')
+      return new ExpiryRun(this.#partitions, this.#observer(), first, request, nowMs)
     if (keys.keyCount > 1) {
       const names = new Set([keyName(first.key)])
       for (let i = 1, last = first; i < keys.keyCount; i++) {

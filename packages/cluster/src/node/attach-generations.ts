@@ -3,7 +3,7 @@ import { messageType } from '../wire/message-type.js'
 import type { BootNumber } from './boot-number.js'
 import { type GenerationDeps, GenerationExchange } from './generation-exchange.js'
 import type { MultiMasterNode } from './multi-master-node.js'
-import { partitionsHitByPowerLoss } from './power-loss-policy.js'
+import { bucketsHitByPowerLoss } from './power-loss-policy.js'
 
 type Options = Pick<
   GenerationDeps,
@@ -18,21 +18,31 @@ type Options = Pick<
  * @throws the store's errors
  */
 export function attachGenerations(node: MultiMasterNode, { boot, ...options }: Options): GenerationExchange {
-  const { self, hadPowerLoss } = options
+  const { self, store } = options
   const { repair, epoch } = node
-  const onPowerLoss = (members: ReadonlySet<MemberNumber>): void =>
-    repair.reportLoss(
-      partitionsHitByPowerLoss(node.topology, self, members),
-      'a write quorum of the multi-master replicas has lost power',
-    )
-  const onFoldedEpoch = (): void =>
-    repair.reportLoss(
-      node.topology.claim.flatMap((replicas, partition) => (replicas.includes(self) ? partition : [])),
-      'a node that runs on an old copy of its data accepted multi-master writes while it was cut off and its ' +
-        'clock was behind',
-    )
+  // The store cannot tell whether a process of release 0.5.0 has lost power, but the journal can.
+  if (options.hadPowerLoss && store.forgotWrites === undefined) node.unverified.addAll()
+  const hadPowerLoss = options.hadPowerLoss || store.forgotWrites === true
+  const onPowerLoss = (members: ReadonlySet<MemberNumber>): void => {
+    for (const partition of node.topology.claim.keys())
+      repair.losses.report(
+        partition,
+        bucketsHitByPowerLoss(node.topology, partition, self, members),
+        'a write quorum of the multi-master replicas has lost power',
+      )
+  }
+  const onFoldedEpoch = (): void => {
+    for (const [partition, replicas] of node.topology.claim.entries())
+      repair.losses.report(
+        partition,
+        replicas.includes(self) ? node.topology.buckets : [],
+        'a node that runs on an old copy of its data accepted multi-master writes while it was cut off and its ' +
+          'clock was behind',
+      )
+  }
   const generations = new GenerationExchange({
     ...options,
+    hadPowerLoss,
     topology: () => node.topology,
     send: node.send,
     hasRestarted: boot.hasRestarted,

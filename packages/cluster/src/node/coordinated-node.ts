@@ -521,6 +521,9 @@ export class CoordinatedNode {
         get isolatedFromMs() {
           return generations.isolatedFromMs
         },
+        get hasLatestTopology() {
+          return generations.hasLatestTopology
+        },
         get unreportedBelowMs() {
           return generations.unreportedBelowMs
         },

@@ -133,6 +133,12 @@ export class GenerationExchange implements ColdReceiver, Handshake {
     return Math.min(this.#retryAtMs, this.#syncing?.pollAtMs ?? this.#raiseAtMs)
   }
 
+  get hasLatestTopology(): boolean {
+    const others = this.#others
+    const hasReply = others.length === 0 || !this.#isUniversal || others.some(([, each]) => this.isConfirmedBy(each))
+    return hasReply && this.#peerEpoch <= this.#deps.topology().epoch
+  }
+
   /** Whether the member has replied to this process, and has not found an old copy. */
   isConfirmedBy(member: MemberNumber): boolean {
     return this.#peers.get(member)?.hasConfirmed === true

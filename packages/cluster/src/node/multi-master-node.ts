@@ -26,6 +26,7 @@ import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.
 import { Replica } from '../multi-master/replication/replica.js'
 import type { PathCounts } from '../multi-master/replication/request-blocks.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
+import { UnverifiedPartitions } from '../multi-master/replication/unverified-partitions.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId, NodeIdentity } from '../port/identity.js'
@@ -86,6 +87,7 @@ export class MultiMasterNode {
   readonly outbox: Outbox
   readonly local: LocalReplica
   readonly epoch: MintingEpoch
+  readonly unverified: UnverifiedPartitions
   readonly #deps: MultiMasterDeps
   readonly #frames: FrameReceiver
   #ownRequests = 0
@@ -104,6 +106,7 @@ export class MultiMasterNode {
   constructor(options: MultiMasterNodeOptions) {
     const { identity, config, random, store, sink, topology, liveness } = options
     this.#store = store
+    this.unverified = new UnverifiedPartitions(store, topology.partitions)
     this.epoch = new MintingEpoch(store, identity.member, random)
     const clock = new HybridClock(config.clockSkewMaxMs)
     const watermarks = new RepairWatermarks(store, topology.partitions)
@@ -126,6 +129,7 @@ export class MultiMasterNode {
       config,
       store,
       local: this.local,
+      unverified: this.unverified,
       loads: new RecordLoads(store),
       clock,
       outbox: this.outbox,

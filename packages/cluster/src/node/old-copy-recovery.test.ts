@@ -64,7 +64,7 @@ test('an old copy that is the only replica keeps its records, and reports a loss
   restart(cluster, holder)
   cluster.run(1000)
   expect(keys.map((key) => cluster.get(2, key))).toEqual(keys.map(() => ['one']))
-  expect(cluster.events.find((event) => event.includes('may-be-lost'))).toMatch(/old copy, and no other node has/)
+  expect(cluster.events).toContainEqual(expect.stringMatching(/may-be-lost.*old copy, and no other node has/))
 })
 
 test('an old copy fetches the partitions that it was given after the copy', () => {

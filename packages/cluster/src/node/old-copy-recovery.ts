@@ -95,6 +95,7 @@ export class OldCopyRecovery {
     }
     if (storeErrorOf(() => store.putMeta(metaName, new Uint8Array(0))) !== undefined) return false
     if (!this.isOldCopy) event('old-copy-detected', { message: `${reason}: it fetches the writes that it has missed` })
+    node.unverified.addAll()
     this.#deps.boot.skipPast(boot, now)
     this.isOldCopy = this.#isRecovering = true
     this.adopt()

@@ -1,11 +1,19 @@
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
-import type { Bucket } from '../port/topology.js'
+import type { Bucket, Topology } from '../port/topology.js'
 import { defaultBucket, idOf } from '../testing/small-cluster.js'
-import { partitionsHitByPowerLoss } from './power-loss-policy.js'
+import { bucketsHitByPowerLoss } from './power-loss-policy.js'
 
 const nodes = [1, 2, 3, 4].map((member) => ({ id: idOf(member), host: `host${member}`, zone: '', address: '' }))
 const claim = [[1, 2, 3], [3, 4, 1], [2, 3, 4], [1]]
+const partitionsHitByPowerLoss = (topology: Topology, self: number, lost: Set<number>) =>
+  [...claim.keys()].filter((partition) => bucketsHitByPowerLoss(topology, partition, self, lost).length > 0)
+
+test('a power loss of one node concerns only the buckets whose write quorum it is', () => {
+  const single = { ...defaultBucket, name: 'single', number: 9, w: 1 }
+  const topology = { ...createTopology({ nodes, partitions: 4 }), claim, buckets: [defaultBucket, single] }
+  expect(bucketsHitByPowerLoss(topology, 0, 1, new Set([1]))).toEqual([single])
+})
 
 test.each<[Partial<Bucket>, number[], number[]]>([
   [{}, [1], [3]],

@@ -214,6 +214,13 @@ export const gates = {
     protocol: 11,
     text: 'A change stream gets the resets of only its own buckets, and its snapshot waits only for them.',
   },
+  /** Replicas answer with the status `unverified` while they may have forgotten acknowledged writes. */
+  unverifiedReplicas: {
+    protocol: 11,
+    text: 'After a power cut of one replica, multi-master reads and conditional writes miss no acknowledged write.',
+  },
+  /** A replica refuses a change of expiry that has missed one of its writes, and the minter withdraws that change. */
+  checkedRewrites: { protocol: 11, text: 'A change of expiry that a stalled node delivers late revives no value.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

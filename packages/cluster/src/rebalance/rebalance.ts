@@ -148,7 +148,7 @@ export class Rebalance implements ColdReceiver {
       this.#progress.set(partition, { replicaEpoch, lsn: store.ticket })
       return store.ticket <= store.durableTicket
     }
-    if (!to.includes(self) || this.#pausesCopy(partition, self)) return false
+    if (!to.includes(self) || this.#pausesCopy(partition, self) || this.#isUnverified(partition)) return false
     const from = this.#sourcesOf(move)
     if (from === undefined || !from.every(({ member }) => isAlive(this.#deps, member))) return false
     this.#deps.local.marks?.reset(bucketsLosingMajority(this.#topology, partition, this.#isAlive))
@@ -184,6 +184,15 @@ export class Rebalance implements ColdReceiver {
         if (!from.some((each) => each.n === n && each.member === member)) from.push({ n, member })
     }
     return from
+  }
+
+  /** Whether this node is an old replica that may have forgotten a write. The move could drop its only other copy. */
+  #isUnverified(partition: number): boolean {
+    const { unverified, self } = this.#deps
+    const { buckets, claim } = this.#topology
+    return buckets.some(
+      (bucket) => unverified.has(partition, bucket) && claim[partition]!.slice(0, bucket.n).includes(self),
+    )
   }
 
   readonly #isAlive = (member: MemberNumber): boolean => isAlive(this.#deps, member) && !this.cannotStore(member)

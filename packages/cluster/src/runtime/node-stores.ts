@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
-import { lazyImport } from '@caskade/engine/internal'
+import { lazyImport, openWitnesses } from '@caskade/engine/internal'
 import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { generationsName } from '../node/generation-format.js'
@@ -121,7 +121,12 @@ export class NodeStores {
       markerWriter.changed()
       return true
     }
-    const state = new EngineReplicaStore(engine, { onDurable: this.#node.wake, onSyncFailed: failed, mustReachDisk })
+    const state = new EngineReplicaStore(engine, {
+      onDurable: this.#node.wake,
+      onSyncFailed: failed,
+      mustReachDisk,
+      witness: { witnesses: openWitnesses(), syncsWrites: this.#options.stateOptions?.durability === 'sync' },
+    })
     const close = async () => {
       try {
         await markerWriter.close()

@@ -274,6 +274,11 @@ export class RunningNode extends NodeRequests {
     await this.#stores.stateStore?.sync()
   }
 
+  /** Number of partitions in which this node is behind its leader, or may have forgotten multi-master writes. */
+  get partitionsBehind(): number {
+    return Math.max(this.strong?.partitionsBehind ?? 0, this.core?.node?.repair.verification.partitions ?? 0)
+  }
+
   /** Status of the multi-master repair, or `undefined` until this node is a member. */
   get repairState(): MultiMasterNode['repairState'] | undefined {
     return this.core?.node?.repairState

@@ -1,6 +1,7 @@
 import type { BorrowedEntry, KeyRange, OpenOptions, Scan, Store } from '@caskade/engine'
 import { copyBytes, ownedCopy } from '@caskade/engine'
 import { keysPerPrefetch } from '@caskade/engine/internal'
+import { LossWitness, type LossWitnessOptions } from './loss-witness.js'
 import {
   type DiscardedPage,
   type KeyedRecord,
@@ -12,7 +13,7 @@ import {
   replicaKeyBytesMax,
   type SkipBudget,
 } from './replica-store.js'
-import { StoreError } from './store-error.js'
+import { StoreError, storeErrorOf } from './store-error.js'
 import { treatmentOf } from './store-error-policy.js'
 import { WritePause } from './write-pause.js'
 
@@ -27,6 +28,7 @@ export const prefixBytes = 2
 const prefetchedKeyBytesMax = 512
 const noBytes = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
+const witnessKey = Buffer.from('witness')
 
 /**
  * Engine options that a node needs, in addition to those that the operator chooses. They make a compaction quarantine
@@ -59,6 +61,8 @@ export interface EngineReplicaStoreOptions {
    * Selects the metadata that counts as durable only after an fsync, regardless of the engine's `durability` option.
    */
   mustReachDisk?: (name: string) => boolean
+  /** Without it, `forgotWrites` is `undefined`. */
+  witness?: LossWitnessOptions
 }
 
 /**
@@ -73,6 +77,8 @@ export interface EngineReplicaStoreOptions {
  */
 export class EngineReplicaStore implements ReplicaStore {
   readonly lostUnsynced: boolean
+  readonly forgotWrites: boolean | undefined
+  readonly #witness: LossWitness | undefined
   readonly #store: Store
   readonly #options: EngineReplicaStoreOptions
   readonly #fullError: ((checksNow?: boolean) => Error | undefined) | undefined
@@ -102,7 +108,17 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#pause = new WritePause(store, () => options.onDurable())
     this.#fullError = store.keepMargin?.()
     this.lostUnsynced = this.get(ownPartition, closedMark) === undefined
+    this.#witness = options.witness && this.#openWitness(options.witness)
+    this.forgotWrites = this.#witness?.forgotWrites
     this.remove(ownPartition, closedMark)
+  }
+
+  #openWitness(options: LossWitnessOptions): LossWitness {
+    const stored = this.get(ownPartition, witnessKey)
+    const text = stored && Buffer.from(stored).toString('latin1')
+    return new LossWitness(options, text, !this.lostUnsynced, this.#store.logged!.sequence, (entry) => {
+      return storeErrorOf(() => this.putReserved(ownPartition, witnessKey, latin1(entry))) === undefined
+    })
   }
 
   get ticket(): number {
@@ -308,21 +324,29 @@ export class EngineReplicaStore implements ReplicaStore {
   }
 
   sync(): void {
+    this.#witness?.beforeSync()
     const lsn = this.#lsn
     if (lsn === this.#durableLsn || lsn === this.#syncingLsn) return
+    const { sequence } = this.#store.logged!
     const durable = this.#diskLsn > this.#durableLsn ? this.#store.sync() : this.#store.durable()
     if (durable === undefined) {
-      this.#durableLsn = lsn
+      this.#onDurable(lsn, sequence)
       return
     }
     this.#syncingLsn = lsn
     durable.then(
       () => {
-        this.#durableLsn = Math.max(this.#durableLsn, lsn)
+        this.#onDurable(lsn, sequence)
         this.#options.onDurable()
       },
       (error: unknown) => this.#options.onSyncFailed(error),
     )
+  }
+
+  #onDurable(lsn: number, sequence: number): void {
+    if (lsn <= this.#durableLsn) return
+    this.#witness?.onDurable(sequence)
+    this.#durableLsn = lsn
   }
 
   /**
@@ -332,6 +356,7 @@ export class EngineReplicaStore implements ReplicaStore {
   markClosed(): void {
     this.putReserved(ownPartition, closedMark, new Uint8Array())
     this.#markedClosed = true
+    this.#witness?.close()
   }
 
   #checkOpen(): void {

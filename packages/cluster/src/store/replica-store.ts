@@ -101,6 +101,12 @@ export interface ReplicaStore {
    * not reuse the dots of the lost writes.
    */
   readonly lostUnsynced: boolean
+  /**
+   * Whether even durable writes may have been lost, as in a power cut. The node must record that in the store before it
+   * first calls `sync`, because later opens do not report it again. It is `undefined` if the store cannot tell, because
+   * its last process kept no witness.
+   */
+  readonly forgotWrites: boolean | undefined
 }
 
 export interface RecordLoad {

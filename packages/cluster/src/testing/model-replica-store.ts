@@ -43,6 +43,9 @@ export class ModelReplicaStore implements ReplicaStore {
   shortage: 'margin' | 'reserve' | undefined
   /** If true, `sync` does not make writes durable until the test calls `becomeDurable`. */
   slow = false
+  forgotWrites = false
+  /** Number of durable record writes that `losePower` has undone. */
+  forgottenWrites = 0
   /** Number of records that scans have returned. */
   scanned = 0
   /**
@@ -71,6 +74,8 @@ export class ModelReplicaStore implements ReplicaStore {
   /** Each partition's keys in sorted order. Built by a scan, and invalidated when a key is added or removed. */
   readonly #sorted = new Map<number, string[]>()
   readonly #undo: Undo[] = []
+  /** After `deferFsyncs`: the LSN of the latest metadata write that must be fsynced, and the LSN up to which all is. */
+  #fsync: { wanted: number; done: number } | undefined
 
   get ticket(): number {
     return this.#lsn
@@ -217,6 +222,7 @@ export class ModelReplicaStore implements ReplicaStore {
 
   putMeta(name: string, bytes: Uint8Array): void {
     this.putReserved(metaPartition, latin1(name), bytes)
+    if (this.#fsync !== undefined && !/^(hint|hidden)\//.test(name)) this.#fsync.wanted = this.#lsn
   }
 
   removeMeta(name: string): void {
@@ -242,9 +248,28 @@ export class ModelReplicaStore implements ReplicaStore {
   becomeDurable(lsn = this.#syncWanted): void {
     if (this.#readOnly) return
     this.#durableLsn = Math.max(this.#durableLsn, Math.min(lsn, this.#syncWanted))
+    const fsync = this.#fsync
+    if (fsync !== undefined && fsync.done < fsync.wanted) fsync.done = this.#durableLsn
+    const keptLsn = fsync?.done ?? this.#durableLsn
+    if (keptLsn > 0) this.forgotWrites = false
     let durableCount = 0
-    while (durableCount < this.#undo.length && this.#undo[durableCount]!.lsn <= this.#durableLsn) durableCount++
+    while (durableCount < this.#undo.length && this.#undo[durableCount]!.lsn <= keptLsn) durableCount++
     this.#undo.splice(0, durableCount)
+  }
+
+  /** Until the next open, only metadata causes an fsync. Other durable writes can then be lost with `losePower`. */
+  deferFsyncs(): void {
+    this.#fsync ??= { wanted: 0, done: this.#durableLsn }
+  }
+
+  /** Like `crash`, but after `deferFsyncs` it also undoes the durable writes since the last fsync. */
+  losePower(): void {
+    if (this.#fsync === undefined) return void this.crash()
+    const forgotten = this.#undo.filter(({ lsn, partition }) => lsn <= this.#durableLsn && partition < marksPartition)
+    this.forgottenWrites += forgotten.length
+    this.#durableLsn = this.#fsync.done
+    this.crash()
+    this.forgotWrites = true
   }
 
   /** Simulates a failed fsync. Writes then throw CASKADE_READ_ONLY, and `durableTicket` stops advancing. */
@@ -315,7 +340,7 @@ export class ModelReplicaStore implements ReplicaStore {
     return () => {
       this.wipe()
       for (const [number, records] of copy) this.#partitions.set(number, new Map(records))
-      this.#lostUnsynced = lostUnsynced
+      this.#lostUnsynced = this.forgotWrites = lostUnsynced
     }
   }
 
@@ -363,6 +388,7 @@ export class ModelReplicaStore implements ReplicaStore {
     this.#lsn = 0
     this.#durableLsn = 0
     this.#syncWanted = 0
+    this.#fsync = undefined
     this.#lostUnsynced = lostUnsynced
     this.#loaded.clear()
     this.#readOnly = false

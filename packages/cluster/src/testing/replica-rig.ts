@@ -12,10 +12,12 @@ import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.
 import { replyStatus } from '../multi-master/replication/reply-status.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
 import { clientKeyOf, keyPrefix, storedKey } from '../multi-master/replication/stored-key.js'
+import { UnverifiedPartitions } from '../multi-master/replication/unverified-partitions.js'
 import type { Verdict } from '../port/liveness.js'
 import { defaultNodeConfig, type NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
+import { highestProtocol } from '../port/protocol.js'
 import type { Result } from '../port/result.js'
 import type { Bucket, Member, Topology } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
@@ -117,12 +119,28 @@ export class ReplicaRig {
     const outbox = new Outbox(header, config.peerBytesMax)
     const loads = new RecordLoads(store)
     const merges = new Map()
+    const unverified = new UnverifiedPartitions(store, claim.length)
     const handshake = {
       ...alwaysConfirmed,
       provenMs: (member: number, ms: number) => (this.oldReleases.has(member) ? undefined : ms),
     }
     const random = () => 0
-    this.deps = { self, config, store, local, loads, clock, outbox, peers, sink, merges, random, handshake, routes }
+    this.deps = {
+      self,
+      config,
+      store,
+      local,
+      unverified,
+      loads,
+      clock,
+      outbox,
+      peers,
+      sink,
+      merges,
+      random,
+      handshake,
+      routes,
+    }
     this.hints = new HintStore(this.deps)
     this.messenger = new Messenger(this.deps, this.epoch)
     this.trees = local.observer = new PartitionTrees(store, routes, config.pageRecordsMax)
@@ -130,6 +148,13 @@ export class ReplicaRig {
 
   get now(): Now {
     return { monotonicMs: this.nowMs, wallMs: this.wallMs }
+  }
+
+  /** Makes all partitions unverified, as a start after a power cut does. */
+  losePower(): this {
+    this.deps.outbox.protocol = highestProtocol
+    this.deps.unverified.addAll()
+    return this
   }
 
   get watermarks(): RepairWatermarks {
@@ -228,7 +253,8 @@ export class ReplicaRig {
       const remainingMs = reader.u32()
       return `forward ${nameOf(key)}=${Buffer.from(readClientWrite(reader).value)} within ${remainingMs}`
     }
-    const { hintFor, record } = readReplicatedRecord(reader)
+    const { hintFor, record, isRewrite } = readReplicatedRecord(reader)
+    if (isRewrite) return `rewrite ${nameOf(key)} ${recordText(record)}`
     return `${hintFor === 0 ? 'replicate' : `hint for ${hintFor}`} ${nameOf(key)} ${recordText(record)}`
   }
 }

@@ -57,7 +57,14 @@ test.each<[string, string, (writer: ByteWriter) => void, (reader: ByteReader) =>
     '00 03000000c10102 01',
     (to) => writeReplicatedRecord(to, replicated),
     readReplicatedRecord,
-    replicated,
+    { ...replicated, isRewrite: false },
+  ],
+  [
+    'a replicated rewrite',
+    '00 03000000c10102 02',
+    (to) => writeReplicatedRecord(to, { ...replicated, replacesAll: false, isRewrite: true }),
+    readReplicatedRecord,
+    { ...replicated, replacesAll: false, isRewrite: true },
   ],
   [
     'a forwarded deletion with replacesAll',

@@ -32,7 +32,7 @@ const header = {
 const key = Uint8Array.of(0, 1, 0x6b)
 const record = Uint8Array.of(0xc1, 1, 2)
 const head = { requester: requesterKind.minter, id: 2, replicaEpoch: 3, partition: 4, key }
-const replicated = { hintFor: 6, record, replacesAll: false }
+const replicated = { hintFor: 6, record, replacesAll: false, isRewrite: false }
 const reply = { requester: requesterKind.reads, id: 2, status: 5, repairedMs: 1_700_000_000_123, record }
 const write = {
   endsAtMs: 1_700_000_000_900,

@@ -55,19 +55,31 @@ export interface ReplicatedRecord {
   readonly record: Uint8Array
   /** See `ClientWrite.replacesAll`. */
   readonly replacesAll?: boolean | undefined
+  /** Whether the write stores a value again, so that a replica with a write which it has not seen must refuse it. */
+  readonly isRewrite?: boolean | undefined
 }
+
+/** The optional last byte of a `replicate` message. */
+const replicatedKind = { replacesAll: 1, rewrite: 2 } as const
 
 export function writeReplicatedRecord(writer: ByteWriter, replicated: ReplicatedRecord): void {
   writer.varint(replicated.hintFor)
   writer.longBytes(replicated.record)
-  if (replicated.replacesAll) writer.u8(1)
+  if (replicated.replacesAll) writer.u8(replicatedKind.replacesAll)
+  else if (replicated.isRewrite) writer.u8(replicatedKind.rewrite)
 }
 
-export const readReplicatedRecord = (reader: ByteReader): ReplicatedRecord => ({
-  hintFor: reader.varint(),
-  record: reader.longBytes(),
-  replacesAll: reader.remaining > 0 && reader.u8() === 1,
-})
+export function readReplicatedRecord(reader: ByteReader): ReplicatedRecord {
+  const hintFor = reader.varint()
+  const record = reader.longBytes()
+  const kind = reader.remaining > 0 ? reader.u8() : 0
+  return {
+    hintFor,
+    record,
+    replacesAll: kind === replicatedKind.replacesAll,
+    isRewrite: kind === replicatedKind.rewrite,
+  }
+}
 
 /** A validated client write. It is also the last part of a `forward` message. */
 export interface ClientWrite {
@@ -188,7 +200,8 @@ export interface Reply extends RequestRef {
    * The returned record, which depends on the request:
    * - `get`: the replica's record.
    * - `forward`: the new record, after the replica has assigned the write its dot and timestamp.
-   * - `replicate`: for a new write, the replica's record if it keeps a value that the write should have replaced.
+   * - `replicate`: for a new write, the replica's record if it keeps a value that the write should have replaced, or
+   *   has made it refuse a rewrite.
    */
   readonly record: Uint8Array | undefined
 }

@@ -589,7 +589,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: rewriteComplexity,
     summary: 'Get the value of a key and set or remove its expiry',
     differs: writesWholeValue,
-    access: 'rewrite',
+    access: (args) => (args.count === 2 ? 'replace' : 'rewrite'),
     event: 'expire',
     notifiesMiss: true,
     runOnKeys: getex,

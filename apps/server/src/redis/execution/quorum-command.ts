@@ -3,6 +3,7 @@ import { ownedCopy } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { ConditionalRequest } from '../../routing/buckets/conditions/conditional-run.js'
+import type { ExpiryRequest } from '../../routing/buckets/expiry-run.js'
 import type { FetchedKey } from '../../routing/buckets/fetched-store.js'
 import type { OrderedRun } from '../../routing/buckets/ordered-run.js'
 import type { QuorumAccess, QuorumOptions, QuorumRequest } from '../../routing/buckets/quorum-run.js'
@@ -87,7 +88,7 @@ function takeReply(): Uint8Array {
  * Runs a command as a quorum request in a multi-master bucket. A Redis command uses the same handler as in a strong
  * bucket. CASKADE.READ and CASKADE.WRITE use their `recordSpec`, because they reply with the result of the quorum.
  */
-class QuorumCommand implements QuorumRequest {
+class QuorumCommand implements ExpiryRequest {
   access: QuorumAccess = 'read'
   read: QuorumOptions['read']
   write: QuorumOptions['write']

@@ -130,13 +130,15 @@ export function runFollowers(partitions: Partitions, first: QuorumRun): void {
 /** Replicates the write of `last`, which replaces the record `before`. Then ends the commands from `first` to `last`. */
 function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumRun, last: QuorumRun): void {
   const { bucket, key, value, expiresAt } = last.fetched
-  const replacesAll = last.request.access === 'overwrite' && partitions.multiMaster.canReplaceAll(bucket)
+  const keepsSiblings = bucket.replication.resolution.rule !== 'lww'
+  const replacesAll =
+    (keepsSiblings || last.request.access === 'overwrite') && partitions.multiMaster.canReplaceAll(bucket)
   const context = replacesAll ? undefined : before.context
   const write = {
     value,
     expiresAt,
     context: context?.length ? context : undefined,
-    replacesAll: replacesAll && bucket.replication.resolution.rule !== 'lww',
+    replacesAll: replacesAll && keepsSiblings,
   }
   partitions.multiMaster.submitWrite(bucket, key, write, first.deadlineMs, (result: KeyResult) => {
     const isRefused = result.status === 'error' && result.code !== 'CASKADE_UNCERTAIN'

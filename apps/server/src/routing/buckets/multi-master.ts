@@ -160,7 +160,7 @@ export class MultiMaster {
     const id = requests.nextId()
     requests.submit(
       value === undefined
-        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, conditional, deadlineMs }
+        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, conditional, replacesAll, deadlineMs }
         : {
             type: 'put',
             id,

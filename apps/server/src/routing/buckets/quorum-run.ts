@@ -5,7 +5,6 @@ import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
 import { runFollowers } from './combined-run.js'
-import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
@@ -16,7 +15,7 @@ import { OrderedRun } from './ordered-run.js'
  * - `read`: writes nothing.
  * - `overwrite`: writes without reading the record (a blind write).
  * - `replace`: reads the record, but the write does not depend on the old value.
- * - `rewrite`: writes the same value again, with a different expiry.
+ * - `rewrite`: writes the same value again, with a different expiry. See `ExpiryRun`.
  */
 export type QuorumAccess = 'read' | 'overwrite' | 'replace' | 'rewrite'
 
@@ -48,8 +47,6 @@ export interface QuorumRequest extends QuorumOptions {
    * again if the request is retried. Returning false discards the command's writes.
    */
   body(store: CommandStore, clock: () => number): boolean
-  /** For a `rewrite` of one key: returns the same command as a conditional write. */
-  asConditional?(): ConditionalRequest
   /** Called with the first key when the request has succeeded. Either this or `failed` is called, once. */
   succeeded(fetched: FetchedKey): void
   failed(error: unknown): void
@@ -57,8 +54,6 @@ export interface QuorumRequest extends QuorumOptions {
 
 /** Maximum number of bytes that a multi-key command may read. Strong buckets in a cluster have the same limit. */
 const readBytesMax = 12 << 20
-const rewritesMax = 8
-const rewritesBeforeLeader = 2
 const retryPauseMsMax = 100
 const quorum: ReadOptions = {}
 
@@ -91,14 +86,15 @@ export class QuorumRun extends OrderedRun {
   readonly fetched: FetchedKey
   /** Whether the request must make its own reads and writes, because a combined write was refused. */
   runsAlone = false
+  /** False if the key has been found to have siblings, so that it gets no new expiry. */
+  protected mayRewrite = true
   readonly #partitions: Partitions
   readonly #observer: KeyObserver
   /** Number of reads or writes in flight. */
   #pendingCount = 0
   #readBytes = 0
-  #rewrites = 0
   #retries = 0
-  /** Keys whose writes were rejected, because concurrent writers have added too many siblings since the read. */
+  /** Keys whose writes were rejected, because concurrent writers have changed them or added too many siblings. */
   #refused: FetchedKey[] | undefined
   #hasWritten = false
   #error: ErrorResult | undefined
@@ -179,15 +175,12 @@ export class QuorumRun extends OrderedRun {
   }
 
   #readKey(fetched: FetchedKey, options: ReadOptions): void {
-    const { access, write } = this.request
+    const { access } = this.request
     const { bucket, key } = fetched
     // An overwrite reads for the causal context of the key's siblings, unless its replicas can find them. With keyspace
     // events on, it always reads, because the events `new` and `del` depend on the previous record.
     const ignoresRecord = access === 'overwrite' && !this.#needsSiblings(bucket)
-    if (access === 'overwrite' && !this.#observer.isOn) {
-      const isUsual = isDefaultQuorum(write?.level, write?.w) && mayReplaceAllWith(write?.restoredRecord)
-      if (ignoresRecord || (isUsual && this.#partitions.multiMaster.canReplaceAll(bucket))) return
-    }
+    if (access === 'overwrite' && !this.#observer.isOn && (ignoresRecord || this.#canReplaceAll(bucket))) return
     // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
     const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
     const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
@@ -241,14 +234,17 @@ export class QuorumRun extends OrderedRun {
     const { bucket, key, found, value, expiresAt } = fetched
     const { access, write: options, addsSibling } = this.request
     const isRewrite = access === 'rewrite' && value !== undefined
-    if (isRewrite && found!.values.length > 1) {
+    if (isRewrite && (found!.values.length > 1 || !this.mayRewrite)) {
       this.#error = hasSiblings
       return
     }
     // Changing an expiry writes the old value again. Make that write conditional, so that it cannot overwrite a
     // concurrent write.
     const condition = isRewrite ? { ifVersion: found!.version } : undefined
-    const context = options?.context ?? (addsSibling ? undefined : found?.context)
+    // The context of the read would not cover a change of expiry since then, whose value would remain as a sibling.
+    const replacesAll =
+      !isRewrite && this.#needsSiblings(bucket) && (fetched.result === undefined || this.#canReplaceAll(bucket))
+    const context = options?.context ?? (addsSibling || replacesAll ? undefined : found?.context)
     const write = {
       value,
       expiresAt,
@@ -257,7 +253,7 @@ export class QuorumRun extends OrderedRun {
       level: options?.level,
       w: options?.w,
       restoredRecord: options?.restoredRecord,
-      replacesAll: fetched.result === undefined && this.#needsSiblings(bucket),
+      replacesAll,
     }
     this.#pendingCount++
     this.#partitions.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>
@@ -269,19 +265,27 @@ export class QuorumRun extends OrderedRun {
     if (result.status !== 'error') {
       this.#hasWritten = true
       fetched.result = result
-    } else if (result.code === 'CASKADE_TOO_MANY_SIBLINGS' && this.#replacesOwnRead) {
+    } else if (
+      result.code === 'CASKADE_CONDITION' ||
+      (result.code === 'CASKADE_TOO_MANY_SIBLINGS' && this.#replacesOwnRead)
+    ) {
       this.#refused ??= []
       this.#refused.push(fetched)
     } else if (this.#error?.code !== 'CASKADE_UNCERTAIN') this.#error = result
     if (--this.#pendingCount > 0) return
-    if (this.#error?.code === 'CASKADE_CONDITION') this.#rewrite()
-    else if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
+    if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
     else this.#end()
   }
 
   /** Whether the write must replace siblings that its client has not named. */
   #needsSiblings({ replication }: MultiMasterBucket): boolean {
     return this.#replacesOwnRead && replication.resolution.rule !== 'lww'
+  }
+
+  #canReplaceAll(bucket: MultiMasterBucket): boolean {
+    const { write } = this.request
+    const isUsual = isDefaultQuorum(write?.level, write?.w) && mayReplaceAllWith(write?.restoredRecord)
+    return isUsual && this.#partitions.multiMaster.canReplaceAll(bucket)
   }
 
   get #replacesOwnRead(): boolean {
@@ -303,30 +307,6 @@ export class QuorumRun extends OrderedRun {
     }
     this.#error = contended
     this.#end()
-  }
-
-  /**
-   * Retries a TTL change, which is a write that is conditional on the version that was read. The condition has failed,
-   * because the replica that checked it had a different version than the read quorum.
-   *
-   * After repeated failures, it joins the key's queue at the leader, because it would keep losing to a stream of `INCR`
-   * commands. Without a leader, one retry reads all replicas, so that read repair makes them agree. That is
-   * not needed if the quorums do not overlap, because each read then asks all that respond.
-   */
-  #rewrite(): void {
-    const partitions = this.#partitions
-    const { bucket, key } = this.fetched
-    const isContended =
-      ++this.#rewrites >= rewritesBeforeLeader && partitions.conditionalWrites.seemAvailable(bucket, key)
-    const conditional = isContended ? this.request.asConditional?.() : undefined
-    if (conditional !== undefined) {
-      void runConditional(partitions, key, conditional, this.deadlineMs).then(() => this.startNext())
-      return
-    }
-    this.#error = this.#rewrites < rewritesMax ? undefined : contended
-    const readsAll = this.#rewrites === rewritesMax / 2 && !mayMissWrites(bucket.replication)
-    if (this.#error === undefined) this.#read(readsAll ? { level: 'all' } : quorum)
-    else this.#end()
   }
 
   #end(): void {

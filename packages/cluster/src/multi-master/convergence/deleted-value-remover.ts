@@ -20,6 +20,8 @@ const namedKeysMax = 10
 export class PullFindings {
   /** Replicas that were themselves recovering the partition from corruption. */
   readonly incomplete = new Set<MemberNumber>()
+  /** Replicas that may have forgotten acknowledged writes. */
+  readonly unverified = new Set<MemberNumber>()
   /** Number of keys in which a resurrected value was removed or quarantined. */
   removed = 0
   /** Number of keys with a value that was kept, although some replicas confirm its deletion. */

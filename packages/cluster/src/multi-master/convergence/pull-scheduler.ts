@@ -8,7 +8,7 @@ import type { KeyedRecord } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
 import { checkRecord, readStampLogical, readStampMs, siblingsAt } from '../record/record-format.js'
-import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { isAlive, isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import { bitOf } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
@@ -39,6 +39,8 @@ const busyRetryMs = 50
 const throttledMsMax = 1000
 /** An anti-entropy exchange fails after this long without progress, so that queued exchanges can run. */
 const stallTimeoutMs = 5000
+/** After a power cut, both replicas may first have to build the hash trees of a large partition. */
+const verifyTimeoutMs = 60_000
 /** Maximum number of received keys that are checked for resurrected values concurrently. */
 const checkedKeysMax = 128
 
@@ -52,12 +54,12 @@ export interface PullSource {
  * Why a partition's records are fetched from other replicas.
  * - `fill`: the partition is moving to this node.
  * - `refetch`: this node is recovering from corruption.
- * - `repair` (periodic anti-entropy) and `scrub`: this node has already received every record that all replicas once
- *   had.
+ * - `repair` (periodic anti-entropy), `verify` (after a power cut) and `scrub`: this node has already received every
+ *   record that all replicas once had.
  *
  * `fill` and `refetch` are urgent, because this node may be missing even such records.
  */
-type PullPurpose = 'fill' | 'refetch' | 'repair' | 'scrub'
+type PullPurpose = 'fill' | 'refetch' | 'repair' | 'verify' | 'scrub'
 
 const isUrgent = (purpose: PullPurpose | undefined): boolean => purpose === 'fill' || purpose === 'refetch'
 
@@ -149,13 +151,14 @@ export class PullScheduler {
     findings = new PullFindings(),
   ): void {
     const removedBefore = findings.removed
+    const isFirst = isUrgent(purpose) || purpose === 'verify'
     const outcomes: boolean[] = []
     const onDone = (isComplete: boolean): void => {
       if (outcomes.push(isComplete) === from.length) {
         const keys = findings.removed - removedBefore
         if (keys > 0) this.#deps.sink.event('deleted-values-removed', { partition, keys })
         done(!outcomes.includes(false))
-      } else if (isUrgent(purpose)) this.#queued.fill.unshift(passAt(outcomes.length))
+      } else if (isFirst) this.#queued.fill.unshift(passAt(outcomes.length))
     }
     const replicaEpoch = this.#deps.routes.replicaEpochOf(partition)
     const passAt = (index: number): PassState => ({
@@ -173,7 +176,7 @@ export class PullScheduler {
     })
     // For a partition move or corruption recovery, query the replicas one at a time, so that later ones send only what
     // is still missing.
-    if (!isUrgent(purpose)) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
+    if (!isFirst) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
     else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
@@ -234,14 +237,17 @@ export class PullScheduler {
     this.wakeAtMs = 0
     // A replica that is itself recovering from corruption may hold resurrected values. Accept its records only if this
     // node is recovering too, in which case they are checked for such values.
-    const isUsable = response.status === replyStatus.damaged && pass.purpose === 'refetch'
-    if (isUsable) pass.findings.incomplete.add(from)
-    if (response.status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
-    else if (
-      (response.status === replyStatus.ok || isUsable) &&
-      !this.#isOutdated(pass) &&
-      this.#fits(pass, response, now)
-    )
+    const { status } = response
+    const { purpose, findings } = pass
+    if (status === replyStatus.damaged && (purpose === 'refetch' || purpose === 'verify')) findings.incomplete.add(from)
+    if (status === replyStatus.unverified) findings.unverified.add(from)
+    const isUsable =
+      status === replyStatus.ok ||
+      (status === replyStatus.damaged && purpose === 'refetch') ||
+      // A move waits until its old replicas are verified, because it may drop the only one that has a forgotten write.
+      (status === replyStatus.unverified && purpose !== 'fill')
+    if (status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
+    else if (isUsable && !this.#isOutdated(pass) && this.#fits(pass, response, now))
       this.#applyResponse(pass, response, now)
     else this.#end(pass, false)
   }
@@ -250,10 +256,13 @@ export class PullScheduler {
     const nowMs = now.monotonicMs
     const { partition, replicaEpoch, n, member } = pass
     const { routes } = this.#deps
-    pass.deadlineMs ??= nowMs + stallTimeoutMs
+    pass.deadlineMs ??= nowMs + (pass.purpose === 'verify' ? verifyTimeoutMs : stallTimeoutMs)
     // During a partition move, fail the anti-entropy exchange as soon as the remote replica is dead, without waiting
     // for the timeout. Only a few exchanges run at once, so the timeouts of hundreds of moves would add up to minutes.
-    const hasLostSource = pass.purpose === 'fill' && !isAlive(this.#deps, member)
+    const hasLostSource =
+      pass.purpose === 'fill'
+        ? !isAlive(this.#deps, member)
+        : pass.purpose === 'verify' && !isReachable(this.#deps, member)
     if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
     else if (pass.query === undefined) {
@@ -326,7 +335,8 @@ export class PullScheduler {
       this.#advance(pass, pass.steps!.next(response))
       return
     }
-    const throughMs = purpose === 'repair' ? local.watermarks.fencedMs : Number.POSITIVE_INFINITY
+    const throughMs =
+      purpose === 'repair' || purpose === 'verify' ? local.watermarks.fencedMs : Number.POSITIVE_INFINITY
     function* pages(): Generator<Uint8Array[], void> {
       for (let i = 0; i < newKeys.length; i += checkedKeysMax) yield newKeys.slice(i, i + checkedKeysMax)
       if (shouldCompare) yield* unmatchedKeys(store, partition, query!, response, throughMs, config.pageRecordsMax)
@@ -342,8 +352,9 @@ export class PullScheduler {
    */
   #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
     const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
-    if (purpose === 'repair') return member === others[0] && others.every((each) => isAlive(this.#deps, each))
-    return status === replyStatus.ok && others.includes(member)
+    if (purpose === 'repair' || purpose === 'verify')
+      return member === others[0] && others.every((each) => isAlive(this.#deps, each))
+    return status !== replyStatus.damaged && others.includes(member)
   }
 
   /**

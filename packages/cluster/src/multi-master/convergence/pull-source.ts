@@ -1,8 +1,8 @@
 import type { KeyedRecord, ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { ChangeMarks } from '../replication/local-replica.js'
-import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
-import { replyStatus } from '../replication/reply-status.js'
+import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import { keyPrefix } from '../replication/stored-key.js'
 import type { PartitionTrees } from './partition-trees.js'
 import type { PullRequest, PullResponse } from './repair-format.js'
@@ -18,7 +18,7 @@ const pageSize = 64
 export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: PullRequest): PullResponse {
   const { routes, store, self, local } = deps
   const { requestId, partition, replicaEpoch, n, level, indexes, hashes } = pull
-  const status = local.watermarks.incomplete.has(partition) ? replyStatus.damaged : replyStatus.ok
+  const status = statusOf(deps, pull)
   let response: PullResponse = { requestId, status, differing: [], records: [], hasMore: false }
   const route = partition < routes.topology.partitions ? routes.route(partition, n) : undefined
   if (route?.replicaEpoch !== replicaEpoch || !route.members.includes(self))
@@ -35,6 +35,12 @@ export function handlePull(deps: MultiMasterDeps, trees: PartitionTrees, pull: P
   if (error === undefined) return withMarks(response, partition, local.marks)
   trees.damaged(partition)
   return retryLater
+}
+
+function statusOf(deps: MultiMasterDeps, { partition, n }: PullRequest): ReplyStatus {
+  if (deps.local.watermarks.incomplete.has(partition)) return replyStatus.damaged
+  const isForgetful = deps.routes.topology.buckets.some((each) => each.n === n && isUnverified(deps, partition, each))
+  return isForgetful ? replyStatus.unverified : replyStatus.ok
 }
 
 function withMarks(response: PullResponse, partition: number, marks: ChangeMarks | undefined): PullResponse {

@@ -4,6 +4,7 @@ import { keyOf, ReplicaRig, type RigOptions, sortedNames } from '../../testing/r
 import { ScriptedPulls } from '../../testing/scripted-pulls.js'
 import { defaultBucket, siblingsBucket } from '../../testing/small-cluster.js'
 import { epochOfActor } from '../causality/actor.js'
+import { LossReports } from './loss-reports.js'
 import { Refetch } from './refetch.js'
 
 const both = 'A1 B1 | A1=x@10 B1=y@20'
@@ -16,7 +17,9 @@ const waitsFor = (member: number) =>
 class Rig extends ReplicaRig {
   readonly pulls = new ScriptedPulls(this)
   readonly invalidated: number[] = []
+  readonly losses = new LossReports(this.deps)
   readonly refetch = new Refetch(this.deps, {
+    losses: this.losses,
     trees: this.trees,
     pulls: this.pulls,
     epoch: this.epoch,
@@ -42,11 +45,15 @@ class Rig extends ReplicaRig {
     return this.pulls.open
   }
 
+  get partitionsWithLosses(): number {
+    return new Set([...this.losses.partitions, ...this.refetch.withMissingWrites]).size
+  }
+
   get state(): unknown[] {
     return [
       [...this.watermarks.incomplete],
       this.refetch.partitions,
-      this.refetch.partitionsWithLosses,
+      this.partitionsWithLosses,
       this.refetch.blockedReason,
     ]
   }
@@ -168,14 +175,10 @@ test('a skipped replica is pulled from when it returns, which withdraws the loss
   expect(rig.run()).toEqual([])
   rig.verdicts.clear()
   for (const isComplete of [false, true]) {
-    expect([rig.run(), rig.run(), rig.refetch.partitionsWithLosses]).toEqual([
-      ['repair 0 from 2,3'],
-      ['repair 0 from 2,3'],
-      1,
-    ])
+    expect([rig.run(), rig.run(), rig.partitionsWithLosses]).toEqual([['repair 0 from 2,3'], ['repair 0 from 2,3'], 1])
     rig.pulls.end(isComplete)
   }
-  expect([rig.refetch.partitionsWithLosses, rig.refetch.wakeAtMs]).toEqual([0, never])
+  expect([rig.partitionsWithLosses, rig.refetch.wakeAtMs]).toEqual([0, never])
 })
 
 test.each([
@@ -186,7 +189,7 @@ test.each([
   rig.run()
   rig.pulls.end(true)
   rig.adopt({ claim: [[1, 2, 4]], changedAt: [2] })
-  expect([rig.run(), rig.refetch.partitionsWithLosses, rig.refetch.wakeAtMs]).toEqual([[], losses, never])
+  expect([rig.run(), rig.partitionsWithLosses, rig.refetch.wakeAtMs]).toEqual([[], losses, never])
 })
 
 test('a sole replica discards nothing until it is departing and has a successor, and then reports its loss once', () => {

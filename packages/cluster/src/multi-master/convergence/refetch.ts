@@ -1,12 +1,13 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { gates, protocolOf } from '../../port/protocol.js'
-import { isDeparting } from '../../port/topology.js'
+import { type Bucket, isDeparting } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { bitOf, type Route } from '../replication/route.js'
 import { PullFindings } from './deleted-value-remover.js'
+import type { LossReports } from './loss-reports.js'
 import type { PartitionTrees } from './partition-trees.js'
 import type { PullScheduler, PullSource } from './pull-scheduler.js'
 import { otherReplicas } from './replica-poll.js'
@@ -18,6 +19,7 @@ export interface RefetchDeps {
   readonly trees: PartitionTrees
   readonly pulls: PullScheduler
   readonly epoch: MintingEpoch
+  readonly losses: LossReports
   /**
    * Invalidates the results of finished and running anti-entropy exchanges for a partition that is about to lose
    * records.
@@ -37,13 +39,11 @@ export interface RefetchDeps {
 export class Refetch {
   readonly #deps: MultiMasterDeps
   readonly #repair: RefetchDeps
-  /** Partitions in which this process has discarded records that may exist on no other node. */
-  readonly #lost = new Set<number>()
   /**
-   * Partitions whose recovery from corruption skipped a dead replica. `mayMissWrites` is set if that replica may hold
-   * the only copy of an acknowledged write.
+   * Partitions whose recovery from corruption skipped a dead replica. In the buckets `atRisk`, that replica may
+   * hold the only copy of an acknowledged write.
    */
-  readonly #skippedReplicas = new Map<number, { readonly replicaEpoch: number; readonly mayMissWrites: boolean }>()
+  readonly #skippedReplicas = new Map<number, { readonly replicaEpoch: number; readonly atRisk: readonly Bucket[] }>()
   /** For each corrupt partition, the dead replica that its recovery is waiting for. */
   readonly #awaited = new Map<number, MemberNumber>()
   readonly #discarding = new Map<number, { after: Uint8Array | undefined; ranges: number }>()
@@ -74,12 +74,9 @@ export class Refetch {
     return incomplete.size + waiting.length
   }
 
-  /** Number of partitions in which this process has detected a possible loss of acknowledged writes. */
-  get partitionsWithLosses(): number {
-    const withMissingWrites = [...this.#skippedReplicas]
-      .filter(([, { mayMissWrites }]) => mayMissWrites)
-      .map(([partition]) => partition)
-    return new Set([...this.#lost, ...withMissingWrites]).size
+  /** The partitions that may lack acknowledged writes until a dead replica returns. */
+  get withMissingWrites(): number[] {
+    return [...this.#skippedReplicas].filter(([, { atRisk }]) => atRisk.length > 0).map(([partition]) => partition)
   }
 
   /** Describes corruption that this node cannot currently repair, or is `undefined` if there is none. */
@@ -131,19 +128,6 @@ export class Refetch {
       this.#deps.local.watermarks.incomplete.add(partition)
       this.#repair.trees.damaged(partition)
     }
-  }
-
-  /** Reports that acknowledged writes may be lost in these partitions, except where that is already known. */
-  reportLoss(partitions: readonly number[], reason: string): void {
-    for (const partition of partitions.filter((each) => !this.#lost.has(each))) {
-      this.#lost.add(partition)
-      this.#announceLoss(partition, reason)
-    }
-  }
-
-  #announceLoss(partition: number, reason: string): void {
-    this.#deps.sink.event('writes-may-be-lost', { partition, reason })
-    this.#deps.local.marks?.reset()
   }
 
   onTimer(now: Now): void {
@@ -221,7 +205,7 @@ export class Refetch {
       if (dead === undefined) this.#awaited.delete(partition)
       else this.#awaited.set(partition, dead)
       if (!isComplete || dead !== undefined || storeErrorOf(() => local.watermarks.markComplete(partition))) return
-      this.#recordMissingReplicas(partition, from, findings.incomplete)
+      this.#recordMissingReplicas(partition, from, findings)
       sink.event('partition-refetched', { partition })
     }
     this.#pulling.add(partition)
@@ -253,27 +237,30 @@ export class Refetch {
   #recordMissingReplicas(
     partition: number,
     queried: readonly PullSource[],
-    incomplete: ReadonlySet<MemberNumber>,
+    { incomplete, unverified }: PullFindings,
   ): void {
     const { routes, self } = this.#deps
+    const { losses } = this.#repair
     const isMissing = (member: MemberNumber): boolean => !queried.some((each) => each.member === member)
-    const mayMissWrites = routes.topology.buckets.some(({ n, w, change }) => {
+    const atRisk = routes.topology.buckets.filter(({ n, w, change }) => {
       const route = routes.route(partition, n)
       const others = route.members.includes(self) ? otherReplicas(route, self) : []
-      const unreliable = others.filter((member) => isMissing(member) || incomplete.has(member)).length
+      const unreliable = others.filter(
+        (member) => isMissing(member) || incomplete.has(member) || unverified.has(member),
+      ).length
       if (others.some(isMissing)) return 1 + unreliable >= (change?.copiesMin ?? w)
       return unreliable > 0 && unreliable === others.length
     })
     const missing = this.#repair.pulls.sourcesOf(partition).find(({ member }) => isMissing(member))
     if (missing !== undefined)
-      this.#skippedReplicas.set(partition, { replicaEpoch: routes.replicaEpochOf(partition), mayMissWrites })
-    else if (mayMissWrites) this.#lost.add(partition)
-    if (!mayMissWrites) return
+      this.#skippedReplicas.set(partition, { replicaEpoch: routes.replicaEpochOf(partition), atRisk })
+    if (atRisk.length === 0) return
+    if (missing === undefined) losses.keep(partition, atRisk)
     const reason =
       missing === undefined
         ? 'the multi-master records of all replicas were damaged'
         : `multi-master records were damaged, and node ${missing.member} may have their only other copy, but is dead`
-    this.#announceLoss(partition, reason)
+    losses.announce(partition, atRisk, reason)
   }
 
   /**
@@ -284,7 +271,7 @@ export class Refetch {
   #catchUp(partition: number): void {
     const behind = this.#skippedReplicas.get(partition)!
     if (behind.replicaEpoch !== this.#deps.routes.replicaEpochOf(partition)) {
-      if (behind.mayMissWrites) this.#lost.add(partition)
+      if (behind.atRisk.length > 0) this.#repair.losses.keep(partition, behind.atRisk)
       this.#skippedReplicas.delete(partition)
       return
     }
@@ -325,10 +312,16 @@ export class Refetch {
   }
 
   #reportSoleReplicaLoss(partition: number, cause?: string): void {
-    if (!this.#redundancyOf(partition).isSoleReplica) return
-    this.#lost.add(partition)
-    this.#announceLoss(
+    const { routes, self } = this.#deps
+    const buckets = routes.topology.buckets.filter(({ n }) => {
+      const route = routes.route(partition, n)
+      return route.readSets[0] === bitOf(route, self)
+    })
+    if (buckets.length === 0) return
+    this.#repair.losses.keep(partition, buckets)
+    this.#repair.losses.announce(
       partition,
+      buckets,
       cause
         ? `${cause}, and no other node has its multi-master records`
         : 'the only copy of multi-master records is damaged',

@@ -11,6 +11,7 @@ import { gainedBuckets, type RoutingTable } from '../replication/route.js'
 import { DeletedValueRemover } from './deleted-value-remover.js'
 import type { FenceClock } from './fence-clock.js'
 import { HiddenValues } from './hidden-values.js'
+import { LossReports } from './loss-reports.js'
 import { PartitionDrop } from './partition-drop.js'
 import { PartitionHandoff } from './partition-handoff.js'
 import { PartitionTrees } from './partition-trees.js'
@@ -22,6 +23,7 @@ import { RepairRounds } from './repair-rounds.js'
 import { ReplicaPoll } from './replica-poll.js'
 import { ReplicaScrub, type ReplicaScrubProgress } from './replica-scrub.js'
 import { TombstoneCollection } from './tombstone-collection.js'
+import { Verification } from './verification.js'
 
 export const repairTypes = [messageType.pull, messageType.pulled, messageType.repairReport]
 
@@ -29,8 +31,8 @@ export const repairTypes = [messageType.pull, messageType.pulled, messageType.re
 const scrubsMax = 16
 
 /**
- * The background repair of multi-master partitions: anti-entropy, tombstone collection, recovery from corruption,
- * scrubs, and dropping partitions that have moved away (docs/cluster/repair.md).
+ * The background repair of multi-master partitions: anti-entropy, tombstone collection, recovery from corruption and
+ * power cuts, scrubs, and dropping partitions that have moved away (docs/cluster/repair.md).
  *
  * This class only owns and connects the components. `MultiMasterNode` passes it timer ticks, topology changes and
  * repair messages, and only members' messages are accepted. Scans advance in small batches, so that they do not block
@@ -42,6 +44,8 @@ export class Repair implements ColdReceiver {
   readonly collection: TombstoneCollection
   readonly poll: ReplicaPoll
   readonly fenceClock: FenceClock
+  readonly losses: LossReports
+  readonly verification: Verification
   readonly #hints: HintStore
   readonly #hidden: HiddenValues
   readonly #scrubs = new Map<string, ReplicaScrub>()
@@ -70,7 +74,10 @@ export class Repair implements ColdReceiver {
       random,
     )
     this.collection = new TombstoneCollection(deps, this.trees)
+    this.losses = new LossReports(deps)
+    this.verification = new Verification(deps, this.pulls, this.losses)
     this.#refetch = new Refetch(deps, {
+      losses: this.losses,
       trees: this.trees,
       pulls: this.pulls,
       epoch,
@@ -92,7 +99,7 @@ export class Repair implements ColdReceiver {
     if (this.trees.isBuilding || this.#unscanned.length > 0 || this.collection.cursors.size > 0) return 0
     let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
-    return Math.min(atMs, this.poll.table.wakeAtMs, this.#hidden.wakeAtMs)
+    return Math.min(atMs, this.poll.table.wakeAtMs, this.#hidden.wakeAtMs, this.verification.wakeAtMs)
   }
 
   onTimer(now: Now): void {
@@ -101,6 +108,7 @@ export class Repair implements ColdReceiver {
     else if (this.collection.cursors.size > 0) this.collection.step()
     this.#drop.onTimer(now)
     this.#refetch.onTimer(now)
+    this.verification.onTimer(now)
     this.#rounds.onTimer(now)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) scrub.onTimer(now)
     this.#hidden.onTimer(now)
@@ -141,11 +149,6 @@ export class Repair implements ColdReceiver {
     this.#refetch.start(partitions, reason)
   }
 
-  /** Reports that acknowledged writes may be lost in these partitions, except where that is already known. */
-  reportLoss(partitions: readonly number[], reason: string): void {
-    this.#refetch.reportLoss(partitions, reason)
-  }
-
   /**
    * Withdraws this node's claims to have every write from `stampMs` on, because a member has stored such writes
    * without knowing this node's fence. Repair would otherwise take those writes for deleted values.
@@ -179,14 +182,22 @@ export class Repair implements ColdReceiver {
     return this.#scrubs.get(id)!.progress
   }
 
-  /** Describes corruption that this node cannot currently repair, if any. */
+  /** Describes damage that this node cannot currently repair, if any. */
   get blockedReason(): string | undefined {
-    return this.#refetch.blockedReason
+    const [awaited] = this.verification.awaited.values()
+    return (
+      this.#refetch.blockedReason ??
+      (awaited === undefined
+        ? undefined
+        : `it has lost its last multi-master writes, and only node ${awaited} may have some of them. Conditional writes ` +
+          'wait until that node is back or removed')
+    )
   }
 
   /** Number of partitions in which acknowledged writes may have been lost. */
   get partitionsWithLosses(): number {
-    return this.#refetch.partitionsWithLosses
+    const { losses, verification } = this
+    return new Set([...losses.partitions, ...this.#refetch.withMissingWrites, ...verification.awaited.keys()]).size
   }
 
   /** Number of partitions that are being recovered from corruption or waiting for it. */
@@ -195,7 +206,8 @@ export class Repair implements ColdReceiver {
   }
 
   isDamaged(partition: number): boolean {
-    return this.trees.unreadable.has(partition) || this.#deps.local.watermarks.incomplete.has(partition)
+    const { incomplete } = this.#deps.local.watermarks
+    return this.trees.unreadable.has(partition) || incomplete.has(partition) || this.verification.awaited.has(partition)
   }
 
   get isHealing(): boolean {

@@ -12,8 +12,8 @@ import {
   isQuorum,
   majority,
   mayMissWrites,
-  overlappingQuorum,
   responsesNeeded,
+  unheardReplicas,
 } from '../replication/quorum.js'
 import { bitOf, maskOf, type Route, type RoutingTable } from '../replication/route.js'
 import { clientKeyOf, partitionOf, storedKey } from '../replication/stored-key.js'
@@ -107,6 +107,8 @@ interface PartitionProgress {
   readonly route: Route
   queried: number
   responded: number
+  /** Those of `responded` that may have forgotten an acknowledged write. */
+  unverified: number
   /** Those that answered that they cannot read the partition. */
   refused: number
 }
@@ -158,6 +160,7 @@ export class QuorumScan {
         route: deps.routes.route(partition, this.#bucket.n),
         queried: 0,
         responded: 0,
+        unverified: 0,
         refused: 0,
       })
   }
@@ -173,7 +176,8 @@ export class QuorumScan {
     this.#records = this.#records.sort((a, b) => a.partition - b.partition).filter((each) => this.#isInPage(each))
     yield* this.#queryUntil(
       (progress) => this.#range.queriesAll !== true && this.#isComplete(progress),
-      ({ route }) => (mayMissWrites(this.#bucket) ? this.#reachableIn(route) : route.membersMask),
+      ({ route, unverified }) =>
+        mayMissWrites(this.#bucket) || unverified !== 0 ? this.#reachableIn(route) : route.membersMask,
       (member, partitions) => this.#compare(member, partitions),
     )
     return this.#partitionsInPage.every((progress) => this.#isComplete(progress)) ? this.#page() : undefined
@@ -187,11 +191,13 @@ export class QuorumScan {
 
   /** Whether enough replicas have responded. A slow one is never left out if it may have a write's only copy. */
   #isComplete(progress: PartitionProgress): boolean {
-    const { route, responded, refused } = progress
+    const { route, responded, unverified, refused } = progress
+    const bucket = this.#bucket
     if (!this.#hasQuorum(progress)) return false
-    if (!mayMissWrites(this.#bucket) || isQuorum(route.readSets, responded, overlappingQuorum(this.#bucket)))
-      return true
-    return (route.readSets[0]! & this.#reachableIn(route) & ~(responded | refused)) === 0
+    if (unverified === 0 && !mayMissWrites(bucket)) return true
+    const unheardBy = (r: number): number => unheardReplicas(route.readSets, bucket, r, responded, unverified)
+    if (unverified !== 0 && this.#range.atMajority && unheardBy(conditionalQuorum(bucket)) !== 0) return false
+    return (unheardBy(bucket.n) & this.#reachableIn(route) & ~refused) === 0
   }
 
   #reachableIn(route: Route): number {
@@ -292,7 +298,7 @@ export class QuorumScan {
   #recordResponse(
     member: MemberNumber,
     queried: number[],
-    { last, refused }: ScanResponse | CompareResponse,
+    { last, refused, unverified }: ScanResponse | CompareResponse,
   ): Set<number> {
     const end = last === undefined ? undefined : this.#positionOf(last)
     if (end !== undefined && this.#isInPage(end)) this.#last = end
@@ -300,6 +306,8 @@ export class QuorumScan {
     for (const partition of queried) {
       const progress = this.#progress.get(partition)!
       progress[partitions.has(partition) ? 'responded' : 'refused'] |= bitOf(progress.route, member)
+      if (partitions.has(partition) && unverified?.includes(partition))
+        progress.unverified |= bitOf(progress.route, member)
     }
     return partitions
   }

@@ -5,7 +5,7 @@ import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
 import { hash } from '../record/bytes-hash.js'
 import { hasVisibleSibling, withShortValues } from '../record/read-record.js'
-import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyHeadBytes, keyPrefix, partitionOf } from '../replication/stored-key.js'
 import {
   type CompareRequest,
@@ -96,12 +96,13 @@ export function handleCompare(
  * tombstone: a crash could undo that deletion, so the scan must not treat the key as absent.
  */
 function visitRange(
-  { routes, store, local, config }: MultiMasterDeps,
+  deps: MultiMasterDeps,
   range: ScanRange & Pick<CompareRequest, 'last'>,
   workFactor: number,
   wallMs: number,
   visit: Visitor,
 ): ScanEnd | undefined {
+  const { routes, store, local, config } = deps
   const { epoch, partitions } = routes.topology
   if (epoch !== range.epoch) return undefined
   const [after, last, gte = noBytes, lt] = [range.after, range.last, range.gte, range.lt].map((text) =>
@@ -111,6 +112,8 @@ function visitRange(
   const lastPartition = last === undefined ? partitions : partitionOf(last, partitions)
   const prefix = keyPrefix(range.bucket)
   const refused: number[] = []
+  const unverified = range.partitions.filter((each) => isUnverified(deps, each, { number: range.bucket }))
+  const end: ScanEnd = unverified.length > 0 ? { refused, unverified } : { refused }
   const skips = newSkipBudget()
   const recordsMax = workFactor * Math.min(scannedMax, config.pageRecordsMax)
   let scanned = 0
@@ -141,9 +144,9 @@ function visitRange(
       local.observer?.damaged(partition)
       refused.push(partition)
     }
-    if (stop !== undefined) return { refused, last: scanKeyText(stop) }
+    if (stop !== undefined) return { ...end, last: scanKeyText(stop) }
   }
-  return { refused }
+  return end
 }
 
 const compareClientKey = (stored: Uint8Array, bound: Uint8Array): number =>

@@ -52,6 +52,8 @@ export interface ScanEnd {
   readonly last?: string | undefined
   /** Partitions that this replica cannot read, and that the response does not cover. */
   readonly refused: readonly number[]
+  /** Partitions in which this replica may have forgotten acknowledged writes. Absent if there are none. */
+  readonly unverified?: readonly number[] | undefined
 }
 
 export interface ScanResponse extends ScanEnd {

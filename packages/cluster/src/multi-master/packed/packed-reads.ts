@@ -8,7 +8,7 @@ import { headBytesOf } from '../record/read-record.js'
 import { type ClientRead, type GetCoordinator, readQuorum } from '../replication/get-coordinator.js'
 import { resultOfRead } from '../replication/key-result.js'
 import type { Messenger } from '../replication/messenger.js'
-import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { isQuorum, mayMissWrites, responsesNeeded } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
 import { type PathCounts, packsRequests, RequestBlocks } from '../replication/request-blocks.js'
@@ -111,6 +111,7 @@ export class PackedReads {
     // While a partition moves, a result must be on both its replica sets.
     if (
       route.writeSets.length > 1 ||
+      isUnverified(this.#deps, route.partition, bucket) ||
       routes.bucketByNumber(bucket.number) !== bucket ||
       now.monotonicMs >= deadlineMs
     ) {

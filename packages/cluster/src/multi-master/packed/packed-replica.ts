@@ -91,8 +91,13 @@ export class PackedReplica {
   }
 
   #serve(answer: Answer, entry: BlockEntry, now: Now): void {
-    const isServed =
-      entry.requester === requesterKind.minter ? this.#write(answer, entry, now) : this.#read(answer, entry)
+    const isWrite = entry.requester === requesterKind.minter
+    // Only the general path counts the answers of unverified replicas.
+    if ((!isWrite || entry.replacesAll) && this.#replica.isUnverified(entry)) {
+      this.#refuse(answer, entry, replyStatus.unpacked)
+      return
+    }
+    const isServed = isWrite ? this.#write(answer, entry, now) : this.#read(answer, entry)
     if (isServed) return
     // The entry's bytes point into the network receive buffer.
     const kept = { ...entry, key: new Uint8Array(entry.key), record: entry.record && new Uint8Array(entry.record) }

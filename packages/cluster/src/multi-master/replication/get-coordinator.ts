@@ -9,7 +9,7 @@ import { sameBytes } from '../record/merge-records.js'
 import { purgedValues, type RepairedRecord, withoutPurgedValues } from '../record/purged-values.js'
 import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
-import { isReachable, isResponsive, type MultiMasterDeps } from './multi-master-deps.js'
+import { isReachable, isResponsive, isUnverified, type MultiMasterDeps } from './multi-master-deps.js'
 import {
   conditionalQuorum,
   intersectsReadQuorums,
@@ -18,6 +18,7 @@ import {
   mayMissWrites,
   overlappingQuorum,
   responsesNeeded,
+  unheardReplicas,
 } from './quorum.js'
 import { isTopologyMismatch, replyStatus } from './reply-status.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
@@ -70,10 +71,14 @@ interface PendingRead extends PendingRequest {
    */
   queriedFirst: number
   responded: number
+  /** Those of `responded` that may have forgotten an acknowledged write. */
+  unverified: number
   /** Replicas that were queried, but cannot currently serve the read. */
   failed: number
   /** Those of `failed` that had another topology. */
   mismatched: number
+  /** Those of `failed` that are refetching the partition. */
+  damaged: number
   /** Replicas that rejected the read repair for lack of disk space or file descriptors. */
   unwritable: number
   /** The merge of all records received so far. */
@@ -97,6 +102,7 @@ interface PendingRead extends PendingRequest {
    * response is pending.
    */
   localRecord: Uint8Array | undefined
+  localStatus: number
   localRepairedMs: number
   localLsn: number
 }
@@ -155,8 +161,10 @@ export class GetCoordinator {
       queried: avoided,
       queriedFirst: 0,
       responded: 0,
+      unverified: 0,
       failed: avoided,
       mismatched: 0,
+      damaged: 0,
       unwritable: 0,
       merged: undefined,
       holders: 0,
@@ -166,6 +174,7 @@ export class GetCoordinator {
       responses: isDisputed ? new Map() : undefined,
       isRepairing: false,
       localRecord: undefined,
+      localStatus: replyStatus.ok,
       localRepairedMs: 0,
       localLsn: Number.POSITIVE_INFINITY,
     }
@@ -238,6 +247,8 @@ export class GetCoordinator {
       this.#recordResponse(request, bit, status, undefined, 0)
       return
     }
+    const isForgetful = !request.isRepairing && isUnverified(this.#deps, partition, bucket)
+    request.localStatus = isForgetful ? replyStatus.unverified : replyStatus.ok
     request.localRepairedMs = local.watermarks.repairedMsFor(partition, bucket)
     request.repairedMs = Math.max(request.repairedMs, request.localRepairedMs)
     request.localRecord = request.isRepairing ? undefined : local.record
@@ -263,7 +274,7 @@ export class GetCoordinator {
     if (request.localLsn > this.#deps.store.durableTicket) return false
     request.localLsn = Number.POSITIVE_INFINITY
     const bit = bitOf(request.route, this.#deps.self)
-    this.#recordResponse(request, bit, replyStatus.ok, request.localRecord, request.localRepairedMs)
+    this.#recordResponse(request, bit, request.localStatus, request.localRecord, request.localRepairedMs)
     return true
   }
 
@@ -277,13 +288,15 @@ export class GetCoordinator {
     if (request.isRepairing) {
       if (status === replyStatus.ok) request.holders |= bit
       else if (status === replyStatus.diskFull || status === replyStatus.exhausted) request.unwritable |= bit
-    } else if (status === replyStatus.ok) {
+    } else if (status === replyStatus.ok || status === replyStatus.unverified) {
       request.responded |= bit
+      if (status === replyStatus.unverified) request.unverified |= bit
       if (request.responses === undefined) this.#merge(request, bit, record, repairedMs)
       else this.#mergeDisputed(request, request.responses.set(bit, { record, repairedMs }))
       request.provenMs = Math.max(request.provenMs, repairedMs)
     } else {
       request.failed |= bit
+      if (status === replyStatus.damaged) request.damaged |= bit
     }
   }
 
@@ -349,6 +362,7 @@ export class GetCoordinator {
         this.start(read, now, request.avoided, true)
         return
       }
+      if (request.unverified !== 0 && this.#awaitsUnheard(request, now)) return
       if (!hasEnoughResponses(request, request.responded) || this.#awaitsDispute(request, now)) return
       if (request.widensTo !== undefined && this.#awaitedByWidening(request, now) !== 0) return
       if (read.session !== undefined && !coversSession(request.merged, read.session, this.#sessionMs(request))) {
@@ -386,10 +400,30 @@ export class GetCoordinator {
     return (missing & maskOf(route, (each) => isResponsive(this.#deps, each))) !== 0
   }
 
+  /**
+   * Queries the replicas that may have a write which an unverified one has forgotten, and returns whether the read must
+   * wait for them. Only the read of a conditional write or of publication waits for a dead or damaged one. A read that
+   * may miss writes anyway waits until the first resend.
+   */
+  #awaitsUnheard(request: PendingRead, now: Now): boolean {
+    const { route, bucket, r, read, responded, unverified } = request
+    const unheard = unheardReplicas(route.readSets, bucket, r, responded, unverified)
+    this.#sendTo(request, unheard & ~request.queried)
+    const reachable = unheard & ~request.damaged & maskOf(route, (each) => isReachable(this.#deps, each))
+    if (read.isForUpdate) {
+      // Publication tries again later, and would meanwhile hold up the partition's other buckets.
+      if (unheard !== 0 && reachable === 0 && read.client.found !== undefined) this.#fail(request)
+      return unheard !== 0
+    }
+    if (r >= overlappingQuorum(bucket)) return reachable !== 0
+    const isLate = now.monotonicMs >= request.beganAtMs + this.#deps.config.resendIntervalMs
+    return !isLate && (reachable & maskOf(route, (each) => isResponsive(this.#deps, each))) !== 0
+  }
+
   /** Returns the replicas for which a read with `widensTo` still waits. */
   #awaitedByWidening(request: PendingRead, now: Now): number {
     const { route, responded, widensTo } = request
-    if (isQuorum(route.readSets, responded, overlappingQuorum(request.bucket))) return 0
+    if (isQuorum(route.readSets, responded & ~request.unverified, overlappingQuorum(request.bucket))) return 0
     if (widensTo === 'responsive' && now.monotonicMs >= request.beganAtMs + this.#deps.config.resendIntervalMs) return 0
     const mayAnswer = widensTo === 'responsive' ? isResponsive : isReachable
     const missing = route.readSets[0]! & ~responded & (~request.failed | request.mismatched)

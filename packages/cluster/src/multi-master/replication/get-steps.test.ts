@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { keyOf, ReplicaRig, type RigOptions, type StatusName } from '../../testing/replica-rig.js'
 import { siblingsBucket } from '../../testing/small-cluster.js'
 import { recordOf, vectorOf } from '../../testing/test-records.js'
@@ -327,4 +327,77 @@ test.each([
   expect(rig.answers).toHaveLength(count)
   rig.replied(3)
   expect(rig.answers).toEqual(['7 ok y x'])
+})
+
+describe('with an unverified replica', () => {
+  /** Member 4 has asked the replicas 1 and 2. The first is unverified, and the second lacks the write too. */
+  function asked(fields: Partial<ClientRead> = {}): Rig {
+    const rig = started({ self: 4 }, fields)
+    expect([rig.replied(1, undefined, 'unverified'), rig.replied(2), rig.answers]).toEqual([gets(3), [], []])
+    return rig
+  }
+
+  test('a read waits for the third replica, however slow it is', () => {
+    const rig = asked()
+    rig.verdicts.set(3, 'suspect')
+    expect([rig.wake(1500), rig.answers]).toEqual([gets(3), []])
+    expect(rig.replied(3, both)).toEqual(repairs(1, 2))
+    expect([rig.replied(1), rig.answers]).toEqual([[], ['7 ok y x']])
+  })
+
+  test('a read ends when all replicas have answered, although all are unverified', () => {
+    const rig = started()
+    for (const member of [1, 2, 3]) rig.replied(member, both, 'unverified')
+    expect(rig.answers).toEqual(['7 ok y x'])
+  })
+
+  test('a read ends without it if two verified replicas answer', () => {
+    const rig = started({ self: 4, claim: [[1, 2, 3, 5]], buckets: [{ ...siblingsBucket, n: 4, r: 3, w: 3 }] })
+    rig.replied(1, both, 'unverified')
+    for (const member of [2, 3]) rig.replied(member, both)
+    expect(rig.answers).toEqual(['7 ok y x'])
+  })
+
+  test.each([
+    ['dead', (rig: Rig) => rig.verdicts.set(3, 'dead')],
+    ['unreachable', (rig: Rig) => rig.unreachable.add(3)],
+    ['refetching', (rig: Rig) => rig.replied(3, undefined, 'damaged')],
+  ])('a plain read goes on without a replica that is %s, and the read of a conditional write does not', (_, fail) => {
+    const rigs = [asked(), asked({ isForUpdate: true })]
+    for (const rig of rigs) {
+      fail(rig)
+      rig.wake(1500)
+    }
+    expect(rigs.map(({ answers }) => answers)).toEqual([['7 notFound'], []])
+    rigs[1]!.wake(2000)
+    expect(rigs[1]!.answers).toEqual(['7 CASKADE_UNAVAILABLE'])
+  })
+
+  test('a read for publication waits for a live replica, and fails at once without one', () => {
+    const failures: string[] = []
+    const rig = asked({ isForUpdate: true, client: { reply: (_, { status }) => failures.push(status), found() {} } })
+    rig.wake(1300)
+    expect(failures).toEqual([])
+    rig.verdicts.set(3, 'dead')
+    rig.wake(1600)
+    expect(failures).toEqual(['error'])
+  })
+
+  test('the own replica is asked beside both others, unless the cluster has an older protocol', () => {
+    const [rig, old] = [new Rig().losePower(), new Rig().losePower()]
+    old.deps.outbox.protocol = 10
+    expect([rig.start(), old.start()]).toEqual([gets(2, 3), gets(2)])
+    expect([rig.replied(2), rig.answers, old.replied(2), old.answers]).toEqual([[], [], [], ['7 notFound']])
+  })
+
+  test('a read of one replica waits for a verified one only while that is responsive, and for one resend interval', () => {
+    const [answered, late, alone] = [new Rig().losePower(), new Rig().losePower(), new Rig().losePower()]
+    for (const member of [2, 3]) alone.verdicts.set(member, 'suspect')
+    for (const rig of [answered, late, alone]) rig.start({ r: 1 })
+    answered.replied(2, x)
+    late.wake(1199)
+    expect([answered.answers, late.answers, alone.answers]).toEqual([['7 ok x'], [], ['7 notFound']])
+    late.wake(1400)
+    expect(late.answers).toEqual(['7 notFound'])
+  })
 })

@@ -62,10 +62,17 @@ export class Messenger {
    * A replayed hint also waits until the hint itself is durable. Receivers reject new writes with timestamps up to
    * `fencedMs`, but do not apply that check to hints.
    */
-  replicate(to: MemberNumber, message: KeyMessage, record: Uint8Array, hintFor = 0, replacesAll = false): boolean {
+  replicate(
+    to: MemberNumber,
+    message: KeyMessage,
+    record: Uint8Array,
+    hintFor = 0,
+    replacesAll = false,
+    isRewrite = false,
+  ): boolean {
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch
     const writer = this.#beginRequest(to, messageType.replicate, message, record.length, lsn)
-    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record, replacesAll })
+    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record, replacesAll, isRewrite })
     return this.#end(writer)
   }
 
@@ -90,8 +97,14 @@ export class Messenger {
   }
 
   /** Sends a reply that reveals or acknowledges this node's record of the key, once that record is durable. */
-  replyWhenDurable(to: MemberNumber, request: KeyMessage, record: Uint8Array | undefined, repairedMs = 0): void {
-    this.#reply(to, request, replyStatus.ok, record, repairedMs, this.#deps.local.lsnOf(request.partition, request.key))
+  replyWhenDurable(
+    to: MemberNumber,
+    request: KeyMessage,
+    status: ReplyStatus,
+    record: Uint8Array | undefined,
+    repairedMs = 0,
+  ): void {
+    this.#reply(to, request, status, record, repairedMs, this.#deps.local.lsnOf(request.partition, request.key))
   }
 
   /** Acknowledges a stored hint once it is durable. */

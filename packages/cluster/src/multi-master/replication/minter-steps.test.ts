@@ -10,6 +10,7 @@ import { ByteWriter } from '../../wire/byte-writer.js'
 import { type ClientWrite, readClientWrite, writeClientWrite } from '../../wire/replication-messages.js'
 import { FenceClock } from '../convergence/fence-clock.js'
 import { contextOf } from '../record/context-format.js'
+import { recordVersion } from '../record/read-record.js'
 import { GetCoordinator } from './get-coordinator.js'
 import { Minter } from './minter.js'
 
@@ -445,5 +446,102 @@ describe('a conditional write', () => {
     reader.reset(writer.copy())
     rig.minter.onForward(4, message, 1000, readClientWrite(reader), rig.now)
     expect(rig.turn()).toEqual(sent)
+  })
+})
+
+describe('with an unverified replica', () => {
+  const general = { config: { packsRequests: false } }
+
+  test('a plain write counts it at once', () => {
+    const rig = new Rig(general).losePower()
+    rig.start()
+    expect([rig.turn(), rig.replied(2), rig.answers]).toEqual([[copy(2), copy(3)], [], ['7 ok']])
+  })
+
+  test.each(['minter', 'replica'])('a write with replacesAll replaces the sibling that the %s has forgotten', (who) => {
+    const rig = who === 'minter' ? new Rig(general).losePower() : new Rig(general)
+    rig.start({ replacesAll: true })
+    rig.turn()
+    expect([rig.replied(2, who === 'minter' ? 'ok' : 'unverified'), rig.answers]).toEqual([[], []])
+    const again = 'A3 B1 | A3=v@1000.1'
+    expect(rig.replied(3, 'ok', 'A2 B1 | A2=v@1000 B1=x@5')).toEqual([copy(2, again), copy(3, again)])
+    expect([rig.replied(2), rig.answers]).toEqual([[], ['7 ok']])
+  })
+
+  test.each([
+    ['dies', (rig: Rig) => rig.verdicts.set(3, 'dead') && rig.wake(1200)],
+    ['fails', (rig: Rig) => rig.replied(3, 'damaged')],
+  ])('a write with replacesAll goes on when the third replica %s', (_, fail) => {
+    const rig = started({ replacesAll: true })
+    rig.replied(2, 'unverified')
+    fail(rig)
+    expect(rig.answers).toEqual(['7 ok'])
+  })
+})
+
+describe('a rewrite', () => {
+  const [base, rewritten] = ['B1 | B1=v@5', 'A2 B1 | A2=v@1000']
+  const seen = (bucket: Bucket = siblingsBucket) => contextOf(keyOf('k', bucket), recordOf(base))
+
+  function rewriting(value = 'v', bucket = siblingsBucket, protocol = 11): Rig {
+    const rig = new Rig({ config: { packsRequests: false } }).put({ k: base }, bucket)
+    rig.deps.outbox.protocol = protocol
+    rig.start(
+      { value: text(value), conditional: { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen(bucket) } },
+      bucket,
+    )
+    return rig
+  }
+
+  test('is marked only if it keeps the value, in a bucket with siblings, and with protocol 11', () => {
+    const rigs = [rewriting(), rewriting('w'), rewriting('v', defaultBucket), rewriting('v', siblingsBucket, 10)]
+    expect(rigs.map((rig) => rig.turn()[0]!.split(' ')[1])).toEqual(['rewrite', 'replicate', 'replicate', 'replicate'])
+  })
+
+  test.each(['B2 | B2=w@7', 'B2 | B2-@7'])('is withdrawn if a replica refuses it with %s', (other) => {
+    const rig = rewriting()
+    rig.turn()
+    const withdrawn = `A2 ${other}`
+    expect([rig.wake(1200), rig.storedHints()]).toEqual([[`2 rewrite k ${rewritten}`, `3 rewrite k ${rewritten}`], []])
+    expect([rig.replied(2, 'condition', other), rig.answers, rig.stored()]).toEqual([
+      [],
+      ['7 CASKADE_UNCERTAIN'],
+      { k: withdrawn },
+    ])
+    expect(rig.storedHints()).toEqual([`2 k ${withdrawn}`, `3 k ${withdrawn}`])
+  })
+
+  test.each([
+    ['a concurrent value', 'C1 | C1=w@7'],
+    ['another rewrite', 'B2 | B2=v@7'],
+  ])('is sent again without its mark if a replica has only %s', (_, other) => {
+    const rig = rewriting()
+    rig.turn()
+    expect([rig.replied(2, 'condition', other), rig.replied(2), rig.answers]).toEqual([
+      [copy(2, rewritten)],
+      [],
+      ['7 ok'],
+    ])
+  })
+
+  test('is not withdrawn once it is acknowledged', () => {
+    const rig = rewriting()
+    rig.turn()
+    rig.replied(2)
+    expect([rig.replied(3, 'condition', 'B2 | B2=w@7'), rig.stored()]).toEqual([[copy(3, rewritten)], { k: rewritten }])
+  })
+
+  test.each([
+    ['just above its value', 'B1 | B1=v@5', 0, undefined, 'A2 B1 | A2=v@5.1'],
+    ['in the next millisecond if the counter is used up', 'B1 | B1=v@5.65535', 0, undefined, 'A2 B1 | A2=v@6'],
+    ['above the fence', 'B1 | B1=v@5', 500, undefined, 'A2 B1 | A2=v@501.1'],
+    ['above its context', 'B1 | B1=v@5', 0, 'B1 C1 | C1-@9', 'A2 B1 C1 | A2=v@9.1'],
+  ])('without a leader gets a timestamp %s, and is never minted again', (_, stored, fenceMs, read, expected) => {
+    const rig = new Rig().put({ k: stored }, defaultBucket)
+    rig.watermarks.raiseFence(fenceMs)
+    const context = read === undefined ? undefined : contextOf(keyOf('k', defaultBucket), recordOf(read))
+    rig.start({ ifVersion: recordVersion(recordOf(stored), 1000), context }, defaultBucket)
+    expect(rig.turn()).toEqual([copy(2, expected), copy(3, expected)])
+    expect([rig.replied(2, 'ok', 'A2 B2 | B2=w@900'), rig.answers]).toEqual([[], ['7 CASKADE_UNCERTAIN']])
   })
 })

@@ -1,5 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
+import { gates } from '../../port/protocol.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
@@ -15,13 +16,14 @@ import { stampMsMax } from '../causality/hybrid-clock.js'
 import { contextOf } from '../record/context-format.js'
 import { hasSiblingsOf, supersedes, withoutLargeValue } from '../record/read-record.js'
 import { siblingCountOf } from '../record/record-format.js'
+import { hasReplaced, isRewriteOf, lowestMint, withoutRewrite } from '../record/rewrite.js'
 import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
 import { resultOfWrite, writeError } from './key-result.js'
 import type { Messenger } from './messenger.js'
-import { isResponsive, type MultiMasterDeps } from './multi-master-deps.js'
+import { isReachable, isResponsive, isUnverified, type MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
-import { canReachQuorum, conditionalQuorum, isQuorum, overlappingQuorum } from './quorum.js'
+import { canReachQuorum, conditionalQuorum, isQuorum, overlappingQuorum, unheardReplicas } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
 import { blockBytesMax, type PathCounts, packsRequests, RequestBlocks } from './request-blocks.js'
@@ -44,6 +46,8 @@ interface MintedWrite extends PendingRequest {
   /** The record that is being replicated, and the one from which the client's response is made. */
   record: Uint8Array
   minted: Uint8Array
+  /** For a rewrite that replicas may still refuse: the record whose value it stores again. */
+  base: Uint8Array | undefined
   /** Whether the write has needed nothing but its entries in blocks so far. */
   isPacked: boolean
   readonly leaf: LeafHashes | undefined
@@ -60,6 +64,8 @@ interface MintedWrite extends PendingRequest {
   /** The LSN that must be durable before this node counts its own acknowledgement, or Infinity if none is pending. */
   localLsn: number
   acks: number
+  /** Those of `acks` that may have forgotten a sibling which this write must replace. */
+  unverified: number
   /** Replicas that cannot currently store the record. */
   failed: number
   /** Replicas for which this node has stored a hint. */
@@ -168,10 +174,19 @@ export class Minter {
     if (!this.#freeSlot()) return replyStatus.overloaded
     if (!this.#areEnoughAlive(route, write.sloppy ? 1 : writeQuorum(write, bucket), write.sloppy))
       return replyStatus.unavailable
-    if (write.conditional !== undefined && !this.#acceptsStamp(write.conditional.stampMs)) return replyStatus.condition
-    const packs = packsRequests(this.#deps)
+    const mayRewrite = write.conditional === undefined ? write.ifVersion > 0 : bucket.resolution.rule !== 'lww'
+    const base = mayRewrite ? this.#baseOf(partition, key, write, now) : undefined
+    const stamped =
+      base === undefined || write.conditional !== undefined ? write : this.#withLowestStamp(key, write, base)
+    if (stamped.conditional !== undefined && !this.#acceptsStamp(stamped.conditional.stampMs))
+      return replyStatus.condition
+    const isChecked =
+      base !== undefined &&
+      bucket.resolution.rule !== 'lww' &&
+      this.#deps.outbox.protocol >= gates.checkedRewrites.protocol
+    const packs = !isChecked && packsRequests(this.#deps)
     const leaf = packs && route.members.length > 1 ? local.leafOf(partition, key) : undefined
-    const status = local.mint(partition, key, write, bucket, now.wallMs, now.guessMs)
+    const status = local.mint(partition, key, stamped, bucket, now.wallMs, now.guessMs)
     if (status !== replyStatus.ok) return status
     const request: MintedWrite = {
       requester: requesterKind.minter,
@@ -188,6 +203,7 @@ export class Minter {
       route,
       record: local.record!,
       minted: local.record!,
+      base: isChecked ? base : undefined,
       isPacked: local.record!.length <= blockBytesMax && packs,
       leaf: leaf && local.leafAfterWrite(partition, key, leaf),
       phase: 'first',
@@ -196,12 +212,28 @@ export class Minter {
       probedAtMs: Number.POSITIVE_INFINITY,
       localLsn: Number.POSITIVE_INFINITY,
       acks: 0,
+      unverified: 0,
       failed: 0,
       hinted: 0,
       fallbacks: undefined,
     }
     this.#replicate(request, true, now)
     return status
+  }
+
+  /** Returns a copy of the local record if the write, which has a condition, is a rewrite of its value. */
+  #baseOf(partition: number, key: Uint8Array, write: ClientWrite, now: Now): Uint8Array | undefined {
+    const { local } = this.#deps
+    if (write.tombstone || write.restoredRecord !== undefined || local.read(partition, key) !== replyStatus.ok)
+      return undefined
+    return isRewriteOf(local.record!, write.value, requestTimeOf(now)) ? Uint8Array.from(local.record!) : undefined
+  }
+
+  /** Keeps a rewrite that no leader has ordered from winning against the writes that this replica has not seen. */
+  #withLowestStamp(key: Uint8Array, write: ClientWrite, base: Uint8Array): ClientWrite {
+    const { clock, local } = this.#deps
+    const floorMs = Math.max(clock.floorMs, clock.fenceMs + 1, local.watermarks.fencedMs + 1)
+    return { ...write, conditional: lowestMint(contextOf(key, base), write.context, floorMs) }
   }
 
   /**
@@ -252,6 +284,8 @@ export class Minter {
     request.probedAtMs = Number.POSITIVE_INFINITY
     request.localLsn = isStoredLocally ? local.lsnOf(request.partition, request.key) : Number.POSITIVE_INFINITY
     request.acks = request.hinted = 0
+    const isForgetful = request.write.replacesAll && isUnverified(this.#deps, request.partition, request.bucket)
+    request.unverified = isForgetful ? bitOf(request.route, this.#deps.self) : 0
     request.fallbacks = undefined
     this.#send(request, false)
     this.#countLocal(request, now)
@@ -283,7 +317,7 @@ export class Minter {
       return true
     }
     this.blocks.close(member)
-    return this.#messenger.replicate(member, request, record, 0, replacesAll)
+    return this.#messenger.replicate(member, request, record, 0, replacesAll, request.base !== undefined)
   }
 
   /**
@@ -292,6 +326,8 @@ export class Minter {
    */
   #handOff(request: MintedWrite, index: number): void {
     const { route, record, write } = request
+    // No replica would refuse the hint of a rewrite.
+    if (request.base !== undefined) return
     for (const levelMax of write.sloppy ? [suspicion.none, suspicion.unresponsive] : [])
       for (const fallback of route.fallbacks) {
         if (fallback === this.#deps.self || this.#deps.peers.suspicionOf(fallback) > levelMax) continue
@@ -328,10 +364,14 @@ export class Minter {
     if (request === undefined) return
     const index = request.fallbacks?.get(from) ?? request.route.members.indexOf(from)
     if (index < 0) return
-    if (status === replyStatus.ok) {
+    if (status === replyStatus.ok || status === replyStatus.unverified) {
       request.acks |= 1 << index
+      if (status === replyStatus.unverified) request.unverified |= 1 << index
       if (record !== undefined)
         request.laterRecord = this.#deps.local.merge(request.laterRecord ?? record, record, request.bucket)
+    } else if (status === replyStatus.condition && record !== undefined) {
+      if (this.#withdraws(request, record)) return
+      this.#messenger.replicate(from, request, request.record)
     } else if (status === replyStatus.unpacked) {
       request.isPacked = false
       this.#sendTo(from, request)
@@ -345,6 +385,23 @@ export class Minter {
       this.#handOff(request, index)
     }
     this.#check(request, now)
+  }
+
+  /**
+   * Withdraws a rewrite if a replica has refused it with a record that replaces its value, and returns whether it did.
+   * The outcome is UNCERTAIN, because the rewrite may have spread already.
+   */
+  #withdraws(request: MintedWrite, other: Uint8Array): boolean {
+    const { local } = this.#deps
+    const { partition, key, base, record, bucket } = request
+    if (base === undefined || !hasReplaced(other, base, request.write.value, bucket.resolution)) return false
+    if (local.readOwned(partition, key) !== replyStatus.ok) return false
+    const withdrawn = withoutRewrite(local.record!, record, other, bucket.resolution)
+    if (withdrawn === undefined || local.put(partition, key, local.record, withdrawn) !== replyStatus.ok) return false
+    request.record = withdrawn
+    request.acks = 0
+    this.#end(request)
+    return true
   }
 
   onDurable(now: Now): void {
@@ -373,11 +430,18 @@ export class Minter {
       const failed = request.write.sloppy ? 0 : request.failed
       if (now.monotonicMs >= request.deadlineMs || !canReachQuorum(route.writeSets, failed, w)) this.#end(request)
       else if (!isQuorum(route.writeSets, acks, w) || !isQuorum(route.retainedSets, acks, 1)) return
+      else if (request.unverified !== 0 && this.#awaitsUnheard(request)) return
       else if (request.laterRecord !== undefined && request.phase === 'first') this.#remint(request, now)
       else this.#acknowledge(request, now)
     }
     if (request.phase === 'answered' && (request.acks | request.hinted) === route.membersMask)
       this.table.remove(request)
+  }
+
+  /** Whether a live replica that has yet to answer may have a sibling which an unverified one has forgotten. */
+  #awaitsUnheard({ phase, route, bucket, acks, unverified, failed }: MintedWrite): boolean {
+    const unheard = phase === 'first' ? unheardReplicas(route.readSets, bucket, bucket.n, acks, unverified) : 0
+    return (unheard & ~failed & maskOf(route, (member) => isReachable(this.#deps, member))) !== 0
   }
 
   /** Returns the write quorum. That of a sloppy write is 1 while too few nodes are responsive and can store the record. */
@@ -418,9 +482,9 @@ export class Minter {
     const { write } = request
     request.isPacked = false
     if (write.replacesAll && this.#defersToLaterWrite(request, now)) return
-    // Do not reissue a write that a leader has ordered, or a deletion of one version. Its condition was not checked
-    // against the competing value, which the reissued write would remove.
-    const isConditional = write.conditional !== undefined || (write.tombstone && write.ifVersion >= 0)
+    // Do not reissue a write that a leader has ordered, or one that replaces a certain version. Its condition was not
+    // checked against the competing value, which the reissued write would remove.
+    const isConditional = write.conditional !== undefined || write.ifVersion >= (write.tombstone ? 0 : 1)
     const isReady =
       !isConditional &&
       this.#mayMint(request.route) &&
@@ -486,6 +550,7 @@ export class Minter {
     const { sink, self, merges, config } = this.#deps
     const { origin, originId: id, minted: record } = request
     request.phase = 'answered'
+    request.base = undefined
     if (request.isPacked) this.#counts.packed++
     else this.#counts.general++
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
@@ -547,7 +612,7 @@ export class Minter {
         request.isPacked = false
         if (request.write.sloppy) this.#probe(request, now)
         this.#send(request, true)
-        if (request.write.sloppy) this.#check(request, now)
+        if (request.write.sloppy || request.unverified !== 0) this.#check(request, now)
       }
     }
   }

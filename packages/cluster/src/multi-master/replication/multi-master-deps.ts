@@ -1,6 +1,8 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { NodeConfig } from '../../port/node-config.js'
 import type { NodeSink } from '../../port/node-sink.js'
+import { gates } from '../../port/protocol.js'
+import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import type { Outbox } from '../../wire/outbox.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
@@ -9,6 +11,7 @@ import type { LocalReplica } from './local-replica.js'
 import { type Peers, suspicion } from './peers.js'
 import type { RecordLoads } from './record-loads.js'
 import type { RoutingTable } from './route.js'
+import type { UnverifiedPartitions } from './unverified-partitions.js'
 
 export interface Handshake {
   /**
@@ -19,6 +22,8 @@ export interface Handshake {
   provenMs(member: MemberNumber, repairedMs: number): number | undefined
   /** The first timestamp of the writes that this node stored before it had reached a majority, until all is handed off. */
   readonly isolatedFromMs?: number | undefined
+  /** Whether a peer has replied since the start, if there is one, and none has a newer topology. */
+  readonly hasLatestTopology: boolean
   /** A new write with a lower timestamp must go through `beforeWrite`. */
   readonly unreportedBelowMs: number
   /**
@@ -32,6 +37,7 @@ export interface Handshake {
 /** The handshake of a node that runs without `CoordinatedNode`. */
 export const alwaysConfirmed: Handshake = {
   provenMs: (_, repairedMs) => repairedMs,
+  hasLatestTopology: true,
   unreportedBelowMs: 0,
   beforeWrite() {},
 }
@@ -42,6 +48,7 @@ export interface MultiMasterDeps {
   readonly config: NodeConfig
   readonly store: ReplicaStore
   readonly local: LocalReplica
+  readonly unverified: UnverifiedPartitions
   readonly loads: RecordLoads
   readonly clock: HybridClock
   readonly outbox: Outbox
@@ -54,6 +61,10 @@ export interface MultiMasterDeps {
   readonly handshake: Handshake
   routes: RoutingTable
 }
+
+/** Whether this node's answers about the bucket's records of the partition get the status `unverified`. */
+export const isUnverified = (deps: MultiMasterDeps, partition: number, bucket: Pick<Bucket, 'number'>): boolean =>
+  deps.unverified.has(partition, bucket) && deps.outbox.protocol >= gates.unverifiedReplicas.protocol
 
 /** Whether a member may still answer, however slowly. */
 export const isReachable = (deps: MultiMasterDeps, member: MemberNumber): boolean =>

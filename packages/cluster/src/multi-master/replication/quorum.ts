@@ -68,6 +68,25 @@ export function conditionalQuorum({ n, change }: Pick<Bucket, 'n' | 'change'>): 
  */
 export const overlappingQuorum = ({ n, w, change }: Bucket): number => n - Math.min(w, change?.copiesMin ?? w) + 1
 
+/** Returns the fewest replicas that have a write which a quorum or a majority has acknowledged. */
+export const fewestCopies = ({ n, w, change }: Bucket): number =>
+  Math.min(w, change?.copiesMin ?? w, majority(change?.ownersMin ?? n))
+
+/**
+ * Returns the replicas of the read set that a read of `r` must still hear from, because those of `responded` that are
+ * `unverified` may have forgotten a write (docs/cluster/repair.md#after-a-power-cut).
+ */
+export function unheardReplicas(
+  readSets: readonly number[],
+  bucket: Bucket,
+  r: number,
+  responded: number,
+  unverified: number,
+): number {
+  const needed = Math.min(r, bucket.n - fewestCopies(bucket) + 1)
+  return isQuorum(readSets, responded & ~unverified, needed) ? 0 : readSets[0]! & ~responded
+}
+
 /** Whether a quorum read may miss an acknowledged quorum write. */
 export const mayMissWrites = (bucket: Bucket): boolean => overlappingQuorum(bucket) > bucket.r
 

@@ -147,3 +147,35 @@ test('a write that the handshake cannot record is refused', () => {
   Object.assign(rig.deps.handshake, { unreportedBelowMs: 20, beforeWrite })
   expect([rig.replicate(x), rig.replicate(y)]).toEqual([['2 reply 9 overloaded'], ['2 reply 9 ok']])
 })
+
+test('an unverified replica says so to reads and to writes with replacesAll, but not to other requests', () => {
+  const rig = new Rig().put({ k: x }).losePower()
+  const replacing = () => {
+    rig.replica.onReplicate(2, messageOf(), { hintFor: 0, record: recordOf(y), replacesAll: true }, rig.now)
+    return rig.sent()
+  }
+  const reads = [requesterKind.reads, requesterKind.repair].map((each) => rig.get(messageOf(each)))
+  expect([...reads, rig.replicate(y), replacing()]).toEqual([
+    [`2 reply 9 unverified ${x}`],
+    [`2 reply 9 ok ${x}`],
+    ['2 reply 9 ok'],
+    [`2 reply 9 unverified ${both}`],
+  ])
+})
+
+test.each([
+  ['nothing', undefined, false],
+  ['the old value', 'A1 | A1=x@10', false],
+  ['the rewrite and another value', 'A2 B1 | A2=x@30 B1=y@20', false],
+  ['a write that the rewrite has not seen', 'A1 B1 | B1=y@20', true],
+])(
+  'a replica with %s refuses a rewrite only if it has an unseen write, and lacks the rewrite',
+  (_, stored, refuses) => {
+    const rig = new Rig().put(stored === undefined ? {} : { k: stored })
+    rig.replica.onReplicate(2, messageOf(), { hintFor: 0, record: recordOf('A2 | A2=x@30'), isRewrite: true }, rig.now)
+    expect([rig.sent(), rig.stored().k!.includes('A2=x')]).toEqual([
+      [refuses ? `2 reply 9 condition ${stored}` : '2 reply 9 ok'],
+      !refuses,
+    ])
+  },
+)

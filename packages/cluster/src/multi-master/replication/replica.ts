@@ -5,9 +5,10 @@ import type { EntryKey } from '../../wire/block-messages.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
 import { hasSameWinner, latestSiblingAt, recordTimestampMs } from '../record/read-record.js'
 import { readStampLogical, readStampMs, siblingCountOf } from '../record/record-format.js'
+import { refusesRewrite } from '../record/rewrite.js'
 import type { HintStore } from './hint-store.js'
 import type { Messenger } from './messenger.js'
-import type { MultiMasterDeps } from './multi-master-deps.js'
+import { isUnverified, type MultiMasterDeps } from './multi-master-deps.js'
 import { type ReplyStatus, replyStatus } from './reply-status.js'
 import { bucketOfKey } from './stored-key.js'
 
@@ -40,7 +41,8 @@ export class Replica {
     else {
       const bucket = routes.bucketByNumber(bucketOfKey(message.key))!
       const repairedMs = local.watermarks.repairedMsFor(message.partition, bucket)
-      this.#messenger.replyWhenDurable(from, message, local.record, repairedMs)
+      const isRead = message.requester === requesterKind.reads
+      this.#messenger.replyWhenDurable(from, message, this.#statusOf(message, isRead), local.record, repairedMs)
     }
   }
 
@@ -57,12 +59,30 @@ export class Replica {
     const status = this.write(message, replicated, now)
     if (status === undefined)
       this.#postpone(from, message, { ...replicated, record: new Uint8Array(replicated.record) })
+    else if (status === replyStatus.condition)
+      this.#messenger.replyWhenDurable(from, message, status, this.#deps.local.record)
     else if (status !== replyStatus.ok) this.#messenger.reply(from, message, status)
     else if (replicated.hintFor !== 0) this.#messenger.ackHintWhenDurable(from, message)
-    else this.#messenger.replyWhenDurable(from, message, this.competingRecord(message, replicated))
+    else {
+      // The acknowledgement of a write with `replacesAll` also says which siblings exist.
+      const okStatus = this.#statusOf(message, replicated.replacesAll === true)
+      this.#messenger.replyWhenDurable(from, message, okStatus, this.competingRecord(message, replicated))
+    }
   }
 
-  /** Stores a record or hint. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. */
+  /** Whether this node may have forgotten an acknowledged write to the key. */
+  isUnverified({ partition, key }: EntryKey): boolean {
+    return this.#deps.unverified.size > 0 && isUnverified(this.#deps, partition, { number: bucketOfKey(key) })
+  }
+
+  #statusOf(message: KeyMessage, isRead: boolean): ReplyStatus {
+    return isRead && this.isUnverified(message) ? replyStatus.unverified : replyStatus.ok
+  }
+
+  /**
+   * Stores a record or hint. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. After `condition`,
+   * `LocalReplica.record` is the record that makes this replica refuse a rewrite.
+   */
   write(message: KeyMessage & EntryKey, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
     const { local, loads } = this.#deps
     const status = checkTopology(this.#deps, message, replicated.hintFor === 0)
@@ -74,7 +94,13 @@ export class Replica {
     const isBlind = local.hasLeaf(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
     const mayWait = replicated.hintFor === 0 && (!isBlind || loads.isThrottling)
     if (mayWait && loads.mustWaitToWrite(message.partition, message.key)) return undefined
+    if (replicated.isRewrite && !isBlind && this.#refusesRewrite(message, replicated)) return replyStatus.condition
     return this.#store(message, replicated, isBlind, now)
+  }
+
+  #refusesRewrite({ partition, key }: EntryKey, { record }: ReplicatedRecord): boolean {
+    const { local } = this.#deps
+    return local.read(partition, key) === replyStatus.ok && refusesRewrite(local.record!, record)
   }
 
   /**

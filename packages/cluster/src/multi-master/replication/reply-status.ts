@@ -2,7 +2,7 @@ import { type Treatment, treatmentOf } from '../../store/store-error-policy.js'
 
 /**
  * The outcome of a request to another node, as one byte. Data can have been written only if the status is `ok`,
- * `uncertain` or `unpacked`.
+ * `uncertain`, `unpacked` or `unverified`.
  */
 export const replyStatus = {
   ok: 0,
@@ -28,6 +28,8 @@ export const replyStatus = {
   exhausted: 14,
   /** The answer does not fit into the reply to a block. The sender must repeat the request in a message of its own. */
   unpacked: 15,
+  /** As `ok`, but the receiver may have forgotten acknowledged writes, so its answer completes no quorum for reading. */
+  unverified: 16,
 } as const
 
 export type ReplyStatus = (typeof replyStatus)[keyof typeof replyStatus]

@@ -1,5 +1,5 @@
 import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
-import { type ConditionalMint, decodeContext, majority } from '@caskade/cluster/internal'
+import { type ConditionalMint, decodeContext, defaultNodeConfig, majority } from '@caskade/cluster/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -88,10 +88,11 @@ export class ConditionalLeader {
   }
 
   async #runAlone(request: LeaderWrite): Promise<ConditionalResult | undefined> {
-    const { partition, mintByMs, deadlineMs } = request
+    const { write, partition, mintByMs, deadlineMs } = request
     const { runtime } = this.#partitions
     const reservations = this.#reservations
     let refusal: string | undefined
+    let readAgeMsMax = defaultNodeConfig.resendIntervalMs
     for (let retries = 0; ; ) {
       if (runtime.nowMs() >= mintByMs) throw notRunError(refusal ?? tooBusy)
       const stamps = reservations.stampsOf(partition)
@@ -100,14 +101,22 @@ export class ConditionalLeader {
         await this.#reserve(request, stamps)
         continue
       }
+      const taken = stamps.next(reservations.clockMs)
+      const readAtMs = runtime.nowMs()
       const read = await this.#read(request, refusal ?? tooFewReplicas)
       // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
       if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
         return undefined
+      // After a stall, plain writes may have bypassed this node, and the command would bring their old value back.
+      const ageMs = runtime.nowMs() - readAtMs
+      if (write.modifies && ageMs > readAgeMsMax) {
+        readAgeMsMax = 2 * ageMs
+        continue
+      }
       const { reply, changed, effect } = this.#execute(request, read)
       let written: ValueResult | undefined
       if (changed !== undefined) {
-        const outcome = await this.#write(request, changed, read, stamps)
+        const outcome = await this.#write(request, changed, read, stamps, taken)
         if (typeof outcome === 'string') {
           refusal = outcome
           if (retries++ > 0) await runtime.sleep(runtime.random() * Math.min(2 ** retries, retryPauseMsMax))
@@ -178,13 +187,10 @@ export class ConditionalLeader {
     { value, expiresAt }: FetchedKey,
     read: SuccessResult,
     stamps: ReservedStamps,
+    taken: bigint,
   ): Promise<ValueResult | string> {
     const seen = read.context.length === 0 ? undefined : read.context
-    const stamp = stamps.issue(
-      seen && decodeContext(seen),
-      this.#reservations.clockMs,
-      this.#partitions.node.stampFloorMs,
-    )
+    const stamp = stamps.issue(taken, seen && decodeContext(seen), this.#partitions.node.stampFloorMs)
     if (stamp === undefined) return tooBusy
     const { key, context, siblings } = write
     const conditional: ConditionalMint = { ...stamp, seen, repairedMs: read.repairedMs! }

@@ -186,6 +186,31 @@ describe('at the leader', () => {
     expect(await rig.start(writeOf('get', { key: Buffer.from('other') }))).toBe('read')
   })
 
+  test('a write gets the timestamp at which its read began', async () => {
+    const rig = await started()
+    const stampMs = rig.runtime.wallMs()
+    await rig.after(700)
+    expect([await rig.answer(absent), rig.writes]).toMatchObject(['write', [{ conditional: { stampMs } }]])
+  })
+
+  test('a command that uses the old value reads again after a slow read, unless the last one was half as slow', async () => {
+    const stepsAfter = async (...readsMs: number[]) => {
+      const rig = new Rig()
+      await rig.start(writeOf('set', { modifies: true }), 5000)
+      const steps = []
+      for (const ms of readsMs) {
+        await rig.after(ms)
+        steps.push(await rig.answer(absent))
+      }
+      return steps
+    }
+    expect([await stepsAfter(200), await stepsAfter(201, 402), await stepsAfter(201, 403, 0)]).toEqual([
+      ['write'],
+      ['read', 'write'],
+      ['read', 'read', 'write'],
+    ])
+  })
+
   test('a write that waits is refused in time, and the next one still waits for the first', async () => {
     const rig = await started()
     await rig.start(writeOf(), 100)

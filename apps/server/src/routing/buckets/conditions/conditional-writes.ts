@@ -42,6 +42,11 @@ export class ConditionalWrites {
     this.#leader = new ConditionalLeader(partitions, this.reservations)
   }
 
+  /** Whether all nodes support conditional writes. */
+  get areSupported(): boolean {
+    return protocolOf(this.#partitions.node.topology!) >= gates.bucketConditions.protocol
+  }
+
   /** Throws unless all nodes support conditional writes. */
   checkProtocol(): void {
     requireGate(this.#partitions, gates.bucketConditions, 'conditional writes in multi-master buckets')
@@ -51,11 +56,7 @@ export class ConditionalWrites {
   seemAvailable(bucket: MultiMasterBucket, key: Uint8Array): boolean {
     const partitions = this.#partitions
     const partition = partitions.of(key, 0, key.length)
-    if (
-      protocolOf(partitions.node.topology!) < gates.bucketConditions.protocol ||
-      partitions.deadline.isDown(partition)
-    )
-      return false
+    if (!this.areSupported || partitions.deadline.isDown(partition)) return false
     const dead = partitions.node.strong?.dead ?? []
     const replicas = partitions.bucketKeys.localRecords(bucket).readers(partition)
     const needed = Math.min(conditionalQuorum(bucket.replication), replicas.length)

@@ -66,16 +66,24 @@ export class ReservedStamps {
   }
 
   /**
-   * Returns the timestamp for a write to a record whose latest timestamp is `read`, or `undefined` if the reserved
-   * timestamps are used up. `isReady` must have been true before the read. The result follows `clockMs` as far as
-   * the ceiling allows, and never precedes `floorMs`.
+   * Takes the partition's next timestamp, which follows `clockMs` as far as the ceiling allows. `isReady` must be true.
+   * Call it before the read, so that a plain write which begins after the read is later even if this node stalls.
    */
-  issue(read: Stamp | undefined, clockMs: number, floorMs: number): Stamp | undefined {
+  next(clockMs: number): bigint {
+    this.#latest = later(this.#latest + 1n, ticksOf(Math.min(clockMs, this.#reservation!.ceilingMs)))
+    return this.#latest
+  }
+
+  /**
+   * Returns the timestamp for a write to a record whose latest timestamp is `read`, or `undefined` if the reserved
+   * timestamps are used up. The result never precedes `taken`, which comes from `next`, or `floorMs`.
+   */
+  issue(taken: bigint, read: Stamp | undefined, floorMs: number): Stamp | undefined {
     const { step, ceilingMs } = this.#reservation!
-    const next = later(this.#latest + 1n, ticksOf(Math.max(floorMs, Math.min(clockMs, ceilingMs))))
+    const next = later(taken, ticksOf(floorMs))
     if (msOf(next) > ceilingMs) return undefined
     const stamp = read === undefined ? next : later(next, ticksOf(read.stampMs, read.stampLogical) + BigInt(step))
-    this.#latest = msOf(stamp) > ceilingMs ? next : stamp
+    this.#latest = later(this.#latest, msOf(stamp) > ceilingMs ? next : stamp)
     return { stampMs: msOf(stamp), stampLogical: Number(stamp & 0xffffn) }
   }
 
