@@ -196,6 +196,11 @@ export class ChangeLoad {
     const { events, nodes } = this.#world
     if (bucket === this.#plan.changes!.unharmed) return false
     if (events['bucket-writes-may-be-lost'] || events['machines-given-up']) return true
+    // Lost machines are removed without `give-up` if the strong partitions can do without them.
+    const lost = this.#plan.faults.flatMap(({ kind, details }) =>
+      kind === machinesLost.name ? (details as { nodes: number[] }).nodes : [],
+    )
+    if (this.#plan.buckets.some(({ name, n }) => name === bucket && 2 * lost.length >= n)) return true
     const hasSoleReplicas = this.#plan.buckets.some(({ name, n }) => name === bucket && n === 1)
     return nodes.some((node) => this.#mayLoseMarks(node) || (node.hasLostDisk && hasSoleReplicas))
   }
