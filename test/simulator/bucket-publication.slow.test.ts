@@ -233,6 +233,15 @@ describe('beside a bucket in trouble', () => {
         await advance(60_000)
       },
     ],
+    [
+      'a power cut',
+      { r: 1, w: 1 },
+      async ({ world, advance }) => {
+        world.nodes[2]!.crash()
+        world.nodes[2]!.start()
+        await advance(20_000)
+      },
+    ],
   ])('%s resets only the streams that cover the bucket', async (_, settings, strike) => {
     const deployment = await withTroubledBucket(settings)
     const readers = new Map<string, () => Promise<string[]>>()

@@ -59,6 +59,7 @@ function neighbour(seed: number, random: SeededRandom): Plan {
   const node = random.below(drawn.nodes)
   const [quorums, fault] = random.pick<[Pick<Bucket, 'n' | 'r' | 'w'>, PlannedFault]>([
     [{ n: 2, r: 1, w: 1 }, outageAt(2000, 18_000, { nodes: [node], how: 'stop' })],
+    [{ n: 3, r: 1, w: 1 }, outageAt(6000, 2000, { nodes: [node], how: 'crash' })],
     [
       { n: 1, r: 1, w: 1 },
       { kind: diskLost.name, atMs: 6000, durationMs: 2000, details: { node } },
