@@ -1,10 +1,11 @@
 import { ciCases } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { seedWithBug } from './bug-search.js'
-import { caskadeCluster } from './caskade-cluster.js'
+import { caskadeCluster, partitions } from './caskade-cluster.js'
 import { clockBugs } from './clock-bugs.js'
 import { clockPlan } from './clock-plans.js'
 import { simulationRun } from './simulation-run.js'
+import type { World } from './world.js'
 
 const timeout = 600_000
 const alone = ['readsAlone', 'servedByMajority']
@@ -33,4 +34,20 @@ test.for(
 
 test.for(ciCases(clockBugs, 3))('the checks notice that $title', { timeout }, async ({ violation, ...bug }) => {
   await seedWithBug(bug, { seed: 2, plan: 'clockPlan', violation })
+})
+
+test('a node that is the only replica leads no partition before it knows the time', { timeout }, async () => {
+  const { clocks, changes, strong, ...inTurn } = clockPlan(9)
+  const plan = { ...inTurn, replicas: 1, buckets: [], strong: { ...strong!, owners: 1 } }
+  const states = new Set<string>()
+  const observe = ({ nodes }: World): void => {
+    const { process, clock } = nodes[clocks!.wrongNode]!
+    const leads = [...Array(partitions).keys()].some((partition) => process?.strong?.leadsSince(partition))
+    states.add(`${clock!.isKnown ? 'known' : 'unknown'}, ${leads ? 'leads' : 'waits'}`)
+  }
+  const prepare = (world: World): void => {
+    for (let ms = 0; ms < 4000; ms += 20) world.at(clocks!.majorityAtMs + ms, () => observe(world))
+  }
+  expect((await simulationRun(plan, { cluster: caskadeCluster, prepare })).violations).toEqual([])
+  expect([...states].filter((each) => each !== 'known, waits')).toEqual(['unknown, waits', 'known, leads'])
 })

@@ -99,8 +99,6 @@ export interface StrongPartitionsOptions extends StrongOptions, ReconcilerOption
    */
   readonly topology: Topology
   readonly liveness: Liveness
-  /** The cluster clock. While the time is unknown, this node neither leads nor follows. */
-  readonly clock?: { readonly isKnown: boolean } | undefined
   /** How long journal entries are kept for a dead member, in milliseconds. */
   readonly recopyAfterMs?: number
   readonly event: NodeSink['event']

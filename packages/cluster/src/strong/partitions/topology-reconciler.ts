@@ -43,6 +43,8 @@ export interface ReconcilerOptions {
   readonly config: StrongConfig
   readonly topology: Topology
   readonly fitness?: Fitness | undefined
+  /** The cluster clock. While the time is unknown, this node neither leads nor follows. */
+  readonly clock?: { readonly isKnown: boolean } | undefined
   readonly propose: Propose
   /**
    * Returns the number of multi-master requests since startup. The adaptive rebalancing rate limit counts them as
@@ -127,7 +129,8 @@ export class TopologyReconciler {
       },
       formerLeaders: this.#formerLeaders,
       isRepairing: (partition, member) => node().repair.isRepairing(partition, member),
-      hasRestarted: (partition, term) => node().hasAbandonedTerm(partition, term),
+      // A sole replica needs no peer to lead in a new term, and would count TTLs from the lower bound of the time.
+      hasRestarted: (partition, term) => options.clock?.isKnown !== false && node().hasAbandonedTerm(partition, term),
       isCaughtUp: (partition, member) =>
         node().isCaughtUp(partition, member) && !this.#hasJustReturned(member) && !fitness?.isStalled(member),
       refuses: (member) => node().refusals.refuses(member),
