@@ -38,3 +38,15 @@ test('without a majority, a starting node takes a confirmed time, or else the ea
   expect(fallbackCorrectionMs([peer(9000, -2000)], -60_000)).toBe(7000)
   expect([9000, -9000, -1e12].map((ms) => fallbackCorrectionMs([peer(ms)], -60_000))).toEqual([0, -9000, 0])
 })
+
+test.for([
+  [1e9, 900, 0],
+  [1e9, 60_000, 0],
+  [1e9, 60_001, 1e9],
+  [30_000, 15_000, 0],
+  [30_000, 15_001, 30_000],
+  [1500, 1000, 0],
+  [5000, 1e9, 0],
+] as const)('with a peer %i ms ahead and a journal %i ms ahead, a starting node adds %i ms', ([peerMs, minMs, ms]) => {
+  expect(fallbackCorrectionMs([peer(peerMs)], minMs)).toBe(ms)
+})

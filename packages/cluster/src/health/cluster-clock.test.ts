@@ -37,3 +37,19 @@ test('a pause between the readings of the two clocks is no jump', () => {
   Object.assign(machine, { nowMs: 1, pauseMs: 5000 })
   expect([clock.now(), clock.now(), clock.jumps]).toEqual([beginMs + 1, beginMs + 5001, 0])
 })
+
+test('a starting node guesses by its system clock, and forgets what its peers said when that clock is stepped', () => {
+  const { machine, clock } = startingClock()
+  const guessAt = (nowMs: number, errorMs: number) => {
+    Object.assign(machine, { nowMs, errorMs })
+    clock.now()
+    return clock.guessMs! - beginMs
+  }
+  expect(guessAt(100, 0)).toBe(100)
+  clock.guessCorrectionMs = -5000
+  expect([guessAt(200, 0), guessAt(300, -9000)]).toEqual([-4800, -8700])
+  clock.correct(2000)
+  expect([clock.guessMs, clock.startCorrectionMs]).toEqual([undefined, -7000])
+  guessAt(400, 60_000)
+  expect(clock.startCorrectionMs).toBe(-7000)
+})

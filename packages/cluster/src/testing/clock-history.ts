@@ -179,6 +179,8 @@ export function runRestartHistory(seed: number, modules: ClockModules = { Cluste
       if (hasMajority && ms >= 5000) wrong.mayLag &&= !wrong.isUp
       for (const node of up) {
         const [alone, withPeer] = [cluster.request(node, false), cluster.request(node, true)]
+        if (alone && node === starting && ms < 400 && !node.clock.isKnown)
+          throw new Violation(`member ${node.number} has not given its peers time to answer`)
         const isLate = ms >= 2500 && ((index > 0 && !withPeer) || (hasMajority && !node.clock.isKnown))
         if (isLate || (ms >= 500 && !alone)) throw new Violation(`member ${node.number} still waits after ${ms} ms`)
       }

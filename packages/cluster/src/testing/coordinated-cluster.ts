@@ -2,6 +2,7 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { createTopology } from '../coordination/create-topology.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
+import type { ClusterClock } from '../health/cluster-clock.js'
 import { CoordinatedNode, defaultCoordinatedNodeConfig } from '../node/coordinated-node.js'
 import type { ClientRequest } from '../port/client-request.js'
 import type { NodeId } from '../port/identity.js'
@@ -21,6 +22,7 @@ const clusterId = '00c1a57e00000001'
 interface Machine {
   node: CoordinatedNode | undefined
   store: ModelReplicaStore
+  readonly clock: ClusterClock | undefined
   readonly strong: ReturnType<typeof emptyStrongOptions>
 }
 
@@ -102,12 +104,16 @@ export class CoordinatedCluster {
     return valuesOf(this.send(number, { type: 'get', key: text(key), ...more }))
   }
 
-  /** Starts a node on its previous store, or on `options.store`. */
-  start(number: number, options: { create?: Topology; store?: ModelReplicaStore; address?: string } = {}): void {
+  /** Starts a node on its previous store, or on `options.store`. With `clock`, it runs health checks. */
+  start(
+    number: number,
+    options: { create?: Topology; store?: ModelReplicaStore; address?: string; clock?: ClusterClock } = {},
+  ): void {
     const store = options.store ?? this.#machines[number]?.store ?? new ModelReplicaStore()
     const before = this.#machines[number]
     const machine: Machine = {
       store,
+      clock: options.clock,
       node: undefined,
       strong: before?.store === store ? before.strong : emptyStrongOptions(this.#config),
     }
@@ -120,6 +126,7 @@ export class CoordinatedCluster {
       config: { ...defaultCoordinatedNodeConfig, node: this.#nodeConfig },
       random: () => this.#random.next(),
       store,
+      health: options.clock && { clock: options.clock },
       seeds: this.first.members.map(({ id }) => id),
       ...(options.create === undefined ? {} : { create: options.create }),
       sink: {
@@ -173,6 +180,8 @@ export class CoordinatedCluster {
 
   #nowAt(number: number): Now {
     const { now } = this
+    const clock = this.#machines[number]?.clock
+    if (clock !== undefined) return { ...now, wallMs: clock.now(), guessMs: clock.guessMs }
     return { ...now, wallMs: now.wallMs + (this.clockErrorsMs.get(number) ?? 0) }
   }
 

@@ -23,6 +23,7 @@ const [comparison, policy] = [inFile('clock-comparison.js'), inFile('clock-polic
 /** Deliberate bugs in the start of a node with a wrong clock. The randomized test `runRestartHistory` must find each. */
 export const clockRestartBugs = {
   'a request makes the node trust its clock': inFile('health.js')('presentMembers(topology()).size < 3', 'true'),
+  'a request uses the guess before peers can answer': inFile('health.js')('if (this.awaitsTime(now))', 'if (false)'),
   'a request that needs a peer does not wait': inFile('health.js')('!needsPeer || !this.lacksPeerTime', 'true'),
   'a request that needs no peer waits for one': inFile('health.js')('!needsPeer || !this.lacks', '!this.lacks'),
   "a guess ignores the peer's clock": comparison('clock.guessCorrectionMs = correctionMs', 'void 0'),
