@@ -19,6 +19,7 @@ export interface Entry {
   readonly key: string | Uint8Array
   readonly record?: string | undefined
   readonly replacesAll?: boolean
+  readonly isRewrite?: boolean
   readonly replicaEpoch?: number
   readonly partition?: number
 }
@@ -29,11 +30,11 @@ export type Exception = readonly [index: number, status: StatusName, record?: st
 export function blockOf(type: number, entries: readonly Entry[]): Uint8Array {
   const writer = new ByteWriter()
   writer.u32(7)
-  for (const { key, record, replacesAll = false, replicaEpoch = 1, partition = 0 } of entries) {
+  for (const { key, record, replacesAll = false, isRewrite, replicaEpoch = 1, partition = 0 } of entries) {
     const bytes = record === undefined ? undefined : recordOf(record)
     const length = bytes === undefined ? 0 : type === messageType.readBlock ? headBytesOf(bytes) : bytes.length
     const stored = typeof key === 'string' ? keyOf(key) : key
-    writeEntry(writer, { replicaEpoch, partition, key: stored }, bytes, length, replacesAll)
+    writeEntry(writer, { replicaEpoch, partition, key: stored, isRewrite }, bytes, length, replacesAll)
   }
   return writer.copy()
 }

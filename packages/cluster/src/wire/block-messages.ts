@@ -12,6 +12,7 @@ export const emptyBlockReplyBytes = 5
 
 const replacesAllFlag = 1
 const leafFlag = 2
+const rewriteFlag = 4
 
 /** The sender's hash of a key's hash tree leaf, before and after the entry's write, in two signed halves each. */
 export interface LeafHashes {
@@ -23,6 +24,8 @@ export interface LeafHashes {
 
 export interface EntryKey extends Pick<KeyMessage, 'replicaEpoch' | 'partition' | 'key'> {
   readonly leaf?: LeafHashes | undefined
+  /** See `ReplicatedRecord.isRewrite`. */
+  readonly isRewrite?: boolean | undefined
 }
 
 export interface BlockEntry extends KeyMessage, EntryKey {
@@ -37,7 +40,7 @@ export interface BlockEntry extends KeyMessage, EntryKey {
 /** Writes an entry with the first `bytes` bytes of the record. */
 export function writeEntry(
   writer: ByteWriter,
-  { replicaEpoch, partition, key, leaf }: EntryKey,
+  { replicaEpoch, partition, key, leaf, isRewrite }: EntryKey,
   record: Uint8Array | undefined,
   bytes: number,
   replacesAll: boolean,
@@ -45,7 +48,7 @@ export function writeEntry(
   writer.u32(replicaEpoch)
   writer.u16(partition)
   writer.shortBytes(key)
-  writer.u8((replacesAll ? replacesAllFlag : 0) | (leaf === undefined ? 0 : leafFlag))
+  writer.u8((replacesAll ? replacesAllFlag : 0) | (leaf === undefined ? 0 : leafFlag) | (isRewrite ? rewriteFlag : 0))
   if (leaf !== undefined) {
     writer.u32(leaf.high)
     writer.u32(leaf.low)
@@ -68,7 +71,18 @@ export function readEntry(reader: ByteReader, requester: number, index: number):
       ? { high: reader.u32() | 0, low: reader.u32() | 0, nextHigh: reader.u32() | 0, nextLow: reader.u32() | 0 }
       : undefined
   const replacesAll = (flags & replacesAllFlag) !== 0
-  return { requester, id: index, replicaEpoch, partition, key, leaf, replacesAll, record: readOptional(reader) }
+  const isRewrite = flags & rewriteFlag ? true : undefined
+  return {
+    requester,
+    id: index,
+    replicaEpoch,
+    partition,
+    key,
+    leaf,
+    replacesAll,
+    isRewrite,
+    record: readOptional(reader),
+  }
 }
 
 /** The answer to one entry, if it is not `ok` without a record. */

@@ -146,9 +146,11 @@ class QuorumCommand implements ExpiryRequest {
     return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, w: 0 })
   }
 
-  #atLeader(write: Pick<ConditionalRequest, 'command' | 'modifies' | 'w'>): ConditionalRequest {
+  #atLeader({ command, modifies, w }: Pick<ConditionalRequest, 'command' | 'modifies' | 'w'>): ConditionalRequest {
     return {
-      ...write,
+      command,
+      modifies,
+      w,
       replied: ({ reply, written }) => {
         // The leader's handler of CASKADE.WRITE replies before the write has a version.
         if (this.#command.recordSpec === undefined || written === undefined) this.#answer(reply)

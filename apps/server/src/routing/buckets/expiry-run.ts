@@ -2,7 +2,7 @@ import { areSmall } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Partitions } from '../partitions.js'
 import type { KeyObserver } from '../route.js'
-import { type ConditionalRequest, runConditional } from './conditions/conditional-run.js'
+import type { ConditionalRequest } from './conditions/conditional-run.js'
 import type { FetchedKey } from './fetched-store.js'
 import { type QuorumRequest, QuorumRun } from './quorum-run.js'
 
@@ -36,22 +36,25 @@ export class ExpiryRun extends QuorumRun {
       super.start()
       return
     }
-    const { replied, failed, ...write } = this.#request.asConditional()
-    const onReply: typeof replied = (result) => {
-      replied(result)
+    const { command, modifies, w, replied } = this.#request.asConditional()
+    const deadlineMs = mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
+    conditionalWrites.run({ key, command, modifies, w }, deadlineMs).then(
+      (result) => {
+        replied(result)
+        this.startNext()
+      },
+      (error: unknown) => this.#onError(error, mayFallBack),
+    )
+  }
+
+  #onError(error: unknown, mayFallBack: boolean): void {
+    const code = error instanceof RequestError ? error.code : undefined
+    // The leader refuses every key with siblings, even if the command would delete it or leave it as it is.
+    this.mayRewrite = code !== 'CASKADE_BAD_REQUEST'
+    if (!this.mayRewrite || (mayFallBack && code === 'CASKADE_UNAVAILABLE')) super.start()
+    else {
+      this.#request.failed(error)
       this.startNext()
     }
-    const onError = (error: unknown): void => {
-      const code = error instanceof RequestError ? error.code : undefined
-      // The leader refuses every key with siblings, even if the command would delete it or leave it as it is.
-      this.mayRewrite = code !== 'CASKADE_BAD_REQUEST'
-      if (!this.mayRewrite || (mayFallBack && code === 'CASKADE_UNAVAILABLE')) super.start()
-      else {
-        failed(error)
-        this.startNext()
-      }
-    }
-    const deadlineMs = mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
-    void runConditional(partitions, key, { ...write, replied: onReply, failed: onError }, deadlineMs)
   }
 }

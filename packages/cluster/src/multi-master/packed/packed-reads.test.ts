@@ -38,6 +38,7 @@ test.each<[string, SmallClusterOptions, object, string[]]>([
   ['r = 3 of 5', five(3), {}, ['2 read k?', '3 read k?']],
   ['r = 2 of 5, which later reads must find', five(2, 4), {}, ['2 read k?', '3 read k?', '4 read k?']],
   ['r = 2 of 5 with small quorums', five(2, 2), {}, ['2 read k?']],
+  ['a conditional write, at a majority', five(1, 5), { isForUpdate: true }, ['2 read k?', '3 read k?']],
   ['a node that is no replica', elsewhere, {}, ['2 read k', '3 read k']],
 ])('a read of %s waits for each replica that it asks', (_, options, more, blocks) => {
   const rig = rigWith(options).start('get', 'k', more)
@@ -96,7 +97,7 @@ describe('a read takes the general path', () => {
   test.each<[string, SmallClusterOptions, object, string[]]>([
     ['with packsRequests off', { config: { packsRequests: false } }, {}, ['2 get k']],
     ['in a session', {}, { level: 'session', sessionContext: contextOf(keyOf('k'), recordOf(one)) }, []],
-    ['before a conditional write', {}, { isForUpdate: true }, ['2 get k']],
+    ['before a conditional write that another node mints', { replicas: [2, 1, 3] }, { isForUpdate: true }, ['2 get k']],
     ['if it is widened', { buckets: [{ ...siblingsBucket, w: 1 }] }, { widensTo: 'reachable' }, ['2 get k', '3 get k']],
     ['at its deadline', {}, { deadlineMs: 1000 }, ['2 get k']],
   ])('%s', (_, options, more, messages) => expectGeneral(rigWith(options).start('get', 'k', more), messages))

@@ -1,6 +1,7 @@
 import { reads as engineReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
+import type { Bucket } from '../../port/topology.js'
 import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
@@ -71,10 +72,7 @@ export class PackedReads {
 
   /** Starts a read, on the packed path if possible. */
   start(read: ClientRead, now: Now): void {
-    const isOrdinary =
-      read.session === undefined &&
-      (read.isForUpdate !== true || read.client.found !== undefined) &&
-      (read.widensTo === undefined || !mayMissWrites(read.bucket))
+    const isOrdinary = read.session === undefined && (read.widensTo === undefined || !mayMissWrites(read.bucket))
     // If replicas usually take longer than a packed read waits, it would only delay the general one.
     if (isOrdinary && packsRequests(this.#deps) && this.#gets.meanLatencyMs < this.#deps.config.resendIntervalMs) {
       this.#queued.push(read)
@@ -112,6 +110,7 @@ export class PackedReads {
     if (
       route.writeSets.length > 1 ||
       isUnverified(this.#deps, route.partition, bucket) ||
+      (read.isForUpdate === true && read.client.found === undefined && !this.#isMinter(route, bucket)) ||
       routes.bucketByNumber(bucket.number) !== bucket ||
       now.monotonicMs >= deadlineMs
     ) {
@@ -139,6 +138,14 @@ export class PackedReads {
       isHedged: false,
       hasEnded: false,
     })
+  }
+
+  /**
+   * Whether this node will mint the conditional write for which it reads. Its record is then among those that agree, so
+   * the write needs no repaired time to tell purged values from unseen ones.
+   */
+  #isMinter({ members, minters }: Route, { change }: Bucket): boolean {
+    return change === undefined && members[minters[0]!] === this.#deps.self
   }
 
   /** Prefetches the local records for one batch of the pending reads, and returns the index at which it ends. */
@@ -244,7 +251,8 @@ export class PackedReads {
     this.#end(request)
     if (read.client.found !== undefined) return void read.client.found(read.id, record, 0)
     this.#counts.packed++
-    read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now)))
+    const repairedMs = read.isForUpdate ? 0 : undefined
+    read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now), repairedMs))
   }
 
   /** Queries one more replica. If none is left, the read waits until it is time to resend. */

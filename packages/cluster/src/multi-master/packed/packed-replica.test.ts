@@ -43,6 +43,8 @@ test.each<[Entry, string, string | undefined]>([
   [{ key: 'k', record: newer }, '', newer],
   [{ key: 'k', record: newer, replacesAll: true }, '', newer],
   [{ key: 'k', record: other }, '', two],
+  [{ key: 'k', record: newer, isRewrite: true }, '', newer],
+  [{ key: 'k', record: other, isRewrite: true }, '; 0 unpacked', one],
   [{ key: 'k', record: other, replacesAll: true }, `; 0 ok ${two}`, two],
   [{ key: 'k', record: newer, replicaEpoch: 0 }, '; 0 stale', one],
   [{ key: 'k', record: newer, replicaEpoch: 2 }, '; 0 behind', one],
@@ -50,6 +52,17 @@ test.each<[Entry, string, string | undefined]>([
   const rig = rigWith()
   expect(serve(rig, writeBlock, entry)).toEqual([`2 write reply 7${exceptions}`])
   expect(rig.stored(entry.key as string)).toBe(stored)
+})
+
+test('an unverified replica stores plain writes, and leaves reads and writes with replacesAll to the general path', () => {
+  const rig = rigWith()
+  rig.node.unverified.addAll()
+  expect(serve(rig, readBlock, { key: 'k', record: one })).toEqual(['2 read reply 7; 0 unpacked'])
+  const writes = [
+    { key: 'k', record: other, replacesAll: true },
+    { key: 'k', record: newer },
+  ]
+  expect([serve(rig, writeBlock, ...writes), rig.stored('k')]).toEqual([['2 write reply 7; 0 unpacked'], newer])
 })
 
 test('under lww, a write that loses is answered with the winner', () => {

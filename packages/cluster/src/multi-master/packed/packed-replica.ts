@@ -136,11 +136,13 @@ export class PackedReplica {
   }
 
   #write(answer: Answer, entry: BlockEntry, now: Now): boolean {
-    const replicated = { hintFor: 0, record: entry.record!, replacesAll: entry.replacesAll }
+    const replicated = { hintFor: 0, record: entry.record!, replacesAll: entry.replacesAll, isRewrite: entry.isRewrite }
     const status = this.#replica.write(entry, replicated, now)
     if (status === undefined) return false
     const competing = status === replyStatus.ok ? this.#replica.competingRecord(entry, replicated) : undefined
-    if (status !== replyStatus.ok) this.#refuse(answer, entry, status)
+    // Only the general path returns the record that makes this replica refuse a rewrite.
+    if (status !== replyStatus.ok)
+      this.#refuse(answer, entry, status === replyStatus.condition ? replyStatus.unpacked : status)
     else if (competing === undefined) this.#confirm(answer, entry)
     else this.#return(answer, entry, competing)
     return true

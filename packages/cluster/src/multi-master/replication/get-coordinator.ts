@@ -50,7 +50,8 @@ export interface ClientRead {
   readonly deadlineMs: number
 }
 
-export const readQuorum = ({ r }: ClientRead, bucket: Bucket): number => Math.min(r || bucket.r, bucket.n)
+export const readQuorum = ({ r, isForUpdate }: ClientRead, bucket: Bucket): number =>
+  Math.max(isForUpdate ? conditionalQuorum(bucket) : 1, Math.min(r || bucket.r, bucket.n))
 
 /** The state of a read in flight. Bit i of each mask stands for `route.members[i]`. */
 interface PendingRead extends PendingRequest {
@@ -140,8 +141,7 @@ export class GetCoordinator {
     const { key, deadlineMs } = read
     const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
-    const rMin = read.isForUpdate ? conditionalQuorum(bucket) : 1
-    const r = Math.max(rMin, readQuorum(read, bucket))
+    const r = readQuorum(read, bucket)
     const request: PendingRead = {
       requester: requesterKind.reads,
       id: -1,
@@ -154,7 +154,7 @@ export class GetCoordinator {
       route,
       bucket,
       r,
-      laterR: read.isForUpdate ? bucket.n - rMin + 1 : r,
+      laterR: read.isForUpdate ? bucket.n - conditionalQuorum(bucket) + 1 : r,
       widensTo: read.widensTo !== undefined && mayMissWrites(bucket) ? read.widensTo : undefined,
       beganAtMs: now.monotonicMs,
       avoided,

@@ -1,3 +1,4 @@
+import { ownedCopy } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
 import { gates } from '../../port/protocol.js'
@@ -46,8 +47,9 @@ interface MintedWrite extends PendingRequest {
   /** The record that is being replicated, and the one from which the client's response is made. */
   record: Uint8Array
   minted: Uint8Array
-  /** For a rewrite that replicas may still refuse: the record whose value it stores again. */
-  base: Uint8Array | undefined
+  /** Whether this is a rewrite that replicas may still refuse. `base` is the record whose value it stores again. */
+  isRewrite: boolean
+  readonly base: Uint8Array | undefined
   /** Whether the write has needed nothing but its entries in blocks so far. */
   isPacked: boolean
   readonly leaf: LeafHashes | undefined
@@ -180,11 +182,11 @@ export class Minter {
       base === undefined || write.conditional !== undefined ? write : this.#withLowestStamp(key, write, base)
     if (stamped.conditional !== undefined && !this.#acceptsStamp(stamped.conditional.stampMs))
       return replyStatus.condition
-    const isChecked =
+    const isRewrite =
       base !== undefined &&
       bucket.resolution.rule !== 'lww' &&
       this.#deps.outbox.protocol >= gates.checkedRewrites.protocol
-    const packs = !isChecked && packsRequests(this.#deps)
+    const packs = packsRequests(this.#deps)
     const leaf = packs && route.members.length > 1 ? local.leafOf(partition, key) : undefined
     const status = local.mint(partition, key, stamped, bucket, now.wallMs, now.guessMs)
     if (status !== replyStatus.ok) return status
@@ -203,7 +205,8 @@ export class Minter {
       route,
       record: local.record!,
       minted: local.record!,
-      base: isChecked ? base : undefined,
+      isRewrite,
+      base,
       isPacked: local.record!.length <= blockBytesMax && packs,
       leaf: leaf && local.leafAfterWrite(partition, key, leaf),
       phase: 'first',
@@ -226,7 +229,9 @@ export class Minter {
     const { local } = this.#deps
     if (write.tombstone || write.restoredRecord !== undefined || local.read(partition, key) !== replyStatus.ok)
       return undefined
-    return isRewriteOf(local.record!, write.value, requestTimeOf(now)) ? Uint8Array.from(local.record!) : undefined
+    return isRewriteOf(local.record!, write.value, requestTimeOf(now))
+      ? ownedCopy(local.record!, 0, local.record!.length)
+      : undefined
   }
 
   /** Keeps a rewrite that no leader has ordered from winning against the writes that this replica has not seen. */
@@ -317,7 +322,7 @@ export class Minter {
       return true
     }
     this.blocks.close(member)
-    return this.#messenger.replicate(member, request, record, 0, replacesAll, request.base !== undefined)
+    return this.#messenger.replicate(member, request, record, 0, replacesAll, request.isRewrite)
   }
 
   /**
@@ -327,7 +332,7 @@ export class Minter {
   #handOff(request: MintedWrite, index: number): void {
     const { route, record, write } = request
     // No replica would refuse the hint of a rewrite.
-    if (request.base !== undefined) return
+    if (request.isRewrite) return
     for (const levelMax of write.sloppy ? [suspicion.none, suspicion.unresponsive] : [])
       for (const fallback of route.fallbacks) {
         if (fallback === this.#deps.self || this.#deps.peers.suspicionOf(fallback) > levelMax) continue
@@ -394,7 +399,7 @@ export class Minter {
   #withdraws(request: MintedWrite, other: Uint8Array): boolean {
     const { local } = this.#deps
     const { partition, key, base, record, bucket } = request
-    if (base === undefined || !hasReplaced(other, base, request.write.value, bucket.resolution)) return false
+    if (!request.isRewrite || !hasReplaced(other, base!, request.write.value, bucket.resolution)) return false
     if (local.readOwned(partition, key) !== replyStatus.ok) return false
     const withdrawn = withoutRewrite(local.record!, record, other, bucket.resolution)
     if (withdrawn === undefined || local.put(partition, key, local.record, withdrawn) !== replyStatus.ok) return false
@@ -550,7 +555,7 @@ export class Minter {
     const { sink, self, merges, config } = this.#deps
     const { origin, originId: id, minted: record } = request
     request.phase = 'answered'
-    request.base = undefined
+    request.isRewrite = false
     if (request.isPacked) this.#counts.packed++
     else this.#counts.general++
     this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)

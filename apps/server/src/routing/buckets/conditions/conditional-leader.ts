@@ -73,7 +73,7 @@ export class ConditionalLeader {
         ? this.#runAlone(request)
         : this.#await(earlier, request, 'earlier writes to the key took too long').then(() => this.#runAlone(request))
     const onEnded = (): void => void (this.#queues.get(name) === ended && this.#queues.delete(name))
-    const ended: Promise<unknown> = Promise.allSettled([earlier, result]).then(onEnded)
+    const ended: Promise<unknown> = (earlier === undefined ? result : earlier.then(() => result)).then(onEnded, onEnded)
     this.#queues.set(name, ended)
     return result
   }
@@ -192,8 +192,9 @@ export class ConditionalLeader {
     const seen = read.context.length === 0 ? undefined : read.context
     const stamp = stamps.issue(taken, seen && decodeContext(seen), this.#partitions.node.stampFloorMs)
     if (stamp === undefined) return tooBusy
+    const { stampMs, stampLogical } = stamp
     const { key, context, siblings } = write
-    const conditional: ConditionalMint = { ...stamp, seen, repairedMs: read.repairedMs! }
+    const conditional: ConditionalMint = { stampMs, stampLogical, seen, repairedMs: read.repairedMs! }
     const restoredRecord = siblings && { values: siblings, replaces: context === undefined }
     const w = Math.min(write.w, bucket.replication.n) || undefined
     const result = await new Promise<KeyResult>((done) => {

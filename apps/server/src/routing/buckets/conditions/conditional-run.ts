@@ -8,16 +8,6 @@ export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | '
   readonly failed: (error: unknown) => void
 }
 
-/** Runs the request at the key's leader, and resolves after it has called one of the request's callbacks. */
-export function runConditional(
-  { conditionalWrites }: Partitions,
-  key: Uint8Array,
-  { command, modifies, w, replied, failed }: ConditionalRequest,
-  deadlineMs: number,
-): Promise<void> {
-  return conditionalWrites.run({ key, command, modifies, w }, deadlineMs).then(replied, failed)
-}
-
 /** Executes a `ConditionalRequest`, in order with the other commands of its connection. */
 export class ConditionalRun extends OrderedRun {
   readonly #partitions: Partitions
@@ -32,6 +22,10 @@ export class ConditionalRun extends OrderedRun {
   }
 
   start(): void {
-    void runConditional(this.#partitions, this.#key, this.#request, this.deadlineMs).then(() => this.startNext())
+    const { command, modifies, w, replied, failed } = this.#request
+    void this.#partitions.conditionalWrites
+      .run({ key: this.#key, command, modifies, w }, this.deadlineMs)
+      .then(replied, failed)
+      .then(() => this.startNext())
   }
 }
