@@ -68,4 +68,5 @@ export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
 export { withMovesFinished } from './coordination/forced-claim.js'
 export { changesStore, parentOf, prefixesOverlap, wouldNest } from './coordination/prefix-changes.js'
+export { lowestMint } from './multi-master/record/rewrite.js'
 export type { ConditionalMint, RestoredRecord } from './port/client-request.js'

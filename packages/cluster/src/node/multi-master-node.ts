@@ -18,6 +18,7 @@ import {
   alwaysConfirmed,
   type Handshake,
   isAlive,
+  isResponsive,
   type MultiMasterDeps,
 } from '../multi-master/replication/multi-master-deps.js'
 import { Peers } from '../multi-master/replication/peers.js'
@@ -179,6 +180,11 @@ export class MultiMasterNode {
   /** The members that the membership protocol does not consider alive. */
   get dead(): MemberNumber[] {
     return this.topology.members.map(({ number }) => number).filter((member) => !isAlive(this.#deps, member))
+  }
+
+  /** Whether a member is expected to answer at once. */
+  isResponsive(member: MemberNumber): boolean {
+    return isResponsive(this.#deps, member)
   }
 
   get topology(): Topology {

@@ -49,6 +49,8 @@ export interface ValueResult {
   readonly timestampMs: number
   /** After a read with `isForUpdate`: the timestamp up to which every replica has received all writes. */
   readonly repairedMs?: number | undefined
+  /** Set if such a read has reached too few replicas to see every write that the bucket's W has acknowledged. */
+  readonly mayMissWrites?: true | undefined
 }
 
 export interface NotFoundResult {

@@ -116,6 +116,11 @@ export abstract class NodeRequests {
     return this.core?.node?.stampFloorMs ?? 0
   }
 
+  /** Whether a member is expected to answer multi-master requests at once. */
+  isResponsive(member: MemberNumber): boolean {
+    return this.core?.node?.isResponsive(member) === true
+  }
+
   /** This node's member number, or 0 while it is standalone or still joining. */
   get member(): MemberNumber {
     return this.core?.member ?? 0

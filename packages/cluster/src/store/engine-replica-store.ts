@@ -61,7 +61,7 @@ export interface EngineReplicaStoreOptions {
    * Selects the metadata that counts as durable only after an fsync, regardless of the engine's `durability` option.
    */
   mustReachDisk?: (name: string) => boolean
-  /** Without it, `forgotWrites` is `undefined`. */
+  /** Without it, `forgotWrites` is false. */
   witness?: LossWitnessOptions
 }
 
@@ -109,7 +109,7 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#fullError = store.keepMargin?.()
     this.lostUnsynced = this.get(ownPartition, closedMark) === undefined
     this.#witness = options.witness && this.#openWitness(options.witness)
-    this.forgotWrites = this.#witness?.forgotWrites
+    this.forgotWrites = this.#witness === undefined ? false : this.#witness.forgotWrites
     this.remove(ownPartition, closedMark)
   }
 
@@ -354,9 +354,9 @@ export class EngineReplicaStore implements ReplicaStore {
    * the engine's `sync()` and closes the engine.
    */
   markClosed(): void {
+    this.#witness?.close()
     this.putReserved(ownPartition, closedMark, new Uint8Array())
     this.#markedClosed = true
-    this.#witness?.close()
   }
 
   #checkOpen(): void {

@@ -44,6 +44,16 @@ test('a store without an entry cannot tell whether it has lost writes, unless it
   ])
 })
 
+test('a new store has lost nothing', () => {
+  expect(new Machine().start(0).forgotWrites).toBe(false)
+})
+
+test('after a clean stop, the crash of a release without a witness is no proof of a loss', () => {
+  const machine = used()
+  machine.start(10).close()
+  expect([machine.entry, machine.start(20).forgotWrites]).toEqual(['', undefined])
+})
+
 test('the entry is a letter for the durability, followed by the id of the witness', () => {
   expect([used().entry, used(true).entry, [...used().memory]]).toEqual(['uid1', 'sid1', [['id1', 10]]])
 })
@@ -54,7 +64,7 @@ test.each([
   ['a truncated log', false, 9, false, true],
   ['a truncated log with durability sync', true, 9, false, true],
   ['a reboot', false, 10, true, true],
-  ['a reboot with durability sync', true, 10, true, false],
+  ['a reboot with durability sync', true, 10, true, undefined],
 ])('forgotWrites after %s', (_, syncsWrites, sequence, reboots, expected) => {
   const machine = used(syncsWrites)
   if (reboots) machine.memory.clear()
@@ -98,8 +108,6 @@ test('on a full disk, the old witness stays until the new one is stored', () => 
 test('without shared memory, every unclean stop counts as a power cut', () => {
   const machine = new Machine()
   machine.hasSharedMemory = false
-  const first = machine.start(0)
-  first.onDurable(10)
-  first.close()
+  machine.start(0).onDurable(10)
   expect([machine.entry, machine.start(10).forgotWrites]).toEqual(['u', true])
 })

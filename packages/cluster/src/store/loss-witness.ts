@@ -37,12 +37,10 @@ export class LossWitness {
     this.#options = options
     this.#write = write
     this.#previousId = stored?.slice(1)
-    if (stored === kind.lost || wasClosed) this.forgotWrites = stored === kind.lost
-    else if (stored === undefined) this.forgotWrites = undefined
-    else {
-      const acknowledged = options.witnesses.read(this.#previousId!)
-      this.forgotWrites = acknowledged === undefined ? stored[0] !== kind.synced : acknowledged > sequence
-    }
+    const acknowledged = this.#previousId ? options.witnesses.read(this.#previousId) : undefined
+    if (stored === kind.lost || wasClosed || sequence === 0) this.forgotWrites = stored === kind.lost
+    else if (acknowledged !== undefined) this.forgotWrites = acknowledged > sequence
+    else this.forgotWrites = stored?.[0] === kind.unsynced || undefined
     // The node records a loss before its first sync. Until then, the entry keeps it for the next start.
     if (this.forgotWrites) write(kind.lost)
     else this.beforeSync()
@@ -62,8 +60,9 @@ export class LossWitness {
     this.#witness?.set(sequence)
   }
 
-  /** Frees the shared memory, once the store has its mark of a clean shutdown. */
+  /** Frees the shared memory at a clean shutdown, and clears the entry, which an earlier release would leave outdated. */
   close(): void {
+    if (this.#isStored) this.#write('')
     const witness = this.#witness
     this.#witness = undefined
     witness?.close()

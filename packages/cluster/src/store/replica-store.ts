@@ -104,7 +104,7 @@ export interface ReplicaStore {
   /**
    * Whether even durable writes may have been lost, as in a power cut. The node must record that in the store before it
    * first calls `sync`, because later opens do not report it again. It is `undefined` if the store cannot tell, because
-   * its last process kept no witness.
+   * its last process kept no witness, or has fsynced each write but may have run on after this disk was copied.
    */
   readonly forgotWrites: boolean | undefined
 }

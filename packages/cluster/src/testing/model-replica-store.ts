@@ -43,7 +43,7 @@ export class ModelReplicaStore implements ReplicaStore {
   shortage: 'margin' | 'reserve' | undefined
   /** If true, `sync` does not make writes durable until the test calls `becomeDurable`. */
   slow = false
-  forgotWrites = false
+  forgotWrites: boolean | undefined = false
   /** Number of durable record writes that `losePower` has undone. */
   forgottenWrites = 0
   /** Number of records that scans have returned. */

@@ -13,45 +13,59 @@ export interface ExpiryRequest extends QuorumRequest {
 }
 
 /**
- * Executes a change of expiry as a conditional write (docs/cluster/conditions.md#changes-of-expiry). It falls back to a
- * quorum read and a quorum write where the bucket has small quorums and no majority responds, or where the cluster's
- * protocol has no conditional writes.
+ * Executes a change of expiry as a conditional write (docs/cluster/conditions.md#changes-of-expiry). It uses a quorum read
+ * and a quorum write instead if the cluster's protocol has no conditional writes, or if a node does not respond and the
+ * bucket needs no majority of nodes.
  */
 export class ExpiryRun extends QuorumRun {
   readonly #partitions: Partitions
   readonly #request: ExpiryRequest
+  readonly #mayFallBack: boolean
+  #hasTriedLeader = false
 
   constructor(partitions: Partitions, observer: KeyObserver, key: FetchedKey, request: ExpiryRequest, nowMs?: number) {
     super(partitions, observer, key, request, nowMs)
     this.#partitions = partitions
     this.#request = request
+    this.#mayFallBack = areSmall(key.bucket.replication) || key.bucket.replication.n === 1
   }
 
   override start(): void {
-    const partitions = this.#partitions
-    const { conditionalWrites, runtime } = partitions
+    const { conditionalWrites } = this.#partitions
     const { bucket, key } = this.fetched
-    const mayFallBack = areSmall(bucket.replication)
-    if (mayFallBack ? !conditionalWrites.seemAvailable(bucket, key) : !conditionalWrites.areSupported) {
-      super.start()
-      return
-    }
+    const usesLeader = this.#mayFallBack
+      ? conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key)
+      : conditionalWrites.areSupported
+    if (usesLeader) this.#runAtLeader()
+    else super.start()
+  }
+
+  /** A plain write would keep losing to a stream of `INCR` commands, so it joins their queue if there is a leader. */
+  protected override retry(refused: readonly FetchedKey[]): void {
+    const { bucket, key } = this.fetched
+    if (!this.#hasTriedLeader && this.#partitions.conditionalWrites.seemAvailable(bucket, key)) this.#runAtLeader()
+    else super.retry(refused)
+  }
+
+  #runAtLeader(): void {
+    const { conditionalWrites, runtime } = this.#partitions
     const { command, modifies, w, replied } = this.#request.asConditional()
-    const deadlineMs = mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
-    conditionalWrites.run({ key, command, modifies, w }, deadlineMs).then(
+    const deadlineMs = this.#mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
+    this.#hasTriedLeader = true
+    conditionalWrites.run({ key: this.fetched.key, command, modifies, w }, deadlineMs).then(
       (result) => {
         replied(result)
         this.startNext()
       },
-      (error: unknown) => this.#onError(error, mayFallBack),
+      (error: unknown) => this.#onError(error),
     )
   }
 
-  #onError(error: unknown, mayFallBack: boolean): void {
+  #onError(error: unknown): void {
     const code = error instanceof RequestError ? error.code : undefined
     // The leader refuses every key with siblings, even if the command would delete it or leave it as it is.
     this.mayRewrite = code !== 'CASKADE_BAD_REQUEST'
-    if (!this.mayRewrite || (mayFallBack && code === 'CASKADE_UNAVAILABLE')) super.start()
+    if (!this.mayRewrite || (this.#mayFallBack && code === 'CASKADE_UNAVAILABLE')) super.start()
     else {
       this.#request.failed(error)
       this.startNext()

@@ -273,7 +273,7 @@ export class QuorumRun extends OrderedRun {
       this.#refused.push(fetched)
     } else if (this.#error?.code !== 'CASKADE_UNCERTAIN') this.#error = result
     if (--this.#pendingCount > 0) return
-    if (this.#error === undefined && this.#refused?.length) this.#retry(this.#refused)
+    if (this.#error === undefined && this.#refused?.length) this.retry(this.#refused)
     else this.#end()
   }
 
@@ -296,7 +296,7 @@ export class QuorumRun extends OrderedRun {
    * Retries the request, starting with its quorum read, after a randomised exponential backoff and until the deadline.
    * This is safe because a rejected write was not applied.
    */
-  #retry(refused: readonly FetchedKey[]): void {
+  protected retry(refused: readonly FetchedKey[]): void {
     const { runtime } = this.#partitions
     const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
     // Retry only if enough time remains. A write that starts just before the deadline would time out with an unknown

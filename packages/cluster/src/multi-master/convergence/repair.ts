@@ -190,7 +190,7 @@ export class Repair implements ColdReceiver {
       (awaited === undefined
         ? undefined
         : `it has lost its last multi-master writes, and only node ${awaited} may have some of them. Conditional writes ` +
-          'wait until that node is back or removed')
+          'wait until that node is back, removed or given up')
     )
   }
 

@@ -84,15 +84,16 @@ test('while a dead replica may have the only copy, a loss is reported once, and 
     [[0, 3]],
   ])
   rig.pulls.end(true)
-  expect([rig.run(), rig.run(), rig.has(), rig.events.length]).toEqual([[], [], true, 1])
+  expect([rig.verification.wakeAtMs, rig.run(1000), rig.has(), rig.events.length]).toEqual([2200, [], true, 1])
   rig.verdicts.clear()
-  expect([rig.run(), rig.verification.awaited.size, rig.has()]).toEqual([from(3), 0, true])
+  expect([rig.run(1000), rig.verification.awaited.size, rig.has()]).toEqual([from(3), 0, true])
   rig.pulls.end(true)
   expect([rig.has(), [...rig.losses.partitions], rig.resets]).toEqual([false, [], []])
 })
 
 test.each([
   ['leaving', false],
+  ['drained', true],
   ['out', true],
 ] as const)('a dead replica that is %s leaves the partition unverified: %s', (state, waits) => {
   const rig = new Rig({}, 3)
@@ -147,6 +148,27 @@ test('a bucket that waits for a dead replica holds up no other, and the replicas
   expect(rig.run()).toEqual(from(2, 3, 4, 2))
   rig.pulls.end(true)
   expect([ofFive, single, pair].map((bucket) => rig.has(bucket))).toEqual([false, true, false])
+})
+
+test('a deleted bucket is verified at once, although another bucket of its partition waits', () => {
+  const deleted: Bucket = { ...defaultBucket, name: '1' }
+  const rig = new Rig({ buckets: [siblingsBucket, deleted] }, 3)
+  rig.run()
+  expect([rig.has(deleted), rig.has()]).toEqual([false, true])
+})
+
+test('a store that cannot tell whether it has lost writes is compared with the live replicas, and reports nothing', () => {
+  const rig = new ReplicaRig({ buckets: [siblingsBucket] })
+  rig.store.forgotWrites = undefined
+  rig.verdicts.set(3, 'dead')
+  const unverified = new UnverifiedPartitions(rig.store, 1)
+  const pulls = new ScriptedPulls(rig)
+  new Verification({ ...rig.deps, unverified }, pulls, new LossReports(rig.deps)).onTimer(rig.now)
+  expect([pulls.open, unverified.size, rig.store.getMeta('unverified')]).toEqual([from(2), 1, undefined])
+  pulls.end(true)
+  expect([unverified.size, rig.events]).toEqual([0, []])
+  rig.losePower()
+  expect(new UnverifiedPartitions(rig.store, 1).isPrecaution).toBe(false)
 })
 
 test('comparisons do not count after the replicas have changed', () => {

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { type Bucket, isDeleted, isDeparting } from '../../port/topology.js'
+import { type Bucket, isDeleted } from '../../port/topology.js'
 import { isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { countBits, fewestCopies } from '../replication/quorum.js'
 import { bitOf, maskOf, type Route } from '../replication/route.js'
@@ -9,6 +9,7 @@ import type { LossReports } from './loss-reports.js'
 import type { PullScheduler, PullSource } from './pull-scheduler.js'
 
 const checkEveryMs = 200
+/** Delay after a failed pull, and between checks while all partitions wait for absent replicas. */
 const retryMs = 1000
 /** Each partition needs its hash tree, and building many at once would delay requests. */
 const partitionsMax = 8
@@ -75,8 +76,8 @@ export class Verification {
     if (now.monotonicMs < this.wakeAtMs) return
     const { unverified } = this.#deps
     if (now.monotonicMs >= this.#checkAtMs) {
-      this.#checkAtMs = now.monotonicMs + checkEveryMs
       for (const partition of unverified.partitions) this.#evaluate(partition)
+      this.#checkAtMs = now.monotonicMs + (this.#awaited.size === unverified.size ? retryMs : checkEveryMs)
       unverified.store()
       if (this.#queue.length === 0) this.#queue = unverified.partitions.reverse()
     }
@@ -123,20 +124,26 @@ export class Verification {
       const memberOf = (replicas: number): MemberNumber => route.members.find((_, i) => replicas & (1 << i))!
       const left = this.#replicasIn(route, bucket, undefined, 'damaged')
       const dead = left & maskOf(route, (member) => !isReachable(this.#deps, member))
-      const givenUp = dead & maskOf(route, (member) => isDeparting(routes.member(member)!))
+      const givenUp = dead & maskOf(route, (member) => ['leaving', 'removed'].includes(routes.member(member)!.state))
       const absent = dead | this.#replicasIn(route, bucket, 'damaged')
-      if (!mayHaveOnlyCopy(left)) unverified.markVerified(partition, bucket)
+      if (!mayHaveOnlyCopy(left) || (unverified.isPrecaution && left === absent))
+        unverified.markVerified(partition, bucket)
       else if (left === givenUp) {
         this.#losses.report(partition, [bucket], reasonFor(memberOf(givenUp), 'was given up'))
         unverified.markVerified(partition, bucket)
-      } else if (mayHaveOnlyCopy(absent)) awaited ??= memberOf(absent & ~givenUp || absent)
+      } else if (mayHaveOnlyCopy(absent) && !unverified.isPrecaution) awaited ??= memberOf(absent & ~givenUp || absent)
     }
     if (awaited === undefined) this.#awaited.delete(partition)
     else {
       if (!this.#awaited.has(partition)) this.#losses.warn(partition, reasonFor(awaited, 'is dead or damaged'))
       this.#awaited.set(partition, awaited)
     }
-    if (this.#bucketsOf(partition).length > 0 || !handshake.hasLatestTopology) return
+    if (!handshake.hasLatestTopology) return
+    // A deleted bucket has only tombstones, and must not hold up a move.
+    for (const bucket of routes.topology.buckets)
+      if (unverified.has(partition, bucket) && isDeleted(routes.topology, bucket))
+        unverified.markVerified(partition, bucket)
+    if (this.#bucketsOf(partition).length > 0) return
     unverified.delete(partition)
     this.#progress.delete(partition)
   }

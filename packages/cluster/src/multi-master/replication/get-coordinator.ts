@@ -390,7 +390,11 @@ export class GetCoordinator {
       return
     }
     const repairedMs = request.read.isForUpdate ? request.provenMs : undefined
-    this.#finish(request, resultOfRead(request, request.merged, this.#deps.merges, requestTimeOf(now), repairedMs))
+    const { route, bucket, responded, unverified } = request
+    const result = resultOfRead(request, request.merged, this.#deps.merges, requestTimeOf(now), repairedMs)
+    const isPartial =
+      repairedMs !== undefined && !isQuorum(route.readSets, responded & ~unverified, overlappingQuorum(bucket))
+    this.#finish(request, isPartial && mayMissWrites(bucket) ? Object.assign(result, { mayMissWrites: true }) : result)
   }
 
   /** Whether the repetition of a disputed read should wait for more replicas, which it does until the first resend. */

@@ -13,6 +13,8 @@ const metaName = 'unverified'
  * Only whole partitions are stored, so after a restart their verified buckets are compared again.
  */
 export class UnverifiedPartitions {
+  /** Whether nothing shows that writes were forgotten. The node then compares with the live replicas, but waits for no other. */
+  isPrecaution = false
   /** For each such partition, the numbers of the buckets that are verified already. */
   readonly #verified = new Map<number, number[]>()
   readonly #store: ReplicaStore
@@ -27,6 +29,7 @@ export class UnverifiedPartitions {
     for (let partition = 0; bitmap !== undefined && partition < partitions; partition++)
       if (bitmap[partition >>> 3]! & (1 << (partition & 7))) this.#verified.set(partition, [])
     if (store.forgotWrites) this.addAll()
+    else if (store.forgotWrites === undefined) this.#addAll(bitmap === undefined)
   }
 
   get size(): number {
@@ -48,6 +51,11 @@ export class UnverifiedPartitions {
 
   /** Adds all partitions, because a copy of a disk may not know which of them its node has. */
   addAll(): void {
+    this.#addAll(false)
+  }
+
+  #addAll(isPrecaution: boolean): void {
+    this.isPrecaution = isPrecaution
     for (let partition = 0; partition < this.#partitions; partition++) this.#verified.set(partition, [])
     this.#isStored = false
     this.store()
@@ -65,6 +73,7 @@ export class UnverifiedPartitions {
 
   /** Writes the partitions to the store, behind the records that their comparison has fetched. It may fail silently. */
   store(): void {
+    this.#isStored ||= this.isPrecaution
     if (this.#isStored) return
     const bitmap = new Uint8Array((this.#partitions + 7) >>> 3)
     for (const partition of this.#verified.keys()) bitmap[partition >>> 3]! |= 1 << (partition & 7)

@@ -1,5 +1,5 @@
 import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
-import { type ConditionalMint, decodeContext, defaultNodeConfig, majority } from '@caskade/cluster/internal'
+import { type ConditionalMint, decodeContext, defaultNodeConfig, lowestMint, majority } from '@caskade/cluster/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -190,7 +190,17 @@ export class ConditionalLeader {
     taken: bigint,
   ): Promise<ValueResult | string> {
     const seen = read.context.length === 0 ? undefined : read.context
-    const stamp = stamps.issue(taken, seen && decodeContext(seen), this.#partitions.node.stampFloorMs)
+    const { stampFloorMs } = this.#partitions.node
+    // A change of expiry must not win against a write that only an unreachable replica has acknowledged.
+    const isBlindRewrite =
+      write.modifies &&
+      read.status === 'ok' &&
+      read.mayMissWrites &&
+      value &&
+      Buffer.compare(value, read.values[0]!.value) === 0
+    const stamp = isBlindRewrite
+      ? lowestMint(read.context, undefined, stampFloorMs)
+      : stamps.issue(taken, seen && decodeContext(seen), stampFloorMs)
     if (stamp === undefined) return tooBusy
     const { stampMs, stampLogical } = stamp
     const { key, context, siblings } = write

@@ -63,6 +63,14 @@ export class ConditionalWrites {
     return replicas.filter((each) => !dead.includes(each)).length >= needed
   }
 
+  /** Whether all replicas of the key, and of the strong partition that has its leader, are expected to answer at once. */
+  seemPrompt(bucket: MultiMasterBucket, key: Uint8Array): boolean {
+    const { node, bucketKeys } = this.#partitions
+    const partition = this.#partitions.of(key, 0, key.length)
+    const { owners } = node.topology!.rows[partition]!.at(-1)!
+    return [...owners, ...bucketKeys.localRecords(bucket).readers(partition)].every((each) => node.isResponsive(each))
+  }
+
   /** Runs the write at its leader. Rejects with a `RequestError`. */
   async run(write: ConditionalWrite, deadlineMs: number): Promise<ConditionalResult> {
     this.checkProtocol()
