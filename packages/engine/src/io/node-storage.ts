@@ -30,9 +30,6 @@ export function openNodeStorage(options: { mmap?: 'auto' | 'off' } = {}): Storag
   return nodeStorage(options.mmap === 'off' ? undefined : mmap, mmap)
 }
 
-/** Returns the witnesses of this machine. */
-export const openWitnesses = (): Storage['witnesses'] => openNodeStorage().witnesses
-
 /**
  * Builds the storage. `map` is used for mapping files, and `native` for locks and allocation, so that tests can disable
  * them separately.
