@@ -291,3 +291,22 @@ test('the counters of a member that the topology does not have yet are kept', ()
   rig.wake()
   expect(new Rig(rig.store).hear(4)[0]!.seen).toEqual(counters(5))
 })
+
+test('the topology counts as the latest once a peer has replied, and none knows a newer one', () => {
+  const rig = new Rig()
+  expect(rig.exchange.hasLatestTopology).toBe(false)
+  rig.hear(2)
+  expect(rig.exchange.hasLatestTopology).toBe(true)
+  rig.hear(3, { epoch: 2 })
+  expect(rig.exchange.hasLatestTopology).toBe(false)
+  rig.topology = { ...rig.topology, epoch: 2 }
+  expect(rig.exchange.hasLatestTopology).toBe(true)
+})
+
+test.each([
+  ['has no peers', createTopology({ nodes: nodes.slice(0, 1), partitions: 1 })],
+  ['has peers that may not reply', { ...createTopology({ nodes, partitions: 1 }), protocol: 5 }],
+])('the topology counts as the latest if the node %s', (_, topology) => {
+  const rig = new Rig(undefined, { topology: () => topology })
+  expect(rig.exchange.hasLatestTopology).toBe(true)
+})

@@ -41,6 +41,53 @@ suite('LSM, each write on disk', () => inTemporaryDirectory({ durability: 'sync'
 /** Opens a store on simulated storage that can lose power. The store uses the durability setting `sync`. */
 const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' })
 
+describe('forgotWrites', () => {
+  async function open(storage: PowerCutStorage, durability: 'sync' | 'os') {
+    const engine = await openInline(storage, { durability })
+    const witness = { witnesses: storage.witnesses, syncsWrites: durability === 'sync' }
+    return { engine, store: new EngineReplicaStore(engine, { ...silent, witness }) }
+  }
+
+  /** A store that has fsynced one write, and acknowledged another. */
+  async function used(durability: 'sync' | 'os') {
+    const storage = new PowerCutStorage({ mapped: true })
+    const { engine, store } = await open(storage, durability)
+    store.put(0, bytes('first'), bytes('1'))
+    await engine.sync()
+    store.put(0, bytes('second'), bytes('2'))
+    store.sync()
+    await expect.poll(() => store.durableTicket).toBe(store.ticket)
+    return { storage, engine, store }
+  }
+
+  test.each([
+    ['a kill', 'os', (storage: PowerCutStorage) => storage.processCrashClone(), false, '2'],
+    ['a power cut', 'os', (storage: PowerCutStorage) => storage.crashClone(0, 1), true, undefined],
+    ['a truncated log', 'os', (storage: PowerCutStorage) => storage.crashClone(0, 1, true), true, undefined],
+    ['a power cut', 'sync', (storage: PowerCutStorage) => storage.crashClone(0, 1), undefined, '2'],
+  ] as const)('after %s with durability %s', async (_, durability, crash, forgotWrites, second) => {
+    const { store } = await open(crash((await used(durability)).storage), durability)
+    expect([store.forgotWrites, text(store.get(0, bytes('second')))]).toEqual([forgotWrites, second])
+  })
+
+  test('is false after a clean shutdown and a reboot', async () => {
+    const { storage, engine, store } = await used('os')
+    store.markClosed()
+    await engine.sync()
+    await engine.close()
+    expect((await open(storage.crashClone(0, 1), 'os')).store.forgotWrites).toBe(false)
+  })
+
+  test('stays true until the first sync, by which the node has recorded the loss', async () => {
+    const storage = (await used('os')).storage.crashClone(0, 1)
+    const { store } = await open(storage, 'os')
+    const before = storage.processCrashClone()
+    store.sync()
+    const stores = await Promise.all([before, storage.processCrashClone()].map((each) => open(each, 'os')))
+    expect(stores.map((each) => each.store.forgotWrites)).toEqual([true, false])
+  })
+})
+
 describe('a full disk', () => {
   const keyOf = (i: number) => bytes(`key${Math.imul(i, 0x9e3779b1) >>> 0}`)
 

@@ -401,3 +401,36 @@ test('the worker of a range job is the first live minter, or else this node', ()
   const workers = [0, 2, 1, 3].map((dead) => rig.verdicts.set(dead, 'dead') && new BucketScans(rig.deps).workerOf(1, 0))
   expect(workers).toEqual([2, 1, 3, 5])
 })
+
+describe('a scan with an unverified replica', () => {
+  /** Only member 3 has the key `a`, because member 1 has forgotten it. */
+  function forgetful(): Cluster {
+    const cluster = new Cluster().put('b').put('a', two, [3])
+    cluster.rigs[1]!.losePower()
+    return cluster
+  }
+
+  test.each([1, 2, 4])('through member %i finds a key that only the third replica has', (through) => {
+    expect(forgetful().page({}, through)).toMatch(/^a\?\d? b$/)
+  })
+
+  test('fails while the third replica is alive but silent', () => {
+    const cluster = forgetful()
+    cluster.silent.add(3)
+    expect(cluster.page()).toBeUndefined()
+  })
+
+  test('goes on without a dead replica, unless it is a scan at a majority', () => {
+    const cluster = forgetful()
+    cluster.silent.add(3)
+    cluster.rigs[1]!.verdicts.set(3, 'dead')
+    expect([cluster.page(), cluster.page({ atMajority: true })]).toEqual(['b', undefined])
+    expect(forgetful().page({ atMajority: true })).toMatch(/^a\?\d? b$/)
+  })
+
+  test('goes on without a replica that is refetching', () => {
+    const cluster = forgetful()
+    for (const partition of [0, 1]) cluster.rigs[3]!.watermarks.incomplete.add(partition)
+    expect(cluster.page()).toBe('b')
+  })
+})

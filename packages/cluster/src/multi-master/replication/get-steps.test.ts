@@ -383,6 +383,22 @@ describe('with an unverified replica', () => {
     expect(failures).toEqual(['error'])
   })
 
+  test.each([
+    [1, 'ok', false],
+    [1, 'unverified', true],
+    [2, 'unverified', false],
+  ] as const)(
+    'with W = %i and an %s third reply, the read of a conditional write may miss writes: %s',
+    (w, third, may) => {
+      const bucket = { ...siblingsBucket, w }
+      const rig = new Rig({ self: 4, buckets: [bucket] })
+      const results: object[] = []
+      rig.start({ bucket, r: 3, isForUpdate: true, client: { reply: (_, result) => results.push(result) } })
+      for (const member of [1, 2, 3]) rig.replied(member, both, member === 3 ? third : 'ok')
+      expect(results.map((result) => 'mayMissWrites' in result && result.mayMissWrites)).toEqual([may])
+    },
+  )
+
   test('the own replica is asked beside both others, unless the cluster has an older protocol', () => {
     const [rig, old] = [new Rig().losePower(), new Rig().losePower()]
     old.deps.outbox.protocol = 10

@@ -498,6 +498,16 @@ describe('a rewrite', () => {
     expect(rigs.map((rig) => rig.turn()[0]!.split(' ')[1])).toEqual(['rewrite', 'replicate', 'replicate', 'replicate'])
   })
 
+  test('is no deletion, and no write without a condition', () => {
+    const conditional = { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen() }
+    const kinds = [{ conditional, tombstone: true }, {}].map((write) => {
+      const rig = new Rig({ config: { packsRequests: false } }).put({ k: base })
+      rig.start(write)
+      return rig.turn()[0]!.split(' ')[1]
+    })
+    expect(kinds).toEqual(['replicate', 'replicate'])
+  })
+
   test.each(['B2 | B2=w@7', 'B2 | B2-@7'])('is withdrawn if a replica refuses it with %s', (other) => {
     const rig = rewriting()
     rig.turn()
