@@ -35,6 +35,18 @@ test.each<[string, [number, number][], Partial<Topology>, Partial<Topology>, num
   expect(statuses).toEqual(expected.map((unpublishedMs) => ({ unpublishedMs, unreachableNodes: 1 })))
 })
 
+test('one peer with a newer topology makes the lag of all buckets count', async () => {
+  const peers = [lagOf([[3, 5]]), lagOf([], { epoch: 2 })]
+  const lag = new PublicationLag({
+    topology,
+    member: 1,
+    now: { monotonicMs: 0, wallMs: 0 },
+    changeFeed: undefined,
+    tryAsk: async (to, request) => peers[to - 2]!.handleRequest(request),
+  })
+  expect(await lag.status(Buffer.from('c'))).toEqual({ unpublishedMs: 5, unreachableNodes: 0 })
+})
+
 test('the responses have the text of docs/cluster/strong-formats.md', () => {
   const lag = lagOf([
     [1, 10],

@@ -393,6 +393,31 @@ describe('the pull scheduler', () => {
     expect([rig.run(2000), rig.outcomes]).toEqual([[], [false, false]])
   })
 
+  test('waits a minute for the source of a verification, but not for a dead one', () => {
+    const [slow, dead] = [new Rig().pull('verify'), new Rig().pull('verify')]
+    dead.verdicts.set(2, 'dead')
+    for (const rig of [slow, dead]) rig.run(1000)
+    slow.run(61_000)
+    expect([slow.outcomes, dead.outcomes]).toEqual([[], [false]])
+    slow.run(62_000)
+    expect(slow.outcomes).toEqual([false])
+  })
+
+  test.each<[Purpose, StatusName, boolean, number[], number[]]>([
+    ['verify', 'ok', true, [], []],
+    ['verify', 'unverified', true, [], [2]],
+    ['verify', 'damaged', false, [2], []],
+    ['repair', 'unverified', true, [], [2]],
+    ['repair', 'damaged', false, [], []],
+    ['fill', 'unverified', false, [], [2]],
+  ])('in a %s takes the records of a source with the status %s: %s', (purpose, status, takes, ...findings) => {
+    const rig = new Rig().pull(purpose)
+    rig.run()
+    rig.respond({ [a]: x }, status)
+    expect([rig.outcomes, a in rig.stored()]).toEqual([[takes], takes])
+    expect([[...rig.findings.incomplete], [...rig.findings.unverified]]).toEqual(findings)
+  })
+
   test('refuses a malformed record', () => {
     const rig = new Rig().pull('repair')
     rig.run()
@@ -425,6 +450,9 @@ describe('the pull scheduler', () => {
     ['repair', 2, 0, 'ok', [a]],
     ['repair', 3, 0, 'ok', []],
     ['repair', 2, 3, 'ok', []],
+    ['verify', 2, 0, 'ok', [a]],
+    ['verify', 3, 0, 'ok', []],
+    ['verify', 2, 3, 'ok', []],
     ['scrub', 3, 2, 'ok', [a, b]],
     ['scrub', 4, 0, 'ok', []],
     ['refetch', 3, 0, 'ok', [a, b]],

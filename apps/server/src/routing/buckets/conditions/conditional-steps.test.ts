@@ -53,6 +53,7 @@ class Rig {
   protocol = 10
   isDown = false
   dead: number[] = []
+  slow: number[] = []
   storeError: Error | undefined
   /** The timeout of the latest strong command. */
   timeoutMs = 0
@@ -74,8 +75,9 @@ class Rig {
         return { monotonicMs: runtime.nowMs(), wallMs: runtime.wallMs() }
       },
       get topology() {
-        return { protocol: rig.protocol, rows: [[{ leader: rig.leader }]] }
+        return { protocol: rig.protocol, rows: [[{ leader: rig.leader, owners: [1, 2, 4] }]] }
       },
+      isResponsive: (member: number) => !this.slow.includes(member),
       strong: {
         leadsSince: () => this.term,
         leasedSince: () => (this.hasLease ? this.term : 0),
@@ -366,6 +368,16 @@ describe('between nodes', () => {
     const rig = Object.assign(new Rig(), fields)
     const bucket = { replication: { n: 3 } } as MultiMasterBucket
     expect([rig.conditional.seemAvailable(bucket, Buffer.from('k')), await rig.start()]).toEqual([isAvailable, steps])
+  })
+
+  test.each([
+    [[], true],
+    [[3], false],
+    [[4], false],
+    [[5], true],
+  ])('with the slow members %j, the replicas of a key and of its leader seem prompt: %s', (slow, isPrompt) => {
+    const { conditional } = Object.assign(new Rig(), { slow })
+    expect(conditional.seemPrompt({} as MultiMasterBucket, Buffer.from('k'))).toBe(isPrompt)
   })
 
   test('a write is sent again only if it has not run', async () => {
