@@ -97,6 +97,9 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
   if (beyondCi('catching-up.test.ts: after a power cut a node is behind'))
     test('os: a machine that has lost power counts as a copy only when it has caught up', async () => {
       const others = [machines.at(1), machines.at(2)]
+      // Power cuts of two machines within seconds are reported as a possible loss, unless the first has restarted.
+      await machines.at(1).stop()
+      await start([machines.at(1)])
       const writer = new Writer(machines.at(2), 'behind')
       await writer.more(20)
       await Machine.cutPower([machines.at(3)])
@@ -104,8 +107,14 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
       for (const machine of others) machine.signal('SIGSTOP')
       await machines.at(3).start()
       type Report = { node: number; nodes: { node: number }[]; summary: string[] }
-      const { node, nodes, summary } = await machines.at(3).get<Report>('cluster')
-      for (const machine of others) machine.signal('SIGCONT')
+      // A node that reaches no peer waits some seconds before it starts its partitions.
+      const started = async () => {
+        const report = await machines.at(3).get<Report>('cluster')
+        return report.node > 0 && report
+      }
+      const { node, nodes, summary } = await vi.waitUntil(started, pollOptions).finally(() => {
+        for (const machine of others) machine.signal('SIGCONT')
+      })
       expect(nodes.find((each) => each.node === node)).toMatchObject({ partitionsBehind: 16 })
       expect(summary).toContain(`Node ${node} is catching up in 16 partitions.`)
       await machines.complete()

@@ -54,7 +54,8 @@ const describe = ({ time, order, type, key, value, version, last, multiMaster }:
     order,
     type,
     textOf(key),
-    textOf(value).slice(-20),
+    // The stored value of a reset is its key scope, which pages omit.
+    type === 'reset' ? '' : textOf(value).slice(-20),
     version,
     last,
     multiMaster?.siblings.length,

@@ -43,7 +43,8 @@ export class ListingLoad {
     // If a plan alters its buckets, only its operations say what the checkers may assume.
     this.#buckets = [...new Map(operations.map(({ bucket }) => [bucket.name, bucket])).values()]
     this.#random = randomStream(world.options.seed, 'listings')
-    this.#beginLater()
+    // A shrunk plan may have no operations left.
+    if (this.#buckets.length > 0) this.#beginLater()
   }
 
   stop(): void {
