@@ -54,8 +54,7 @@ const describe = ({ time, order, type, key, value, version, last, multiMaster }:
     order,
     type,
     textOf(key),
-    // The stored value of a reset is its key scope, which pages omit.
-    type === 'reset' ? '' : textOf(value).slice(-20),
+    textOf(value).slice(-20),
     version,
     last,
     multiMaster?.siblings.length,
@@ -208,7 +207,10 @@ export class HistoryLoad {
       const mark = Math.floor(order / 2 ** 25)
       return !lost.has(partitionOfSlot(slotOfKey(Uint8Array.of(0x7b, mark >> 8, mark, 0x7d), 0, 4), this.#partitions))
     }
-    const all = committed.filter(isKept)
+    // The stored value of a reset is its key scope, which pages must omit.
+    const all = committed
+      .filter(isKept)
+      .map((each) => (each.type === 'reset' ? { ...each, value: new Uint8Array() } : each))
     for (const { after, end, changes, atMs } of this.#readPages) {
       const wanted = all
         .filter((each) => comparePositions(after, each) < 0 && comparePositions(each, end) <= 0)
