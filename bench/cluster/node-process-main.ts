@@ -12,6 +12,7 @@ const load = (...paths: string[]) =>
   import(pathToFileURL(paths.map((path) => `${program}/${path}`).find(existsSync)!).href)
 const { startNode }: typeof import('@caskade/server') = await load('index.js')
 const { adaptHeapGrowth, prepareServerProcess = adaptHeapGrowth } = await load(
+  'cli/server/server-process.js',
   'cli/server-process.js',
   'cli/heap-growth.js',
   'heap-growth.js',

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 export const root: string = fileURLToPath(new URL('../../..', import.meta.url))
 const directory = join(root, 'bench/results')
 /** Saving a result may change it. */
-export const sizeFiguresFile = 'apps/server/src/cli/size-figures.ts'
+export const sizeFiguresFile = 'apps/server/src/cli/size/size-figures.ts'
 
 export interface Run {
   command: string

@@ -256,7 +256,7 @@ const realTime =
 /** The files of a node that may use real time, by the reason. */
 const inRealTime = {
   'sockets and their deadlines':
-    /\/(http\/(balancer-watch|byte-budget|connections|direct-route|graceful-close|http-port|incoming-request|lingering-close|socket\/[a-z-]+)|resp\/(resp-connection|turn-replies|unread-replies)|admin\/reach|runtime\/(peer-link|peer-transport|etcd\/grpc-connection))\.ts$/,
+    /\/(http\/(port\/(balancer-watch|byte-budget|connections|graceful-close|http-port|incoming-request|lingering-close)|direct-route|socket\/[a-z-]+)|resp\/(resp-connection|turn-replies|unread-replies)|admin\/reach|runtime\/(peer-link|peer-transport|etcd\/grpc-connection))\.ts$/,
   'measuring the disk, the event loop, the rate of log lines, or how long a command holds the processor':
     /\/(admin\/(checkup|metrics\/loop-delay)|src\/log|redis\/collections\/call)\.ts$/,
   'other processes, threads and certificates':

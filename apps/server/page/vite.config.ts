@@ -12,7 +12,7 @@ const compressed: Plugin = {
   },
 }
 
-// The output file names are fixed, because `src/http/page-routes.ts` serves the files by name.
+// The output file names are fixed, because `src/http/admin/page-routes.ts` serves the files by name.
 export default defineConfig({
   base: './',
   logLevel: 'warn',

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { describe, expect, test } from 'vitest'
-import { commandAt, startSummary } from './cli/start-summary.js'
+import { commandAt, startSummary } from './cli/server/start-summary.js'
 import { bindRefusal, peerAddress } from './config/node-config.js'
 import { startNode } from './index.js'
 import { pollMetric, untilClosing } from './testing/port-waits.js'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { progressText } from '../cli/cluster/wait-for-moves.js'
 import { bucketFindings } from '../cli/doctor/bucket-findings.js'
-import { progressText } from '../cli/wait-for-moves.js'
 import { fewerCopiesMessages, missingQuorumMessages, quorumChangeMessages } from './bucket-status.js'
 import type { BucketStatus, ClusterReport } from './cluster-schema.js'
 import { HealthTracker } from './live/health-tracker.js'

@@ -16,7 +16,7 @@ import {
 import { connect } from '@caskade/client'
 import { openStore } from '@caskade/engine'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { startScratchNode } from '../cli/scratch-node.js'
+import { startScratchNode } from '../cli/backup/scratch-node.js'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
 import { type Clients, clientsOf, contentOf, emptyCluster, fill, nestedCluster } from '../testing/nested-buckets.js'

@@ -6,7 +6,7 @@ import { type BackupEvent, type BackupOptions, backup, restore, verifyBackup } f
 import { restoreKey } from '@caskade/backup/node-side'
 import { connect } from '@caskade/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { startScratchNode } from '../cli/scratch-node.js'
+import { startScratchNode } from '../cli/backup/scratch-node.js'
 import { caskade } from '../testing/caskade-process.js'
 import { type Clients, clientsOf, contentOf, emptyCluster, fill, nestedCluster } from '../testing/nested-buckets.js'
 import { temporaryDirectory, testNode } from '../testing/test-node.js'

@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { main } from '#command'
-import type { ChildMessage } from '../cli/child-node.js'
 import type { Parent } from '../cli/command-context.js'
+import type { ChildMessage } from '../cli/server/child-node.js'
 
 const isDemo = process.argv[2] === 'demo'
 // The empty callback discards the error that `process.send` would emit if the parent has exited.

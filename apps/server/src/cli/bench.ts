@@ -1,10 +1,10 @@
 import { formatUs, KeyCodec, type PhaseSummary, PreflightError, runLoadgen, settingsFrom } from '@caskade/loadgen'
 import type { Config } from '../config/resolve-config.js'
+import { type NodeAccess, nodeAccess, portOf } from './client/node-address.js'
+import { NodeClient } from './client/node-client.js'
 import type { Command, Output } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
-import { type NodeAccess, nodeAccess, portOf } from './node-address.js'
-import { NodeClient } from './node-client.js'
-import { Table } from './table.js'
+import { Table } from './output/table.js'
 
 /**
  * The HTTP phase sends this many times fewer requests than the Redis phase. An HTTP request is about ten times as

@@ -3,9 +3,9 @@ import type { Option } from 'commander'
 import { describe, expect, test } from 'vitest'
 import { settingNamed } from '../config/settings.js'
 import { ImportWindow } from './files/import-window.js'
+import { Table } from './output/table.js'
+import { printable } from './output/terminal-text.js'
 import { createProgram } from './program.js'
-import { Table } from './table.js'
-import { printable } from './terminal-text.js'
 
 describe('several batches at once', () => {
   const position = (lines: number) => ({ records: lines, line: lines })

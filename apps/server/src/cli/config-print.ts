@@ -5,7 +5,7 @@ import type { Setting } from '../config/settings.js'
 import { settings } from '../config/settings.js'
 import type { Command } from './command-context.js'
 import { exitCode } from './exit-code.js'
-import { Table } from './table.js'
+import { Table } from './output/table.js'
 
 function withoutSecrets({ name, secret }: Setting, value: SettingValue | undefined): SettingValue | undefined {
   if (value === undefined) return undefined

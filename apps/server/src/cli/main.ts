@@ -3,8 +3,8 @@ import { ConfigError } from '../config/config-error.js'
 import { settings } from '../config/settings.js'
 import { commandDefinitions } from './commands.js'
 import { CliError, type ExitCode, exitCode } from './exit-code.js'
+import { escapingOutput } from './output/terminal-text.js'
 import { createProgram, exitCodeOf, type ProgramStreams } from './program.js'
-import { escapingOutput } from './terminal-text.js'
 
 export { standardStreams } from './standard-streams.js'
 

@@ -9,7 +9,7 @@ import { type CommandDefinition, commandDefinitions } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
 import { flagGroups, flagsOf } from './flag-help.js'
 import { helpSections } from './help-sections.js'
-import { escapingOutput } from './terminal-text.js'
+import { escapingOutput } from './output/terminal-text.js'
 
 export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'parent'>
 

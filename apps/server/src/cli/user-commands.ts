@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { readPasswordFile } from '../config/load-config.js'
+import { NodeClient } from './client/node-client.js'
 import type { Command, CommandContext } from './command-context.js'
 import { type ExitCode, exitCode } from './exit-code.js'
-import { NodeClient } from './node-client.js'
-import { Table } from './table.js'
-import { printable } from './terminal-text.js'
+import { Table } from './output/table.js'
+import { printable } from './output/terminal-text.js'
 
 interface UserResponse {
   name: string

@@ -1,4 +1,4 @@
-import type { RequestHead } from './request-head.js'
+import type { RequestHead } from './input/request-head.js'
 
 /*
  * A browser's EventSource gives up permanently on any status other than 200, but reconnects when a stream ends.

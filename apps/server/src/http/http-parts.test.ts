@@ -3,12 +3,12 @@ import { describe, expect, test } from 'vitest'
 import { isLoopback } from '../config/loopback.js'
 import { RequestError } from '../keyspace/request-error.js'
 import { Type } from '../schema-type.js'
-import { preferredType, typeChooser } from './accept.js'
-import { passwordChecker } from './authorization.js'
+import { passwordChecker } from './auth/authorization.js'
+import { decodeCursor, encodeCursor } from './data/list-cursor.js'
 import { errorResponse } from './http-error.js'
+import { preferredType, typeChooser } from './input/accept.js'
+import { queryValidator } from './input/query-validator.js'
 import { ListQuery, PutQuery, ReadQuery } from './kv-schema.js'
-import { decodeCursor, encodeCursor } from './list-cursor.js'
-import { queryValidator } from './query-validator.js'
 
 describe('Accept', () => {
   const offered = ['application/json', 'application/octet-stream'] as const

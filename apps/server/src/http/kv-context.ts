@@ -3,7 +3,7 @@ import type { RecordOperation } from '../keyspace/operations.js'
 import { contextHeader } from '../routing/context-text.js'
 import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
-import type { Caller } from './caller.js'
+import type { Caller } from './auth/caller.js'
 
 declare module 'fastify' {
   interface FastifyRequest {

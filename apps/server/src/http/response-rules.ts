@@ -5,10 +5,10 @@ import { kind } from '../routing/operation-kinds.js'
 import type { Traffic } from '../routing/traffic.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { errorBody, errorResponse } from './http-error.js'
-import type { HttpPort } from './http-port.js'
+import type { RequestHead } from './input/request-head.js'
+import { hasBody } from './input/request-headers.js'
 import { jsonType, type Reply } from './kv-context.js'
-import type { RequestHead } from './request-head.js'
-import { hasBody } from './request-headers.js'
+import type { HttpPort } from './port/http-port.js'
 
 /** Responses smaller than this do not count against the memory budget for unsent responses. */
 export const countedResponseBytesMin = 64 * 1024

@@ -7,8 +7,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { onTestFinished, vi } from 'vitest'
 import type { HttpLimits } from '../config/http-limits.js'
 import { DirectCall, type DirectRoute } from '../http/direct-route.js'
-import { HttpPort } from '../http/http-port.js'
-import type { RequestHead } from '../http/request-head.js'
+import type { RequestHead } from '../http/input/request-head.js'
+import { HttpPort } from '../http/port/http-port.js'
 import { RawHttpClient } from './raw-http-client.js'
 
 /** Waits for a condition that the event loop reaches without timers. */

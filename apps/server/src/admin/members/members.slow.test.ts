@@ -1,6 +1,6 @@
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { progressText } from '../../cli/wait-for-moves.js'
+import { progressText } from '../../cli/cluster/wait-for-moves.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { testNode } from '../../testing/test-node.js'

@@ -4,8 +4,8 @@ import type { ClusterReport } from '../../admin/cluster-schema.js'
 import { failureReason, probeTimeoutMs, tcpExchange } from '../../admin/reach.js'
 import { portsFor } from '../../routing/client-ports.js'
 import { idOf } from '../../routing/slot-map.js'
-import { authText, type NodeAccess, urlAt } from '../node-address.js'
-import { NodeClient } from '../node-client.js'
+import { authText, type NodeAccess, urlAt } from '../client/node-address.js'
+import { NodeClient } from '../client/node-client.js'
 
 export type Listener = 'resp' | 'clusterClient' | 'http'
 type Member = ClusterReport['nodes'][number]

@@ -1,4 +1,4 @@
-import { batchSiblingsMax } from '../../http/write-decoder.js'
+import { batchSiblingsMax } from '../../http/input/write-decoder.js'
 import { CliError, exitCode } from '../exit-code.js'
 import type { Failover } from './failover.js'
 import { ImportWindow, type InputPosition } from './import-window.js'

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createTestCluster } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
-import { type HttpRequest, type HttpResponse, NodeClient } from '../node-client.js'
+import { type HttpRequest, type HttpResponse, NodeClient } from '../client/node-client.js'
 
 const linesOf = (count: number, value: number) =>
   Array.from({ length: count }, (_, i) => `{"key": "k${1000 + i}", "value": ${value}}\n`).join('')

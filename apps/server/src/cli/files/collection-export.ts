@@ -1,10 +1,10 @@
 // Formats a hash, list, set, sorted set or stream as export lines. See docs/server/import-and-export.md#collections.
 import type { CollectionType } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
-import { keyJson } from '../../http/record-json.js'
+import { keyJson } from '../../http/data/record-json.js'
 import type { Argument } from '../../rdb/rdb-format.js'
+import type { NodeClient } from '../client/node-client.js'
 import { type Output, write } from '../command-context.js'
-import type { NodeClient } from '../node-client.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
 import { stringify } from 'csv-stringify/sync'
-import { readLine } from '../../http/write-decoder.js'
+import { readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import { countOf } from '../../number-text.js'
 import type { ExportFormatter } from './export-formatter.js'

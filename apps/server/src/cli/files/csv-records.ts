@@ -1,5 +1,5 @@
 // Reads records or documents from CSV rows. All cells stay text: none is converted to a number or a date.
-import { base64Bytes } from '../../http/write-decoder.js'
+import { base64Bytes } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { columnOf, type Header, possibleHeaders } from './csv-header.js'
 import { type BrokenRow, type Row, RowReader } from './csv-rows.js'

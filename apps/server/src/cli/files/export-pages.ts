@@ -1,10 +1,10 @@
 import { hasEnclosingBucket } from '@caskade/backup/node-side'
 import { slotCount } from '@caskade/engine'
-import { cursorAfter, decodeCursor } from '../../http/list-cursor.js'
+import { cursorAfter, decodeCursor } from '../../http/data/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
 import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
-import type { HttpResponse } from '../node-client.js'
-import { linesOf, listPath, pageRecords } from '../record-pages.js'
+import type { HttpResponse } from '../client/node-client.js'
+import { linesOf, listPath, pageRecords } from '../records/record-pages.js'
 import type { Failover } from './failover.js'
 
 /** Export progress in one hash slot range of a multi-master bucket. The bucket's ranges are read concurrently. */

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SlotsReport } from '../../admin/cluster-schema.js'
+import { LeaderClients } from '../client/leader-clients.js'
+import type { HttpRequest, HttpResponse, NodeClient } from '../client/node-client.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
-import { LeaderClients } from '../leader-clients.js'
-import type { HttpRequest, HttpResponse, NodeClient } from '../node-client.js'
 import { RedisError } from './redis-connection.js'
 
 /** How long a request is retried after its first failure. */

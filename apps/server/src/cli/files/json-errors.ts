@@ -1,6 +1,6 @@
 // Locates mistakes in JSON input by line and column.
 import { isUtf8 } from 'node:buffer'
-import { printable } from '../terminal-text.js'
+import { printable } from '../output/terminal-text.js'
 import type { JsonItem } from './json-items.js'
 import type { BadLine } from './line-writes.js'
 

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import { nearestName } from '@caskade/engine/internal'
-import { operationMembers, readLine } from '../../http/write-decoder.js'
+import { operationMembers, readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'

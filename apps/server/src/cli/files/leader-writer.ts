@@ -1,7 +1,7 @@
 import type { OutgoingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { HttpResponse, NodeClient } from '../client/node-client.js'
 import { CliError } from '../exit-code.js'
-import type { HttpResponse, NodeClient } from '../node-client.js'
 import { checkResponse, type Failover, settleMs, transientStatuses } from './failover.js'
 
 /** HTTP statuses with which a node rejects a write request because of its content. */

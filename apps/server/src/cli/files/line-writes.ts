@@ -2,7 +2,7 @@
 // node's own parser.
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
-import { checkValueLength, readLine } from '../../http/write-decoder.js'
+import { checkValueLength, readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'

@@ -1,4 +1,4 @@
-import { isLongPast, longPastText } from '../../http/past-expiry.js'
+import { isLongPast, longPastText } from '../../http/data/past-expiry.js'
 import { countOf } from '../../number-text.js'
 import type { ImportWrite } from './line-writes.js'
 

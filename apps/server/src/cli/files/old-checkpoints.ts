@@ -1,6 +1,6 @@
 // Imports of earlier releases stored their progress as a record among the user's keys, and could leave it behind.
-import type { NodeClient } from '../node-client.js'
-import { linesOf } from '../record-pages.js'
+import type { NodeClient } from '../client/node-client.js'
+import { linesOf } from '../records/record-pages.js'
 
 export const oldCheckpointPrefix = 'caskade/import/'
 const pattern = /^\{"key": ("caskade\/import\/[\da-f]{16}"), "value": \{"bytes":\d+,"lines":\d+\}\}\n?$/

@@ -3,11 +3,11 @@ import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { readLine } from '../../http/write-decoder.js'
+import { readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
-import type { NodeClient } from '../node-client.js'
+import type { NodeClient } from '../client/node-client.js'
 
 const digest = (data: string | Buffer) => createHash('sha256').update(data).digest('hex').slice(0, 32)
 

@@ -2,9 +2,9 @@ import { RespClient } from '@caskade/client/internal'
 import { databaseOfKey } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { withoutDatabasePrefix } from '../../keyspace/keys.js'
+import { connectionError, hostOf, type NodeAccess } from '../client/node-address.js'
+import type { NodeClient } from '../client/node-client.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { connectionError, hostOf, type NodeAccess } from '../node-address.js'
-import type { NodeClient } from '../node-client.js'
 import { RedisConnection } from './redis-connection.js'
 
 const timerMsMax = 2 ** 31 - 1

@@ -1,6 +1,6 @@
 import type { EvictionSettings } from '@caskade/engine'
 import { evicts, type SourceContents } from '@caskade/engine/internal'
-import type { NodeClient } from '../node-client.js'
+import type { NodeClient } from '../client/node-client.js'
 
 /** The properties of a node that import and export depend on. */
 export interface ServerInfo {

@@ -1,8 +1,8 @@
 import { countOf, countText } from '../../number-text.js'
 import type { CommandContext } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
-import { createProgress, type Progress } from '../progress.js'
-import { printable } from '../terminal-text.js'
+import { createProgress, type Progress } from '../output/progress.js'
+import { printable } from '../output/terminal-text.js'
 import type { LoadCounts, LoadRules } from './key-loader.js'
 
 const warningsMax = 100

@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { databaseCount } from '@caskade/engine'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { type RedisConnection, RedisError } from '../files/redis-connection.js'
-import { printable } from '../terminal-text.js'
+import { printable } from '../output/terminal-text.js'
 
 const shownBytesMax = 200
 

@@ -6,9 +6,9 @@ import { readPems } from '../../config/pem-files.js'
 import { type Credentials, renewedCredentials } from '../../config/renewed-files.js'
 import type { Config } from '../../config/resolve-config.js'
 import { tlsFailureOf } from '../../tls/failure-advice.js'
+import { authCommand, hostOf } from '../client/node-address.js'
 import { CliError, ConnectionError, exitCode } from '../exit-code.js'
 import { RedisConnection, RedisError, type RedisReply } from '../files/redis-connection.js'
-import { authCommand, hostOf } from '../node-address.js'
 import { parseInfoMap } from './value-pages.js'
 
 interface Access {

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import { CliError } from '../exit-code.js'
-import { listPath, pageRecords } from '../record-pages.js'
+import { listPath, pageRecords } from '../records/record-pages.js'
 import type { HttpConnections } from './http-connections.js'
 import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin } from './load.js'
 

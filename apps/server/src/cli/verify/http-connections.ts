@@ -1,7 +1,7 @@
 import { addressText } from '@caskade/cluster'
+import { urlAt } from '../client/node-address.js'
+import { type HttpRequest, type HttpResponse, NodeClient } from '../client/node-client.js'
 import { ConnectionError } from '../exit-code.js'
-import { urlAt } from '../node-address.js'
-import { type HttpRequest, type HttpResponse, NodeClient } from '../node-client.js'
 import { type LoadContext, responseTimeoutMs, type TargetNode } from './load.js'
 
 /** Error statuses that a node may return for a valid request. */

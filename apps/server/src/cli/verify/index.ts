@@ -1,7 +1,7 @@
 /*
  * `@caskade/server/verify`: the workloads and checks of `caskade verify`, for programs that inject faults themselves.
  */
-export { NodeClient } from '../node-client.js'
+export { NodeClient } from '../client/node-client.js'
 export type { LateRequest, Target, TargetNode } from './load.js'
 export { succeedsWithin } from './load.js'
 export type { Availability } from './partition-load.js'

@@ -1,7 +1,7 @@
 import type { Bucket } from '@caskade/cluster/checking'
 import { expect, test } from 'vitest'
 import { contextHeader, contextText } from '../../routing/context-text.js'
-import type { HttpRequest } from '../node-client.js'
+import type { HttpRequest } from '../client/node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'
 import { MultiMasterSession } from './multi-master-session.js'

@@ -1,5 +1,5 @@
 import { encodeCommands, RespClient } from '@caskade/client/internal'
-import { authCommand } from '../node-address.js'
+import { authCommand } from '../client/node-address.js'
 import { type LoadContext, responseTimeoutMs, type TargetNode } from './load.js'
 
 export interface Connection {

@@ -3,9 +3,9 @@ import type { ClusterReport } from '../../admin/cluster-schema.js'
 import type { Pems } from '../../config/pem-files.js'
 import type { Config } from '../../config/resolve-config.js'
 import { portsFor } from '../../routing/client-ports.js'
+import { type NodeAccess, nodeAccess, urlAt } from '../client/node-address.js'
+import { NodeClient } from '../client/node-client.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { type NodeAccess, nodeAccess, urlAt } from '../node-address.js'
-import { NodeClient } from '../node-client.js'
 import { responseTimeoutMs, type Target, type TargetNode } from './load.js'
 
 /** The `Target` of `caskade verify`: a running cluster whose membership and health are polled from its nodes. */

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import { createRequire } from 'node:module'
 import { areAddressesScarce } from '@caskade/engine/internal'
-import type { RequestHead } from '../request-head.js'
+import type { RequestHead } from '../input/request-head.js'
 
 /** Size limits for requests that bypass node:http: one for the request line with headers, and one for the body. */
 const headBytesMax = 8 * 1024

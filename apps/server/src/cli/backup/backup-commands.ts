@@ -1,0 +1,172 @@
+import { existsSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { isAddress } from '@caskade/backup/node-side'
+import {
+  checkEncryption,
+  type EncryptionOptions,
+  firstContentOf,
+  LockedError,
+  openStore,
+  type Store,
+  storeExists,
+  storeKind,
+} from '@caskade/engine'
+import { unfinishedMarker, writeBackup } from '../../backup/backup-directory.js'
+import { type Backup, type BackupRequest, Backups } from '../../backup/backups.js'
+import { bucketBlocksIn, bucketFileErrors } from '../../backup/bucket-file.js'
+import { encryptionFrom } from '../../config/encryption-config.js'
+import type { Config } from '../../config/resolve-config.js'
+import { bytesText } from '../../number-text.js'
+import { nodeAccess } from '../client/node-address.js'
+import { NodeClient } from '../client/node-client.js'
+import type { Command, CommandContext } from '../command-context.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { escapingOutput } from '../output/terminal-text.js'
+import { stopSignal } from '../stop-signals.js'
+
+/**
+ * `omittedBuckets` is sent only by nodes of earlier releases. It lists the multi-master buckets, which their backups
+ * leave out.
+ */
+type BackupResponse = Backup & { omittedBuckets?: string[] }
+
+export const backup: Command = async ({ config, args, out, err }) => {
+  const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
+  const isFlag = (name: 'data-dir' | 'backup-dir') => config.resolved.get(name)?.source === 'flag'
+  // Back up offline only if `--data-dir` is given as a flag. The same setting in the environment or config file may be
+  // meant for the running node.
+  const offline = isFlag('data-dir')
+  if (!offline && isFlag('backup-dir'))
+    throw new CliError(
+      exitCode.usage,
+      '--backup-dir cannot be changed for a running node: ' +
+        'restart the node with that flag, or stop it and back up its directory with --data-dir',
+    )
+  const { name, path, removed, omittedBuckets }: BackupResponse = await (offline
+    ? backUpDirectory(config, request, err)
+    : backUpNode(config, request))
+  for (const prefix of omittedBuckets ?? [])
+    escapingOutput(err).write(
+      `warning: the multi-master bucket ${prefix} is not in the backup: use caskade export --prefix ${prefix}\n`,
+    )
+  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed, omittedBuckets })}\n`)
+  else {
+    out.write(`the backup is in ${path}\n`)
+    for (const old of removed) out.write(`removed: ${old}\n`)
+  }
+  return exitCode.ok
+}
+
+/**
+ * If the data directory belongs to a cluster member, warns about what a backup of that directory alone would leave out.
+ * Throws if keys would be missing, unless `--partial` is given.
+ */
+async function checkMember(
+  config: Config,
+  encryption: EncryptionOptions | undefined,
+  err: CommandContext['err'],
+): Promise<void> {
+  const directory = resolve(config.text('data-dir'), 'cluster')
+  if (!existsSync(resolve(directory, 'node'))) return
+  const { missingKeys, caveats } = await (await import('../../backup/stopped-member.js')).examineMember(
+    directory,
+    encryption,
+  )
+  const advice = 'For a backup of the whole cluster, leave out --data-dir and ask a running node'
+  if (missingKeys.length > 0 && !config.boolean('partial'))
+    throw new CliError(
+      exitCode.failed,
+      'no backup was made, because this cluster member has only part of the data: ' +
+        `${missingKeys.join('; ')}. ${advice}. To back up that part, use --partial`,
+    )
+  const all = [...missingKeys, ...caveats]
+  if (all.length > 0)
+    escapingOutput(err).write(`warning: this is a member of a cluster: ${all.join('; ')}. ${advice}\n`)
+}
+
+async function backUpNode(config: Config, request: BackupRequest): Promise<Backup> {
+  // No timeout: a backup can take long, because files that cannot be hard-linked are copied.
+  const client = new NodeClient({ ...(await nodeAccess(config)), timeoutMs: 0 })
+  try {
+    const { body } = await client.ask({
+      method: 'POST',
+      path: '/api/v1/checkpoint',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(request),
+    })
+    return JSON.parse(body.toString()) as Backup
+  } finally {
+    client.close()
+  }
+}
+
+async function backUpDirectory(config: Config, request: BackupRequest, err: CommandContext['err']): Promise<Backup> {
+  const directory = resolve(config.text('data-dir'))
+  const encryption = await encryptionFrom(config)
+  try {
+    await using store = await openExisting(directory, encryption)
+    await checkMember(config, encryption, err)
+    const backups = new Backups({ store, directory: config.optionalText('backup-dir'), clock: Date.now, encryption })
+    return await backups.make({ ...request, signal: stopSignal('stopped: nothing was written') })
+  } catch (error) {
+    if (!(error instanceof LockedError) || error.pid === undefined) throw error
+    throw new CliError(
+      exitCode.locked,
+      `${directory} is in use by process ${error.pid}: leave out --data-dir to ask the running node for a backup`,
+    )
+  }
+}
+
+export const restore: Command = async (context) => {
+  const { config, args, out } = context
+  const from = resolve(args[0]!)
+  const isCheckpoint = existsSync(from) && !existsSync(resolve(from, 'repository.json'))
+  if (
+    !isCheckpoint &&
+    (existsSync(from) || isAddress(args[0]!) || config.resolved.get('s3-endpoint')?.source === 'flag')
+  )
+    return (await import('./target-commands.js')).restoreTarget(context)
+  for (const name of ['at', 'url', 's3-endpoint'] as const)
+    if (isCheckpoint && config.resolved.get(name)?.source === 'flag')
+      throw new CliError(
+        exitCode.usage,
+        `--${name} works only for a continuous backup, but ${from} is a one-time backup: ` +
+          `restore the backup to a data directory, without --${name}`,
+      )
+  const to = resolve(config.text('data-dir'))
+  // Fail early on a non-empty destination. The store checks this too, but only after the slow verification.
+  const present: string[] = await readdir(to).catch(() => [])
+  const content = firstContentOf(present)
+  if (content !== undefined && !present.includes(unfinishedMarker))
+    throw new CliError(
+      exitCode.failed,
+      `${to} is not empty: it contains ${content}. Choose another directory with --data-dir, or move this ` +
+        'one away',
+    )
+  const encryption = await encryptionFrom(config)
+  await using store = await openExisting(from, encryption)
+  const { errors, files, bytes, records } = await store.verify()
+  const buckets = config.boolean('buckets') ? bucketBlocksIn(from, encryption) : undefined
+  if (buckets) errors.push(...(await bucketFileErrors(from, encryption)))
+  if (errors.length > 0) {
+    const locations = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
+    throw new CliError(exitCode.corruption, `${from} is damaged, so nothing was restored:${locations.join('')}`)
+  }
+  const signal = stopSignal('stopped: nothing was written')
+  await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)
+  if (config.text('output') !== 'table')
+    out.write(`${JSON.stringify({ from, directory: to, files, bytes, records })}\n`)
+  else
+    out.write(
+      `${from} is restored in ${to}: ${files} files, ${bytesText(bytes)}, ${records.toLocaleString('en-US')} records, all verified\n` +
+        (buckets ? 'A node loads its buckets when it first starts there.\n' : ''),
+    )
+  return exitCode.ok
+}
+
+async function openExisting(directory: string, encryption: EncryptionOptions | undefined): Promise<Store> {
+  if (!storeExists(directory)) throw new CliError(exitCode.failed, `there is no store in ${directory}`)
+  checkEncryption(directory, encryption)
+  return openStore(directory, { store: storeKind(directory)!, readOnly: true, encryption })
+}

@@ -1,0 +1,91 @@
+import { percentEncode } from '../../keyspace/percent-bytes.js'
+import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
+import { nodeAccess } from '../client/node-address.js'
+import { type HttpRequest, NodeClient } from '../client/node-client.js'
+import type { Command, CommandContext } from '../command-context.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { Table } from '../output/table.js'
+import { printable } from '../output/terminal-text.js'
+
+const slowChangeMs = 10_000
+
+function pathOf({ args: [prefix], config }: CommandContext): string {
+  // Only the flag counts, so that a variable cannot make a command without a prefix change all keys.
+  const isDefault = config.resolved.get('default')?.source === 'flag' && config.boolean('default')
+  if (isDefault === (prefix !== undefined))
+    throw new CliError(exitCode.usage, 'give either a prefix, or --default for the default bucket')
+  return `/api/v1/buckets/${percentEncode(Buffer.from(prefix ?? ''))}`
+}
+
+async function requestAndPrint<Body>(
+  { config, out, err }: CommandContext,
+  request: HttpRequest,
+  formatTable: (response: Body) => string,
+) {
+  // A change has no timeout, because the node may have to search a large multi-master bucket for the prefix.
+  const isChange = request.method !== undefined
+  const client = new NodeClient({
+    ...(await nodeAccess(config)),
+    timeoutMs: isChange ? 0 : config.number('timeout-ms'),
+  })
+  const note = 'Waiting for the node. Searching a large multi-master bucket for keys can take minutes.\n'
+  const timer = isChange ? setTimeout(() => err.write(note), slowChangeMs) : undefined
+  try {
+    const { body } = await client.ask(request)
+    out.write(config.text('output') === 'table' ? formatTable(JSON.parse(body.toString())) : `${body}\n`)
+    return exitCode.ok
+  } finally {
+    clearTimeout(timer)
+    client.close()
+  }
+}
+
+/** Shows N, R or W as it is in force, followed by the value that an unfinished change leads to. */
+const countCell = (requested: number | undefined, inForce = requested): string =>
+  inForce === requested ? String(requested ?? '-') : `${inForce} (then ${requested})`
+
+function bucketTable(buckets: readonly BucketResponse[]): string {
+  const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
+  const table = new Table(columns, Number.POSITIVE_INFINITY)
+  const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, inForce }) => [
+    prefix === '' ? '(default)' : printable(prefix),
+    state === 'active' ? kind : `${kind} (${state})`,
+    countCell(n, inForce?.n),
+    countCell(r, inForce?.r),
+    countCell(w, inForce?.w),
+    siblingsMax === undefined ? rule : `${rule} (up to ${siblingsMax})`,
+    ttlSeconds === undefined ? '-' : `${ttlSeconds} s`,
+  ])
+  table.fit(rows)
+  return table.header() + table.rows(rows)
+}
+
+export const list: Command = (context) =>
+  requestAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
+    bucketTable([
+      ...buckets.filter(({ prefix }) => prefix !== ''),
+      buckets.find(({ prefix }) => prefix === '') ?? { prefix: '', kind: 'strong', state: 'active' },
+    ]),
+  )
+
+export const put: Command = (context) => {
+  const { config } = context
+  const body = JSON.stringify({
+    kind: config.optionalText('kind'),
+    n: config.optionalNumber('owners'),
+    r: config.optionalNumber('read-quorum'),
+    w: config.optionalNumber('write-quorum'),
+    rule: config.optionalText('rule'),
+    siblingsMax: config.optionalNumber('siblings-max'),
+    ttlSeconds: config.optionalNumber('ttl-seconds'),
+  })
+  const headers = { 'content-type': 'application/json' }
+  return requestAndPrint(
+    context,
+    { method: 'PUT', path: pathOf(context), headers, body },
+    (bucket: BucketResponse) => bucketTable([bucket]) + (bucket.warning === undefined ? '' : `${bucket.warning}\n`),
+  )
+}
+
+export const del: Command = (context) =>
+  requestAndPrint(context, { method: 'DELETE', path: pathOf(context) }, () => 'deleted\n')
