@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
-import { missingWrites, withPaths } from './path-plans.js'
-import type { Plan } from './plan.js'
+import { caskadeCluster } from './clusters/caskade-cluster.js'
+import { missingWrites, withPaths } from './plans/path-plans.js'
+import type { Plan } from './plans/plan.js'
+import { drawPlan } from './plans/swarm-policy.js'
 import { simulationRun } from './simulation-run.js'
-import { drawPlan } from './swarm-policy.js'
 
 const drawn = drawPlan({ seed: 1, nodes: 3, strong: false, faults: [] })
 

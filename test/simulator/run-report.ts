@@ -1,5 +1,5 @@
 import { describeOperation, type Operation } from '@caskade/cluster/checking'
-import type { Plan } from './plan.js'
+import type { Plan } from './plans/plan.js'
 import type { RunResult } from './simulation-run.js'
 
 export function describePlan({ seed, nodes, features, operations, faults, healAtMs, latencyMs }: Plan): string[] {

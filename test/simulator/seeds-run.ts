@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import type { SeedRunOptions, SeedSummary } from './seed-run.js'
-import { allSituations, type Situation } from './situations.js'
+import { allSituations, type Situation } from './world/situations.js'
 
 export interface SeedsReport {
   seeds: number

@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { checksEventualWrites } from './eventual-plans.js'
 import { faultKinds } from './faults/all-faults.js'
-import { shrinkPlan } from './plan-shrink.js'
-import { changesQuorums } from './quorum-plans.js'
+import { checksEventualWrites } from './plans/eventual-plans.js'
+import { shrinkPlan } from './plans/plan-shrink.js'
+import { changesQuorums } from './plans/quorum-plans.js'
 import { describeHistory, describePlan } from './run-report.js'
 import {
   checksStatus,

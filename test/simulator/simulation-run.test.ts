@@ -1,9 +1,9 @@
 import { invariant } from '@caskade/engine/internal'
 import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
+import { caskadeCluster } from './clusters/caskade-cluster.js'
+import { drawPlan } from './plans/swarm-policy.js'
 import { simulationRun } from './simulation-run.js'
-import { drawPlan } from './swarm-policy.js'
 
 const plan = { ...drawPlan({ seed: 1, nodes: 1, faults: [] }), strong: undefined, healAtMs: 600 }
 

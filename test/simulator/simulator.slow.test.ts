@@ -1,9 +1,9 @@
 import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { caskadeCluster } from './caskade-cluster.js'
-import { withShapes } from './shape-policy.js'
+import { caskadeCluster } from './clusters/caskade-cluster.js'
+import { withShapes } from './plans/shape-policy.js'
+import { drawPlan } from './plans/swarm-policy.js'
 import { simulationRun } from './simulation-run.js'
-import { drawPlan } from './swarm-policy.js'
 
 const run = (seed: number, nodes: number) =>
   simulationRun(withShapes(drawPlan({ seed, nodes }), true), { cluster: caskadeCluster })

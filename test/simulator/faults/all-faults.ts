@@ -1,5 +1,5 @@
-import type { FaultKind } from '../fault.js'
 import { bitRot, diskFull, diskLost, journalDamaged, slowDisk, storeDamaged, tailLost } from './disk.js'
+import type { FaultKind } from './fault.js'
 import { delay, loss, reordering } from './noise.js'
 import { bridge, flapping, fullPartition, oneWayPartition } from './partition.js'
 import { clockJump, crash, massCrash, newAddresses, pause, powerCut, restart, suspend } from './process.js'

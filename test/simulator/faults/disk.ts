@@ -1,6 +1,6 @@
-import { ModelDisk } from '../disk.js'
-import { defineFault } from '../fault.js'
-import { randomStream } from '../random-stream.js'
+import { ModelDisk } from '../world/disk.js'
+import { randomStream } from '../world/random-stream.js'
+import { defineFault } from './fault.js'
 
 const spaces = ['none', 'margin', 'reserve'] as const
 

@@ -1,5 +1,5 @@
-import { defineFault, type FaultKind } from '../fault.js'
-import type { World } from '../world.js'
+import type { World } from '../world/world.js'
+import { defineFault, type FaultKind } from './fault.js'
 
 /* Faults of a node that still answers heartbeats. They take long to judge, so only `gray-plans.ts` draws them. */
 

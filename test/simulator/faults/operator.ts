@@ -1,9 +1,9 @@
 import { type Tolerance, toleratedFailures } from '@caskade/cluster/internal'
-import { defineFault } from '../fault.js'
-import { randomStream } from '../random-stream.js'
-import type { SimulatedNode } from '../simulated-node.js'
-import type { World } from '../world.js'
-import { probeWrites } from '../write-probe.js'
+import { randomStream } from '../world/random-stream.js'
+import type { SimulatedNode } from '../world/simulated-node.js'
+import type { World } from '../world/world.js'
+import { probeWrites } from '../world/write-probe.js'
+import { defineFault } from './fault.js'
 import { fullPartition } from './partition.js'
 
 /** `status` cannot know of a fault that is younger. */

@@ -1,5 +1,5 @@
-import { defineFault, someNodes } from '../fault.js'
-import { type Link, linkOf } from '../network.js'
+import { type Link, linkOf } from '../world/network.js'
+import { defineFault, someNodes } from './fault.js'
 
 /** All directed links from one group of nodes to another. */
 function between(from: readonly number[], to: readonly number[]): Link[] {

@@ -1,6 +1,6 @@
-import { ModelDisk } from '../disk.js'
-import { defineFault } from '../fault.js'
-import type { SimulatedNode } from '../simulated-node.js'
+import { ModelDisk } from '../world/disk.js'
+import type { SimulatedNode } from '../world/simulated-node.js'
+import { defineFault } from './fault.js'
 
 export interface ForgottenWrites {
   /** These nodes are down for maintenance, so that each write needs the victims. */

@@ -1,4 +1,4 @@
-import { defineFault, someNodes } from '../fault.js'
+import { defineFault, someNodes } from './fault.js'
 
 /** A power cut at one node, which starts again later. Data that was not synced is lost, completely or in part. */
 export const crash = defineFault<{ node: number }>({

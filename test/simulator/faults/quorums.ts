@@ -2,12 +2,12 @@ import { bucketLosses } from '@caskade/cluster'
 import { moveBlockers, planChanges } from '@caskade/cluster/changes'
 import { withMovesFinished } from '@caskade/cluster/internal'
 import { bucketOverviews, type Topology, type TopologyChange } from '@caskade/cluster/testing'
-import { defineFault } from '../fault.js'
-import { randomStream } from '../random-stream.js'
-import type { SimulatedNode } from '../simulated-node.js'
-import type { World } from '../world.js'
-import { probeWrites } from '../write-probe.js'
+import { randomStream } from '../world/random-stream.js'
+import type { SimulatedNode } from '../world/simulated-node.js'
+import type { World } from '../world/world.js'
+import { probeWrites } from '../world/write-probe.js'
 import { eventualWritesChecked } from './eventual-writes.js'
+import { defineFault } from './fault.js'
 
 /* An operator's commands about replicas and quorums, with the server's checks. Only `quorum-plans.ts` draws them. */
 

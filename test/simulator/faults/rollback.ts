@@ -1,6 +1,6 @@
-import { ModelDisk } from '../disk.js'
-import { defineFault } from '../fault.js'
-import type { World } from '../world.js'
+import { ModelDisk } from '../world/disk.js'
+import type { World } from '../world/world.js'
+import { defineFault } from './fault.js'
 
 export interface Rollback {
   readonly nodes: readonly number[]

@@ -1,5 +1,5 @@
-import { defineFault } from '../fault.js'
-import { linkOf } from '../network.js'
+import { linkOf } from '../world/network.js'
+import { defineFault } from './fault.js'
 import { leaderOf } from './targeted.js'
 
 export interface LeaderStall {

@@ -1,8 +1,8 @@
 import { movesWanted, type TopologyChange } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
-import { defineFault } from '../fault.js'
-import { nodesMax } from '../network.js'
-import type { World } from '../world.js'
+import { nodesMax } from '../world/network.js'
+import type { World } from '../world/world.js'
+import { defineFault } from './fault.js'
 
 /** The id of one change, the same for all of its attempts. */
 const drawId = (random: SeededRandom) =>

@@ -89,7 +89,7 @@ describe.each(deployments)('$where', ({ testNode }) => {
     for (let i = 0; i < 30; i++)
       for (const wait of [...waits, 'XREAD BLOCK 0 STREAMS s 99'])
         (await blocked(wait.replace('NAME', `c${i}`))).reply.then((reply) => replies.push(reply), Boolean)
-    // A node counts the runs on its own keys. test/simulator/many-waiters.slow.test.ts counts those in a cluster.
+    // A node counts the runs on its own keys. test/simulator/database/many-waiters.slow.test.ts counts those in a cluster.
     const runs = async () => {
       const stats = await admin.last('INFO commandstats')
       return [...stats.matchAll(/cmdstat_xread(?:group)?:calls=(\d+)/g)].reduce((sum, [, n]) => sum + Number(n), 0)
