@@ -1,5 +1,5 @@
 import type { LiveNode } from '../src/admin/live/update.js'
-import { portsFor } from '../src/routing/client-ports.js'
+import { portsFor } from '../src/routing/member/client-ports.js'
 
 type Addresses = Pick<LiveNode, 'resp' | 'http' | 'tls'>
 

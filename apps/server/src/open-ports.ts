@@ -5,7 +5,7 @@ import type { StartProbes } from './http/port/start-probes.js'
 import type { Logger } from './log.js'
 import { listenForClusterClients } from './resp/cluster-client-port.js'
 import type { RespServer } from './resp/resp-server.js'
-import type { OpenedPorts } from './routing/advertised-addresses.js'
+import type { OpenedPorts } from './routing/member/advertised-addresses.js'
 import type { NodeCertificate } from './tls/node-certificate.js'
 
 export interface PortDeps {

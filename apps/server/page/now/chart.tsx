@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import uPlot from 'uplot'
 import type { Rate } from '../../src/admin/live/update.js'
 import { clockText } from '../../src/number-text.js'
-import { kindNames } from '../../src/routing/operation-kinds.js'
+import { kindNames } from '../../src/routing/request/operation-kinds.js'
 import type { LiveState } from '../live.js'
 import { colorName, Dot } from '../parts/node-name.js'
 

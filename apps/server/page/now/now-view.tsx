@@ -1,5 +1,5 @@
 import { countOf, countText, evictionText, latencyText } from '../../src/number-text.js'
-import { kindNames } from '../../src/routing/operation-kinds.js'
+import { kindNames } from '../../src/routing/request/operation-kinds.js'
 import type { LiveState } from '../live.js'
 import { Card, Tiles } from '../parts/card.js'
 import { ClusterEvents } from '../parts/cluster-events.js'

@@ -1,6 +1,6 @@
 import type { Store } from '@caskade/engine'
 import { expect, test } from 'vitest'
-import type { Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 import { ClusterView } from './cluster-view.js'
 
 test('the report of a node says that it has not joined', async () => {

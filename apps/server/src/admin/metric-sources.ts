@@ -1,6 +1,6 @@
 import { inTurns } from '@caskade/engine/internal'
 import { sampledKeys } from '../keyspace/database-sizes.js'
-import { storeStats } from '../routing/store-stats.js'
+import { storeStats } from '../routing/member/store-stats.js'
 import { version } from '../version.js'
 import type { MetricSources } from './metrics/node-metrics.js'
 import { taskStatuses } from './node-status.js'

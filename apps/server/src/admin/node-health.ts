@@ -1,7 +1,7 @@
 import type { Store } from '@caskade/engine'
-import type { Partitions } from '../routing/partitions.js'
-import { storeStats } from '../routing/store-stats.js'
-import type { StrangerFile } from '../routing/stranger-file.js'
+import { storeStats } from '../routing/member/store-stats.js'
+import type { StrangerFile } from '../routing/member/stranger-file.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 import { type LoopDelay, watchLoopDelay } from './metrics/loop-delay.js'
 import {
   type MemberStatus,

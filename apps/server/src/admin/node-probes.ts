@@ -1,5 +1,5 @@
 import { lazyImport } from '@caskade/engine/internal'
-import { storeStats } from '../routing/store-stats.js'
+import { storeStats } from '../routing/member/store-stats.js'
 import type { Checkup } from './checkup.js'
 import { metricSources } from './metric-sources.js'
 import type { Metrics } from './metrics/node-metrics.js'

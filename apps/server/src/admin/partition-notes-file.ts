@@ -9,7 +9,7 @@ import {
   encodePartitionNotes,
   type PartitionNote,
 } from '../redis/partition-notes/partition-notes-format.js'
-import type { Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 
 export const partitionNotesPath = (directory: string): string => join(directory, 'partition-notes.json')
 

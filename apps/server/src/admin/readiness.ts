@@ -1,5 +1,5 @@
 import type { ClusterOverview } from '@caskade/cluster'
-import type { Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 import { lacksQuorum } from './bucket-status.js'
 
 /**

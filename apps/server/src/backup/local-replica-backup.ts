@@ -1,7 +1,7 @@
 import type { AbortOptions } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
-import { partitionsHeld, waitForLocalReplicas } from '../routing/local-replicas.js'
 import type { Router } from '../routing/router.js'
+import { partitionsHeld, waitForLocalReplicas } from '../routing/strong/local-replicas.js'
 
 /*
  * Backup fallback for clusters on protocol version 5, which have no change history. The backup is a checkpoint of one

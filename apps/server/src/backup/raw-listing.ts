@@ -5,12 +5,12 @@ import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { rangeUnder } from '../keyspace/keys.js'
-import type { EntryPage } from '../routing/buckets/bucket-listing.js'
-import type { ListedKey } from '../routing/buckets/bucket-pages.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
-import { describeBucket } from '../routing/buckets/bucket-settings.js'
-import type { Partitions } from '../routing/partitions.js'
+import { describeBucket } from '../routing/buckets/settings-rules.js'
+import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
+import type { ListedKey } from '../routing/multi-master/bucket-pages.js'
 import type { Router } from '../routing/router.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 
 /**
  * Whether a base of a continuous backup must read more replicas than the bucket's R. It has to see every state that the

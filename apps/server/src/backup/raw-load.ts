@@ -1,10 +1,10 @@
 import { isOfCollection, isPageKey } from '@caskade/engine'
 import { kindOf } from '@caskade/engine/internal'
 import type { Operation } from '../keyspace/operations.js'
-import { admitCollections } from '../routing/collection-gate.js'
+import { admitCollections } from '../routing/database/collection-gate.js'
+import { WriteSteps, writeOrSplit } from '../routing/database/write-steps.js'
 import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
-import { WriteSteps, writeOrSplit } from '../routing/write-steps.js'
 
 /** Keys per write batch. This is well below a node's limit on multi-master requests in flight. */
 const keysPerBatch = 2048

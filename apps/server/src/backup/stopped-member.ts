@@ -1,6 +1,6 @@
 import { presentMembers, readStoredMember } from '@caskade/cluster'
 import type { EncryptionOptions } from '@caskade/engine'
-import { partitionsHeld } from '../routing/local-replicas.js'
+import { partitionsHeld } from '../routing/strong/local-replicas.js'
 
 /** Describes what a copy of a stopped member's records is missing, as clauses for a message to the user. */
 export interface MemberGaps {

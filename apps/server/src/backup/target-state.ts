@@ -1,5 +1,5 @@
 import type { BackupState } from '@caskade/backup/node-side'
-import type { Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 
 /**
  * A status report of a continuous backup. In older releases, `caskade backup run` and the nodes send only

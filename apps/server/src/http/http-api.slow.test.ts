@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { transactionKeysMax } from '../routing/partitions.js'
+import { transactionKeysMax } from '../routing/strong/partitions.js'
 import { clientOf, redis } from '../testing/api-client.js'
 import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
 import { testNode } from '../testing/test-node.js'

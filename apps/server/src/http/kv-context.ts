@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RecordOperation } from '../keyspace/operations.js'
-import { contextHeader } from '../routing/context-text.js'
+import { contextHeader } from '../routing/multi-master/context-text.js'
 import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import type { Caller } from './auth/caller.js'

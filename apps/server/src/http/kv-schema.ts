@@ -1,5 +1,5 @@
 import { keyBytesMax } from '@caskade/engine'
-import { transactionKeysMax } from '../routing/partitions.js'
+import { transactionKeysMax } from '../routing/strong/partitions.js'
 import { Type } from '../schema-type.js'
 
 /**

@@ -3,7 +3,7 @@ import type { Transaction } from '@caskade/cluster'
 import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
-import type { Request } from '../routing/request.js'
+import type { Request } from '../routing/request/request.js'
 import type { Router } from '../routing/router.js'
 import {
   type BucketAccess,

@@ -3,7 +3,7 @@ import type { Command } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
 import type { Session } from '../redis/sessions/session.js'
-import type { Partitions } from '../routing/partitions.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 import type { ParseResult, RespParser } from './resp-parser.js'
 
 const batchMax = 32

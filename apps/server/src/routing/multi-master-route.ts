@@ -13,12 +13,16 @@ import {
   withoutValue,
 } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import type { ListedKey } from './buckets/bucket-pages.js'
-import { conditionalWriteOf, needsLeader, onlyMustExist } from './buckets/conditions/conditional-operations.js'
-import { type ConditionalRequest, ConditionalRun } from './buckets/conditions/conditional-run.js'
-import type { ConditionalWrite } from './buckets/conditions/conditional-write-format.js'
-import { type ExpiryRequest, ExpiryRun } from './buckets/expiry-run.js'
-import { FetchedKey, FetchedStore } from './buckets/fetched-store.js'
+import type { ClearQuorum } from './database/ranges/range-job-format.js'
+import type { RangeJob, RangeJobs } from './database/ranges/range-jobs.js'
+import { requireGate } from './member/protocol-gate.js'
+import type { ListedKey } from './multi-master/bucket-pages.js'
+import { conditionalWriteOf, needsLeader, onlyMustExist } from './multi-master/conditions/conditional-operations.js'
+import { type ConditionalRequest, ConditionalRun } from './multi-master/conditions/conditional-run.js'
+import type { ConditionalWrite } from './multi-master/conditions/conditional-write-format.js'
+import { badContext, contextFrom, contextText } from './multi-master/context-text.js'
+import { type ExpiryRequest, ExpiryRun } from './multi-master/expiry-run.js'
+import { FetchedKey, FetchedStore } from './multi-master/fetched-store.js'
 import {
   type BucketEntry,
   checkValueBytes,
@@ -29,18 +33,14 @@ import {
   type SuccessResult,
   siblingsOf,
   valueBytesOf,
-} from './buckets/multi-master.js'
-import type { OrderedRun } from './buckets/ordered-run.js'
-import { type QuorumRequest, QuorumRun } from './buckets/quorum-run.js'
-import { badContext, contextFrom, contextText } from './context-text.js'
-import { throwPartialClear } from './partition-error.js'
-import type { Partitions } from './partitions.js'
-import { requireGate } from './protocol-gate.js'
-import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './ranges/key-selection.js'
-import type { ClearQuorum } from './ranges/range-job-format.js'
-import type { RangeJob, RangeJobs } from './ranges/range-jobs.js'
-import { responseBytesMax, responseTooLarge } from './response-limits.js'
+} from './multi-master/multi-master.js'
+import type { OrderedRun } from './multi-master/ordered-run.js'
+import { type QuorumRequest, QuorumRun } from './multi-master/quorum-run.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './request/key-selection.js'
+import { throwPartialClear } from './request/partition-error.js'
+import { responseBytesMax, responseTooLarge } from './request/response-limits.js'
 import type { KeyObserver, Requester } from './route.js'
+import type { Partitions } from './strong/partitions.js'
 
 /** The consistency level or explicit quorum sizes that a client has requested. */
 export interface Quorum {

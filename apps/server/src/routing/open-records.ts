@@ -10,9 +10,9 @@ import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-
 import { settingNamed } from '../config/settings.js'
 import { storeSizesOf } from '../config/store-sizes.js'
 import { type Logger, limitRepeats } from '../log.js'
-import { advertisedToPeers } from './advertised-addresses.js'
-import { Partitions } from './partitions.js'
-import { sharedSecretProblem } from './user-catalog.js'
+import { sharedSecretProblem } from './database/user-catalog.js'
+import { advertisedToPeers } from './member/advertised-addresses.js'
+import { Partitions } from './strong/partitions.js'
 
 export interface OpenRecords {
   readonly store: Store

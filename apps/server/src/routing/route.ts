@@ -1,10 +1,10 @@
 import type { Entry } from '@caskade/engine'
 import type { KeyRange } from '../keyspace/keys.js'
 import type { Observe, OperationsOutcome, RecordOperation } from '../keyspace/operations.js'
-import type { EntryPage } from './buckets/bucket-listing.js'
-import type { ListedRange } from './cluster-scans.js'
-import type { CountedKeys, KeySelection, RangeWatcher } from './ranges/key-selection.js'
-import type { OperationsRequest } from './request.js'
+import type { EntryPage } from './multi-master/bucket-listing.js'
+import type { CountedKeys, KeySelection, RangeWatcher } from './request/key-selection.js'
+import type { OperationsRequest } from './request/request.js'
+import type { ListedRange } from './strong/cluster-scans.js'
 
 /**
  * The consistency of a read in a strong bucket:

@@ -29,13 +29,13 @@ import {
   runOperations,
   withoutValue,
 } from '../keyspace/operations.js'
-import type { EntryPage } from './buckets/bucket-listing.js'
-import type { ListedRange } from './cluster-scans.js'
-import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './ranges/key-selection.js'
-import { OperationsRequest } from './request.js'
-import { pageBytesMax, responseBytesMax } from './response-limits.js'
+import { writeOrSplit } from './database/write-steps.js'
+import type { EntryPage } from './multi-master/bucket-listing.js'
+import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './request/key-selection.js'
+import { OperationsRequest } from './request/request.js'
+import { pageBytesMax, responseBytesMax } from './request/response-limits.js'
 import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
-import { writeOrSplit } from './write-steps.js'
+import type { ListedRange } from './strong/cluster-scans.js'
 
 /** Number of keys that `deleteKeys` deletes before it yields to the event loop. */
 const keysPerStep = 1000

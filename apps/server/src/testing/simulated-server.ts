@@ -32,10 +32,10 @@ import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { ClientTracking } from '../redis/tracking/client-tracking.js'
 import { TrackingTable } from '../redis/tracking/tracking-table.js'
-import { CommandStatistics } from '../routing/command-statistics.js'
-import { KeySubscriptions } from '../routing/key-subscriptions.js'
-import { Partitions } from '../routing/partitions.js'
+import { CommandStatistics } from '../routing/request/command-statistics.js'
 import { Router } from '../routing/router.js'
+import { KeySubscriptions } from '../routing/strong/key-subscriptions.js'
+import { Partitions } from '../routing/strong/partitions.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
 
 export { RequestError } from '../keyspace/request-error.js'
@@ -43,7 +43,7 @@ export { KeyWatch } from '../redis/tracking/key-watch.js'
 export { LeaderSubscribers } from '../redis/tracking/leader-subscribers.js'
 export { Subscription } from '../redis/tracking/subscription.js'
 export { RespServer } from '../resp/resp-server.js'
-export { UserCatalog } from '../routing/user-catalog.js'
+export { UserCatalog } from '../routing/database/user-catalog.js'
 export { type ProcessHost, Router }
 
 export interface SimulatedServerOptions {

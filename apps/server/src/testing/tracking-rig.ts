@@ -6,8 +6,8 @@ import { findCommand, type QueuedCommand } from '../redis/command.js'
 import { CommandTable } from '../redis/commands/command-table.js'
 import { defaultLimits, type RespLimits } from '../redis/resp-limits.js'
 import type { TrackingHint, TrackingRequest, TrackingResponse } from '../redis/tracking/tracking-format.js'
-import type { Partitions } from '../routing/partitions.js'
 import type { Router } from '../routing/router.js'
+import type { Partitions } from '../routing/strong/partitions.js'
 
 export const commands: CommandTable = new CommandTable()
 

@@ -15,7 +15,7 @@ import { bindRefusal, type NodeConfig, nodeConfigFrom, resolveNodeConfig } from 
 import type { TlsConfig } from '../config/tls-config.js'
 import type { LogLine } from '../log.js'
 import { startNode } from '../node.js'
-import { advertisedToClients } from '../routing/advertised-addresses.js'
+import { advertisedToClients } from '../routing/member/advertised-addresses.js'
 import { caskade } from '../testing/caskade-process.js'
 import { testCertificates } from '../testing/test-certificates.js'
 import { rawExchange, temporaryDirectory, testNode } from '../testing/test-node.js'

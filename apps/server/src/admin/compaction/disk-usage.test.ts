@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { Store } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import { expect, test, vi } from 'vitest'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { DiskUsage } from './disk-usage.js'
 

@@ -3,7 +3,7 @@ import { gates } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { allocatedBytes } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import type { DiskUsageReport } from './compaction-schema.js'
 import { checkNodeNumber, nodeNumbers, ownNumber } from './node-numbers.js'
 

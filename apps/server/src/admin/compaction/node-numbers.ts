@@ -1,5 +1,5 @@
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 
 /** Returns the number of this node. A standalone node has the number 1. */
 export const ownNumber = (partitions: Partitions | undefined): number =>

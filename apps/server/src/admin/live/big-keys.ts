@@ -8,7 +8,7 @@ import {
   withoutReadTracking,
 } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
-import { type KeySample, sampledKeyBytesMax } from '../../routing/traffic.js'
+import { type KeySample, sampledKeyBytesMax } from '../../routing/request/traffic.js'
 import { rankedKeysMax, topKeys } from './hot-keys.js'
 import type { RankedKey } from './update.js'
 

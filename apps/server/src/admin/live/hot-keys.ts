@@ -1,5 +1,5 @@
 import { percentEncode } from '../../keyspace/percent-bytes.js'
-import type { KeySample } from '../../routing/traffic.js'
+import type { KeySample } from '../../routing/request/traffic.js'
 import type { RankedKey } from './update.js'
 
 export const rankedKeysMax = 8

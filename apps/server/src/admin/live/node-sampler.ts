@@ -1,6 +1,6 @@
 import { statfsSync } from 'node:fs'
-import { kind } from '../../routing/operation-kinds.js'
-import { storeStats } from '../../routing/store-stats.js'
+import { storeStats } from '../../routing/member/store-stats.js'
+import { kind } from '../../routing/request/operation-kinds.js'
 import { BigKeys } from './big-keys.js'
 import { HotKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'

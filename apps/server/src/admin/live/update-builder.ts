@@ -1,5 +1,5 @@
 import { buildRing, type Topology } from '@caskade/cluster'
-import { kindNames } from '../../routing/operation-kinds.js'
+import { kindNames } from '../../routing/request/operation-kinds.js'
 import { HealthTracker } from './health-tracker.js'
 import { topKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'

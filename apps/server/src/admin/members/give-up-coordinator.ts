@@ -12,7 +12,7 @@ import {
 import { withMovesFinished } from '@caskade/cluster/internal'
 import { slotCount, wallMsOf } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { nodeNames } from '../node-names.js'
 import { giveUpSummary } from './give-up-summary.js'
 import type { GiveUpReport } from './member-schema.js'

@@ -7,7 +7,7 @@ import {
   waitingMends,
 } from '@caskade/cluster'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import type { UpgradeReport } from './member-schema.js'
 import { blockerMessages, standaloneUpgradeMessage, upgradeMessages } from './upgrade-summary.js'
 

@@ -5,7 +5,7 @@ import { openStore, type Store } from '@caskade/engine'
 import { realRuntime, Tasks } from '@caskade/engine/internal'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { ReplacedRecords } from './replaced-records.js'
 import { ScrubHandlers } from './scrub-handlers.js'
 

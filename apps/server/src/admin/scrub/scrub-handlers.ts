@@ -9,7 +9,7 @@ import {
 } from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import type { Cancel, Tasks } from '@caskade/engine/internal'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { FileCheck, type FileProgress, filesOf } from './file-check.js'
 import { ReplacedRecords, type SaveProgress } from './replaced-records.js'
 

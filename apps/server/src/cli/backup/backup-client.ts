@@ -1,7 +1,7 @@
 import { type Client, connect } from '@caskade/client'
 import type { ClusterReport, SlotsReport } from '../../admin/cluster-schema.js'
 import type { Config } from '../../config/resolve-config.js'
-import { portsFor } from '../../routing/client-ports.js'
+import { portsFor } from '../../routing/member/client-ports.js'
 import { nodeAccess } from '../client/node-address.js'
 import { NodeClient } from '../client/node-client.js'
 import { CliError, exitCode } from '../exit-code.js'

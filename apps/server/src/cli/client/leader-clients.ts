@@ -1,6 +1,6 @@
 import { slotCount } from '@caskade/engine'
 import type { SlotsReport } from '../../admin/cluster-schema.js'
-import { portsFor } from '../../routing/client-ports.js'
+import { portsFor } from '../../routing/member/client-ports.js'
 import { urlAt } from './node-address.js'
 import { NodeClient } from './node-client.js'
 

@@ -5,7 +5,7 @@ import type { MaintenanceReport, MemberChange, Plan } from '../../admin/members/
 import { readPasswordFile } from '../../config/load-config.js'
 import type { Pems } from '../../config/pem-files.js'
 import { settingNamed } from '../../config/settings.js'
-import { portsFor } from '../../routing/client-ports.js'
+import { portsFor } from '../../routing/member/client-ports.js'
 import { httpPortSetting, nodeAccess } from '../client/node-address.js'
 import { NodeClient } from '../client/node-client.js'
 import type { Command, CommandContext } from '../command-context.js'

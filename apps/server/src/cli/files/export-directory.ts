@@ -6,7 +6,7 @@ import { loadStoredBuckets, type StoredBucketRecord } from '@caskade/cluster/int
 import type { Entry } from '@caskade/engine'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { pageLines } from '../../http/data/record-json.js'
-import type { BucketEntry } from '../../routing/buckets/multi-master.js'
+import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import { type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { createProgress } from '../output/progress.js'

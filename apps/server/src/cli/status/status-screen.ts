@@ -2,7 +2,7 @@ import picocolors from 'picocolors'
 import { progressText, transferText } from '../../admin/live/transfer-tracker.js'
 import { keyText, type RankedKey, type Update } from '../../admin/live/update.js'
 import { bytesText, clockText, countText, latencyText } from '../../number-text.js'
-import { kindNames } from '../../routing/operation-kinds.js'
+import { kindNames } from '../../routing/request/operation-kinds.js'
 import { Table } from '../output/table.js'
 import { printable } from '../output/terminal-text.js'
 

@@ -1,6 +1,6 @@
 import type { Bucket } from '@caskade/cluster/checking'
 import { expect, test } from 'vitest'
-import { contextHeader, contextText } from '../../routing/context-text.js'
+import { contextHeader, contextText } from '../../routing/multi-master/context-text.js'
 import type { HttpRequest } from '../client/node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'

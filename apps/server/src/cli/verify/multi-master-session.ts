@@ -1,6 +1,6 @@
 import { decodeContext } from '@caskade/cluster'
 import { answersNeeded, type Bucket, type Operation } from '@caskade/cluster/checking'
-import { contextFrom, contextHeader } from '../../routing/context-text.js'
+import { contextFrom, contextHeader } from '../../routing/multi-master/context-text.js'
 import type { HttpRequest, HttpResponse } from '../client/node-client.js'
 import type { HttpConnections } from './http-connections.js'
 import type { TargetNode } from './load.js'

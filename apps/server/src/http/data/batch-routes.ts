@@ -1,6 +1,6 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { transactionKeysMax } from '../../routing/partitions.js'
-import { responseBytesMax } from '../../routing/response-limits.js'
+import { responseBytesMax } from '../../routing/request/response-limits.js'
+import { transactionKeysMax } from '../../routing/strong/partitions.js'
 import type { KvContext } from '../kv-context.js'
 import {
   BatchBody,

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { type Entry, valueTag } from '@caskade/engine'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { BucketEntry } from '../../routing/buckets/multi-master.js'
-import { responseBytesMax } from '../../routing/response-limits.js'
+import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
+import { responseBytesMax } from '../../routing/request/response-limits.js'
 import { itemsJson, pageJson, pageLines, recordJson, writtenJson } from './record-json.js'
 
 /* These tests build the expected responses as plain objects, and compare with the bytes from `JSON.stringify`. */

@@ -1,9 +1,9 @@
 import { type Buffer, isUtf8 } from 'node:buffer'
 import { collectionTypeOf, decodeHead, type Entry, valueTag } from '@caskade/engine'
-import type { BucketEntry } from '../../routing/buckets/multi-master.js'
-import { contextText } from '../../routing/context-text.js'
+import { contextText } from '../../routing/multi-master/context-text.js'
+import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import type { WriteResult } from '../../routing/multi-master-route.js'
-import { responseBytesMax, responseTooLarge } from '../../routing/response-limits.js'
+import { responseBytesMax, responseTooLarge } from '../../routing/request/response-limits.js'
 import { escapedLength, type JsonWriter, jsonBytes, jsonResponse } from './json-writer.js'
 
 /* Serialises records as JSON. See docs/server/http.md#values. */

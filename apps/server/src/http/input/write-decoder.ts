@@ -6,7 +6,7 @@ import { type JsonScanner, type JsonSlice, jsonDepthMax, storedDepthMax, utf8Of 
 import { keyProblem } from '../../keyspace/keys.js'
 import { type Operation, withoutValue } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { contextFrom } from '../../routing/context-text.js'
+import { contextFrom } from '../../routing/multi-master/context-text.js'
 import { rejectMember } from './input-errors.js'
 
 export type OperationType = Operation['type']

@@ -1,7 +1,7 @@
 import { randomFillSync } from 'node:crypto'
 import { defaultPageBytes } from '@caskade/engine'
 import { PageCache } from '@caskade/engine/internal'
-import { admitCollections } from '../../routing/collection-gate.js'
+import { admitCollections } from '../../routing/database/collection-gate.js'
 import type { Router } from '../../routing/router.js'
 import { CollectionPool } from './collection-pool.js'
 import { LeaderBudget } from './leader-budget.js'

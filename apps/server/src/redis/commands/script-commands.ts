@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { becomingMemberError } from '../../routing/partition-error.js'
+import { becomingMemberError } from '../../routing/request/partition-error.js'
 import { firstScriptKey, type Reply } from '../command.js'
 import type { CommandContext, ScriptKind } from '../command-context.js'
 import { helpReply, integerArgument } from '../command-replies.js'

@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { ReplicationTracker } from '../../routing/replication-tracker.js'
+import { ReplicationTracker } from '../../routing/strong/replication-tracker.js'
 import type { Reply } from '../command.js'
 import { integerArgument } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'

@@ -1,8 +1,8 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
 import { encodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
-import type { Partitions } from '../../routing/partitions.js'
-import { laneState } from '../../routing/reply-lanes.js'
-import { severalPartitions } from '../../routing/request.js'
+import { severalPartitions } from '../../routing/request/request.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
+import { laneState } from '../../routing/strong/reply-lanes.js'
 
 /*
  * Failover for scripts that write: docs/server/scripts.md#when-a-leader-dies

@@ -1,6 +1,6 @@
 import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
-import type { OrderedRun } from '../../routing/buckets/ordered-run.js'
-import { tooLongMessage } from '../../routing/partition-error.js'
+import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
+import { tooLongMessage } from '../../routing/request/partition-error.js'
 import type { Merge } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { ClientMemory } from '../resp-limits.js'

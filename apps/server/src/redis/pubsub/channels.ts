@@ -1,4 +1,4 @@
-import type { PublishedMessage } from '../../routing/published-message-format.js'
+import type { PublishedMessage } from '../../routing/member/published-message-format.js'
 import { Glob } from '../glob.js'
 import { ReplyWriter } from '../reply-writer.js'
 

@@ -5,7 +5,7 @@ import {
   type PublishedMessage,
   readReceivers,
   writeMessage,
-} from '../../routing/published-message-format.js'
+} from '../../routing/member/published-message-format.js'
 
 /** Size at which a batch of pub/sub messages for a peer is closed and a new one begins. */
 const batchBytes = 256 * 1024

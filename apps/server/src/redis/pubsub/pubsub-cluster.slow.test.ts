@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
-import { batchVersion } from '../../routing/published-message-format.js'
+import { batchVersion } from '../../routing/member/published-message-format.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'

@@ -1,5 +1,5 @@
-import type { Partitions } from '../../routing/partitions.js'
-import { deliverBatch, type PublishedMessage } from '../../routing/published-message-format.js'
+import { deliverBatch, type PublishedMessage } from '../../routing/member/published-message-format.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { Channels } from './channels.js'
 import { MessageRelay } from './message-relay.js'
 

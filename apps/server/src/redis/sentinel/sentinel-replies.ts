@@ -1,7 +1,7 @@
 import { type Address, addressFrom } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { addressSeenAt } from '../../routing/advertised-addresses.js'
-import { idOf, type SlotMap, type SlotNode } from '../../routing/slot-map.js'
+import { addressSeenAt } from '../../routing/member/advertised-addresses.js'
+import { idOf, type SlotMap, type SlotNode } from '../../routing/member/slot-map.js'
 import { helpReply } from '../command-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { SlotNode } from '../../routing/slot-map.js'
+import type { SlotNode } from '../../routing/member/slot-map.js'
 import { Sentinel } from './sentinel.js'
 
 const nodes = [1, 2, 3].map(

@@ -1,5 +1,5 @@
 import type { Cancel, Runtime } from '@caskade/engine/internal'
-import type { SlotMap, SlotNode } from '../../routing/slot-map.js'
+import type { SlotMap, SlotNode } from '../../routing/member/slot-map.js'
 import { switchChannel } from '../pubsub/channels.js'
 import { addressForClient, type SentinelView } from './sentinel-replies.js'
 

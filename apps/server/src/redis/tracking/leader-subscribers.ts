@@ -2,7 +2,7 @@ import type { PartitionStore } from '@caskade/cluster'
 import { executedWrite } from '@caskade/cluster/internal'
 import { type Cancel, every } from '@caskade/engine/internal'
 import { baseStoreOf } from '../../keyspace/key-view.js'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import { sweepKeys } from './key-sweep.js'
 import type { KeyWatch, Watcher } from './key-watch.js'
 import {

@@ -1,4 +1,4 @@
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 import type { Watcher } from './key-watch.js'
 import { batchBytes, listedKeyBytes, type TrackingRequest, type TrackingResponse } from './tracking-format.js'
 

@@ -1,6 +1,6 @@
 import { type Cancel, every, invariant } from '@caskade/engine/internal'
+import { writeLayoutOf, writeSiteOf } from '../../routing/buckets/write-sites.js'
 import type { Router } from '../../routing/router.js'
-import { writeLayoutOf, writeSiteOf } from '../../routing/write-sites.js'
 import type { RespLimits } from '../resp-limits.js'
 import { sweepKeys } from './key-sweep.js'
 import { KeyWatch, type Watcher } from './key-watch.js'

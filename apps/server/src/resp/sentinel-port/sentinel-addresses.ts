@@ -1,5 +1,5 @@
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
-import type { Partitions } from '../../routing/partitions.js'
+import type { Partitions } from '../../routing/strong/partitions.js'
 
 /** The HOST:PORT addresses of a node's Sentinel ports. */
 export interface SentinelAddresses {

@@ -13,7 +13,7 @@ import {
   type SentinelView,
   sentinelSubcommands,
 } from '../../redis/sentinel/sentinel-replies.js'
-import { idOf } from '../../routing/slot-map.js'
+import { idOf } from '../../routing/member/slot-map.js'
 
 const subscriptionsMax = 32
 const nameBytesMax = 256

@@ -10,10 +10,10 @@ import {
 } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
-import type { Partitions } from '../partitions.js'
-import { requireGate } from '../protocol-gate.js'
+import { requireGate } from '../member/protocol-gate.js'
+import type { Partitions } from '../strong/partitions.js'
 import type { BucketSettings } from './bucket-schema.js'
-import { changedSettings, replicationOf } from './bucket-settings.js'
+import { changedSettings, replicationOf } from './settings-rules.js'
 import { StoreChange } from './store-change.js'
 
 const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))

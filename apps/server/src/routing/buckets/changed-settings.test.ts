@@ -2,7 +2,7 @@ import type { Bucket } from '@caskade/cluster/testing'
 import { expect, test } from 'vitest'
 import type { KeyBucket } from '../../keyspace/bucket-table.js'
 import type { BucketSettings } from './bucket-schema.js'
-import { changedSettings, describeBucket, replicationOf, restorableSettings } from './bucket-settings.js'
+import { changedSettings, describeBucket, replicationOf, restorableSettings } from './settings-rules.js'
 
 const change = { n: 5, r: 3, w: 3, ownersMin: 3, copiesMin: 3, from: { n: 3, r: 1, w: 3 } }
 const bucketWith = (quorums: Partial<Bucket>): KeyBucket =>

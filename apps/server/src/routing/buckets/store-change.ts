@@ -4,7 +4,7 @@ import { firstIn, inTurns } from '@caskade/engine/internal'
 import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../partitions.js'
+import type { Partitions } from '../strong/partitions.js'
 
 /** A bucket that is about to be created or deleted. */
 export interface BucketIntent {

@@ -1,7 +1,7 @@
 import { addressFrom } from '@caskade/cluster'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { asSeenAt } from '../../../routing/advertised-addresses.js'
-import { portsFor } from '../../../routing/client-ports.js'
+import { asSeenAt } from '../../../routing/member/advertised-addresses.js'
+import { portsFor } from '../../../routing/member/client-ports.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 

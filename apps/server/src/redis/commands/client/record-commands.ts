@@ -2,7 +2,7 @@ import { type BorrowedRecord, collectionTypeOf, versionOf, withMembers, withoutH
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, hiddenViewOf } from '../../../keyspace/key-view.js'
 import { applyWrites, failedConditions } from '../../../keyspace/operations.js'
-import type { BucketEntry } from '../../../routing/buckets/multi-master.js'
+import type { BucketEntry } from '../../../routing/multi-master/multi-master.js'
 import type { CommandContext } from '../../command-context.js'
 import { prefetchLaterKeys } from '../../command-prefetch.js'
 import { lookup } from '../../command-replies.js'

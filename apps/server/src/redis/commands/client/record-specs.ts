@@ -5,9 +5,9 @@ import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.j
 import { loadOperations } from '../../../keyspace/key-loading.js'
 import { applyWrites } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
-import type { ConditionalWrite } from '../../../routing/buckets/conditions/conditional-write-format.js'
-import { entryOf, type ReadOptions, readBefore } from '../../../routing/buckets/multi-master.js'
-import type { QuorumOptions } from '../../../routing/buckets/quorum-run.js'
+import type { ConditionalWrite } from '../../../routing/multi-master/conditions/conditional-write-format.js'
+import { entryOf, type ReadOptions, readBefore } from '../../../routing/multi-master/multi-master.js'
+import type { QuorumOptions } from '../../../routing/multi-master/quorum-run.js'
 import type { RecordCommandSpec } from '../../command.js'
 import {
   argumentsPerOperation,

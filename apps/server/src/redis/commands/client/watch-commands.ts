@@ -1,6 +1,6 @@
 import { needsStrongMessage } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { enclosingBucket } from '../../../routing/node-history.js'
+import { enclosingBucket } from '../../../routing/database/node-history.js'
 import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { latin1Of } from '../../error-replies.js'

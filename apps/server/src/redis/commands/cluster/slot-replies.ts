@@ -1,7 +1,7 @@
 import { type Address, addressFrom } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
-import { asSeenAt } from '../../../routing/advertised-addresses.js'
-import { idOf, type SlotMap, type SlotNode } from '../../../routing/slot-map.js'
+import { asSeenAt } from '../../../routing/member/advertised-addresses.js'
+import { idOf, type SlotMap, type SlotNode } from '../../../routing/member/slot-map.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 

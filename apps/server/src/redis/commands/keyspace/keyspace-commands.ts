@@ -4,7 +4,7 @@ import { inTurns, listing, Pause, prepareStepWork, runToCompletion, type Steps }
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
-import type { EntryPage } from '../../../routing/buckets/bucket-listing.js'
+import type { EntryPage } from '../../../routing/multi-master/bucket-listing.js'
 import { type AclCheck, keysMatching, readsAllKeys } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
 import type { KeyCommandSpec, Reply } from '../../command.js'

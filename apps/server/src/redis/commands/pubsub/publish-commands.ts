@@ -1,6 +1,6 @@
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { becomingMemberError } from '../../../routing/partition-error.js'
-import { messageBytes, type PublishedMessage } from '../../../routing/published-message-format.js'
+import { messageBytes, type PublishedMessage } from '../../../routing/member/published-message-format.js'
+import { becomingMemberError } from '../../../routing/request/partition-error.js'
 import { channelsIn } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
 import type { KeylessContext, KeylessNode } from '../../command-context.js'

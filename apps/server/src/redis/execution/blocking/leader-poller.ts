@@ -6,9 +6,9 @@ import {
   encodeStoredVersionsRequest,
 } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
-import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
-import type { Partitions } from '../../../routing/partitions.js'
-import { runOnce } from '../../../routing/run-once.js'
+import type { KeySubscriptions } from '../../../routing/strong/key-subscriptions.js'
+import type { Partitions } from '../../../routing/strong/partitions.js'
+import { runOnce } from '../../../routing/strong/run-once.js'
 import type { Command } from '../../command.js'
 import { lockedKeys } from '../../command-request.js'
 import { isNullReply, type Waiter } from './waiter.js'

@@ -1,7 +1,7 @@
 import { collectionTypeOf } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { keyName, storedKey } from '../../../keyspace/keys.js'
-import type { KeySubscriptions } from '../../../routing/key-subscriptions.js'
+import type { KeySubscriptions } from '../../../routing/strong/key-subscriptions.js'
 import { type Command, keyIndexes, type Reply } from '../../command.js'
 import { blockedSeenIntervalMs } from '../../commands/collections/stream-codec.js'
 import { runOnKeys } from '../../host/body-run.js'

@@ -1,6 +1,6 @@
 import type { CommandStore, RecordListener } from '@caskade/cluster'
 import { baseStoreOf } from '../../../keyspace/key-view.js'
-import type { Partitions } from '../../../routing/partitions.js'
+import type { Partitions } from '../../../routing/strong/partitions.js'
 import { latin1 } from '../channels.js'
 import { type ExpiryNode, ExpiryWatch } from './expiry-watch.js'
 import { KeyEventPublisher, type PublishingNode } from './key-event-publisher.js'

@@ -1,0 +1,87 @@
+import { connect } from '@caskade/client'
+import { expect, onTestFinished, test } from 'vitest'
+import { emptyCluster, nestedCluster } from '../../testing/nested-buckets.js'
+
+const written = ['plain', 'a:1', 'lock:1', 'lock:cart:1', 'lock:z']
+const strong = ['lock:1', 'lock:z']
+
+/** Reads a change stream over HTTP until it has had all keys of `awaited`, and returns its keys or its error code. */
+async function streamed(url: string, query: string, awaited = ['lock:z']): Promise<string[] | string> {
+  const response = await fetch(`${url}/api/v1/changes?${query}`)
+  if (!response.ok) return ((await response.json()) as { error: { code: string } }).error.code
+  let text = ''
+  for await (const chunk of response.body!) {
+    text += Buffer.from(chunk).toString()
+    if (awaited.every((key) => text.includes(`"${key}"`))) break
+  }
+  return text.match(/(?<="key":")[^"]+/g)!
+}
+
+test('streams deliver the strong keys of their range, and multi-master keys on request or if it has no others', async () => {
+  const { server, http, redis, attempt } = await nestedCluster()
+  const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
+  const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
+  onTestFinished(() => client.close())
+  const watched = client.watch('')[Symbol.asyncIterator]()
+  const first = watched.next()
+  await expect.poll(() => redis.last('CLIENT LIST'), { timeout: 60_000 }).toContain('cmd=caskade.changes')
+  for (const key of written) await redis.last(`SET ${key} 1`)
+  const changes = [(await first).value, (await watched.next()).value]
+  expect(changes.map(({ key }) => String(Buffer.from(key))).sort()).toEqual(strong)
+  await watched.return!()
+
+  for (const prefix of ['', 'l', 'lock:']) {
+    for (const since of [oldest, 'snapshot'])
+      expect(await streamed(http.url, `prefix=${prefix}&since=${since}`), prefix).toEqual(strong)
+    const read = async () => (await redis.last(`XREAD STREAMS __changes__:${prefix} 0`)).match(/(?<= key )\S+/g)
+    await expect.poll(read, { timeout: 60_000 }).toEqual(strong)
+  }
+  const expectAll = async (prefix: string, option: string, name: string) => {
+    const keys = written.filter((key) => key.startsWith(prefix))
+    for (const since of [oldest, 'snapshot'])
+      expect(new Set(await streamed(http.url, `prefix=${prefix}&since=${since}${option}`, keys))).toEqual(new Set(keys))
+    expect(new Set((await redis.last(`XREAD STREAMS ${name}:${prefix} 0`)).match(/(?<= key )\S+/g))).toEqual(
+      new Set(keys),
+    )
+  }
+  for (const prefix of ['', 'l', 'lock:']) await expectAll(prefix, '&multiMaster=true', '__all_changes__')
+  expect((await attempt('watch --since snapshot --limit 1')).err).toContain(
+    'buckets (default), "a:", "lock:cart:": add',
+  )
+  for (const prefix of ['p', 'a:', 'lock:cart:']) {
+    await expectAll(prefix, '', '__changes__')
+    expect(await redis.last(`CASKADE.HISTORY READ  ${prefix} 0  `)).toContain('needs a strong bucket')
+    expect(await redis.last(`CASKADE.WATCH ${prefix} 0`)).toMatch(/^-WRONGBUCKET/)
+  }
+})
+
+test('a cluster without strong keys in database 0 streams its default bucket, and its other databases apart', async () => {
+  const { http, redis } = await emptyCluster({ defaultBucket: 'multi-master' })
+  const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
+  await redis.last('SET zero 1')
+  for (const query of ['since=snapshot', `since=${oldest}`])
+    expect(await streamed(http.url, query, ['zero'])).toContain('zero')
+  expect(await redis.last('XREAD STREAMS __changes__: 0')).toContain('key zero')
+  expect(await redis.last('CASKADE.HISTORY READ   0  ')).toContain('multi-master default bucket')
+  expect(await redis.last('CASKADE.WATCH  0')).toMatch(/^-WRONGBUCKET/)
+  await redis.all('SELECT 3', 'SET three 1')
+  await expect.poll(() => redis.last('XREAD STREAMS __changes__: 0'), { timeout: 60_000 }).toContain('key three')
+  expect(await redis.last('XREAD STREAMS __all_changes__: 0')).not.toContain('key zero')
+})
+
+test('an index covers only strong keys, whichever of index and bucket comes first', async () => {
+  const { http, run, attempt } = await nestedCluster()
+  for (const flag of ['', ' --prefix user:', ' --prefix l', ' --prefix lock:', ' --prefix lock:cart:x'])
+    expect((await attempt(`index put refused city${flag}`)).err, flag).toContain(
+      'multi-master buckets cannot be indexed',
+    )
+  await run('index put by-city city --prefix lock:user:')
+  for (const key of ['lock:user:1', 'lock:cart:1', 'user:1']) await http.set(key, { city: 'Oslo' })
+  expect((await run('query by-city Oslo')).match(/\S*:1/g)).toEqual(['lock:user:1'])
+  await http.del('lock:user:1')
+  for (const { body } of [await http.drop('lock:'), await http.create('lock:u'), await http.create('lock:user:x')])
+    expect(body.error.message).toContain('drop the index first')
+  expect((await http.create('lock:other:')).status).toBe(200)
+  await run('index del by-city')
+  expect((await http.drop('lock:')).status).toBe(200)
+})

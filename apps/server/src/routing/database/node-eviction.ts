@@ -1,0 +1,184 @@
+import { protocolOf } from '@caskade/cluster'
+import { gates } from '@caskade/cluster/internal'
+import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
+import {
+  areSameSettings,
+  type DatabaseEnv,
+  Evictor,
+  evictorName,
+  evicts,
+  noEviction,
+  policyWarning,
+  RecentReads,
+  ranksByUse,
+  storeEvictionTarget,
+  type TaskHandle,
+} from '@caskade/engine/internal'
+import { RequestError } from '../../keyspace/request-error.js'
+import { becomingMemberError } from '../request/partition-error.js'
+import type { KeyObserver } from '../route.js'
+import type { Partitions } from '../strong/partitions.js'
+import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
+import { asRequestError } from './node-env.js'
+
+export interface EvictionStats extends EvictionSettings {
+  /** Total size of the database's live keys and values when the evictor last measured it. */
+  readonly bytes?: number | undefined
+}
+
+type StoredSettings = NonNullable<Catalog['eviction']>
+
+export interface EvictionHooks {
+  observer(): KeyObserver
+  onGarbage(): void
+  onError(error: Error): void
+  onPolicyWarning(message: string): void
+}
+
+/**
+ * Owns a node's eviction settings, which are stored with the other database-wide settings (the catalog). It starts or
+ * stops the evictors and read tracking when they change. `Router` owns it. `CONFIG SET` calls `set`, and startup calls
+ * `applyFlags`.
+ *
+ * There is one evictor for standalone mode and one for cluster mode, and at most one of them is active.
+ */
+export class NodeEviction implements EvictingNode {
+  settings: EvictionSettings = noEviction
+  bytes: number | undefined
+  /** Number of keys that this node has evicted since startup or the latest CONFIG RESETSTAT. */
+  evictedKeys = 0
+  readonly reads: RecentReads
+  readonly onGarbage: () => void
+  readonly #env: DatabaseEnv
+  readonly #partitions: Partitions | undefined
+  readonly #hooks: EvictionHooks
+  readonly #cluster: ClusterEviction | undefined
+  #evictors: Evictor[] = []
+  /**
+   * The background task that persists the command-line eviction flags as database-wide settings. `undefined` unless
+   * flags are waiting to be stored.
+   */
+  #storingFlags: TaskHandle | undefined
+
+  constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
+    const { store } = env
+    this.#env = env
+    this.#partitions = partitions
+    this.#hooks = hooks
+    this.onGarbage = hooks.onGarbage
+    // This callback timestamps reads for LRU. In a cluster it uses the next millisecond, so that a read ranks as more
+    // recent than every write in the current millisecond.
+    this.reads = new RecentReads(store, () =>
+      this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
+    )
+    this.#cluster = partitions && new ClusterEviction(env, partitions, this)
+    env.onChange((catalog) => this.#adopt(catalog))
+    this.#adopt(env.catalog)
+  }
+
+  get #isClustered(): boolean {
+    return this.#partitions?.isClustered === true
+  }
+
+  /** The eviction settings and database size, or `undefined` if `maxmemory` is not set. */
+  get stats(): EvictionStats | undefined {
+    return this.settings.maxmemory === 0 ? undefined : { ...this.settings, bytes: this.bytes }
+  }
+
+  readonly onEvicted = (key: Uint8Array): void => {
+    this.evictedKeys++
+    this.#hooks.observer().evicted?.(key, !this.#isClustered)
+  }
+
+  /** Changes the eviction settings. Resolves once the change is durable and in effect on all live nodes. */
+  set(change: Partial<EvictionSettings>): Promise<void> {
+    this.#cancelStoringFlags()
+    return this.#change((stored) => ({ ...stored, ...change })).catch(asRequestError)
+  }
+
+  /**
+   * Persists this node's command-line eviction flags as database-wide settings. Flags that switch eviction off are
+   * always stored. Other flags are ignored if they are the same as the flags that were stored last. Restarting with
+   * unchanged flags therefore never undoes a CONFIG SET that switched eviction off.
+   *
+   * A cluster member stores the flags in the background, because it must be able to start while its peers are down.
+   */
+  async applyFlags(change: Partial<EvictionSettings>): Promise<void> {
+    const flags = JSON.stringify(change)
+    if (flags === '{}') return
+    const edit = (stored: StoredSettings): StoredSettings => {
+      const next = { maxmemory: stored.maxmemory, policy: stored.policy, ...change }
+      if (change.maxmemory === 0 || change.policy === 'noeviction') return next
+      return stored.flags === flags ? stored : { ...next, flags }
+    }
+    const run = () => this.#change(edit).then(() => this.#cancelStoringFlags())
+    const onError = (error: Error) => {
+      // Do not report unavailability, which is normal while the other members are still starting.
+      if ((error as RequestError).code !== 'CASKADE_UNAVAILABLE') this.#hooks.onError(error)
+    }
+    this.#storingFlags = this.#env.tasks.add({ name: evictorName, run, onError })
+    // Ignore a failure here: the background task retries and reports the error.
+    if (!this.#isClustered) await run().catch(() => {})
+    this.#storingFlags?.wake()
+  }
+
+  #cancelStoringFlags(): void {
+    this.#storingFlags?.stop()
+    this.#storingFlags = undefined
+  }
+
+  stop(): void {
+    for (const evictor of this.#evictors.splice(0)) evictor.stop()
+    this.#cluster?.stopWalks()
+  }
+
+  async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
+    const env = this.#env
+    const topology = this.#partitions?.node.topology
+    const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
+    if (!needsUpgrade) await env.catchUp()
+    const stored = env.catalog?.eviction ?? noEviction
+    // Skip changes that have no effect. Applications often set the defaults explicitly, which should not create a
+    // catalog (the persisted database-wide settings) where none exists yet.
+    if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
+      if (needsUpgrade)
+        throw new RequestError(
+          'CASKADE_UPGRADE_NEEDED',
+          `eviction needs cluster protocol ${gates.eviction.protocol}: ` +
+            'upgrade all nodes, then run "caskade upgrade finish"',
+        )
+      await env.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
+    }
+    await env.spread()
+  }
+
+  #adopt(catalog: Catalog | undefined): void {
+    const { maxmemory, policy } = catalog?.eviction ?? noEviction
+    const settings = { maxmemory, policy }
+    if (areSameSettings(settings, this.settings)) return
+    const warning = policy === this.settings.policy ? undefined : policyWarning(policy)
+    if (warning !== undefined) this.#hooks.onPolicyWarning(warning)
+    this.stop()
+    this.settings = settings
+    this.bytes = undefined
+    if (!evicts(settings)) return void this.reads.stop()
+    if (ranksByUse(policy)) this.reads.start(maxmemory)
+    else this.reads.stop()
+    const { tasks } = this.#env
+    const { reads, onGarbage, onEvicted } = this
+    const admit = () => {
+      if (this.#isClustered) throw becomingMemberError()
+    }
+    const options = { onError: this.#hooks.onError, onCounted: (bytes: number) => (this.bytes = bytes) }
+    // Eviction ranks records by sequence number on a standalone node, and by hybrid logical clock time in a cluster, so
+    // each mode needs its own evictor.
+    const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
+    const cluster = this.#cluster
+    this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
+    if (cluster === undefined) return
+    // Do not evict until this node's command-line eviction flags have been stored as the cluster's settings. The flags
+    // may raise `maxmemory`, and the old limit would then evict too many keys.
+    const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
+    this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
+  }
+}

@@ -1,0 +1,127 @@
+import { clientKeyOf, storedKey } from '@caskade/cluster'
+import { slotOfKey } from '@caskade/engine'
+import type { TaskRound } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { keyName } from '../../../keyspace/keys.js'
+import type { RequestError } from '../../../keyspace/request-error.js'
+import type { BucketPage, ListedKey } from '../../multi-master/bucket-pages.js'
+import { readBefore } from '../../multi-master/multi-master.js'
+import { partitionError } from '../../request/partition-error.js'
+import type { Lease } from './leased-work.js'
+import type { SubtaskRequest, SubtaskResult } from './range-job-format.js'
+import { failedSubtask, type SubtaskHost } from './subtask-run.js'
+
+const pageKeysMax = 4096
+const pageBytesMax = 1 << 20
+/** Maximum number of concurrent deletions. It is limited because client requests queue behind them. */
+const deletionsPerStep = 256
+/**
+ * Size in bytes of the partition number in a bucket scan's position. A position is the partition (u16, big-endian)
+ * followed by the stored key, so that positions sort in scan order.
+ */
+const partitionBytes = 2
+
+const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+
+/**
+ * Executes one node's share (a subtask) of a cluster-wide count or bulk deletion in a multi-master bucket. It processes
+ * the keys of some partitions, one partition after another. `RangeJobs` creates it at the node that was assigned the
+ * subtask.
+ */
+export class BucketSubtask {
+  readonly #host: SubtaskHost
+  readonly #request: SubtaskRequest
+  readonly #lease: Lease
+  readonly #round: TaskRound
+
+  constructor(host: SubtaskHost, request: SubtaskRequest, lease: Lease, round: TaskRound) {
+    this.#host = host
+    this.#request = request
+    this.#lease = lease
+    this.#round = round
+  }
+
+  async run(): Promise<SubtaskResult> {
+    const { partitions, limits } = this.#host
+    const { runtime, node } = partitions
+    const { action, bucket: bucketSpec } = this.#request
+    const completed = this.#request.partitions
+    if ((node.topology?.epoch ?? 0) < bucketSpec!.epoch) return failedSubtask(partitionError('unavailable'))
+    const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
+    // The bucket has been deleted, so it was empty and there is nothing left to do.
+    if (bucket === undefined) return { count: 0, completed }
+    const endMs = runtime.nowMs() + limits.ms
+    let last: string | undefined = this.#request.after
+    let error: SubtaskResult['error']
+    try {
+      for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs; ) {
+        const page = await this.#pageAfter(bucket, last)
+        if (action.name === 'count') this.#count(page.found, action.slot)
+        else await this.#delete(bucket, page.found)
+        keys += page.found.length
+        last = page.last && this.#cursorAt(bucket, page.last)
+      }
+    } catch (thrown) {
+      const isOverloaded = (thrown as RequestError).code === 'CASKADE_OVERLOADED'
+      error = failedSubtask(isOverloaded ? partitionError('unavailable') : (thrown as Error)).error
+    }
+    return { count: this.#round.done, completed: last === this.#request.after ? [] : completed, last, error }
+  }
+
+  #cursorAt({ replication }: MultiMasterBucket, key: Uint8Array): string {
+    const partition = this.#host.partitions.of(key, 0, key.length)
+    return String.fromCharCode(partition >>> 8, partition & 0xff) + keyName(storedKey(replication.number, key))
+  }
+
+  #pageAfter(bucket: MultiMasterBucket, cursor: string): Promise<BucketPage> {
+    const { action, ranges, partitions, bucket: bucketSpec } = this.#request
+    const { gte, lt } = ranges[0]!
+    const { level, w } = bucketSpec!
+    return this.#host.partitions.bucketPages.next(bucket, {
+      partitions: partitions.toSorted((a, b) => a - b),
+      after: cursor === '' ? undefined : clientKeyOf(keyOf(cursor).subarray(partitionBytes)),
+      gte: keyOf(gte),
+      lt: lt === undefined ? undefined : keyOf(lt),
+      limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),
+      bytesMax: pageBytesMax,
+      // For a bulk deletion, scan all live replicas instead of a quorum. A quorum could miss a value that few replicas
+      // have, such as a value written at the consistency level `one`.
+      ...(action.name === 'count'
+        ? { detail: 'none' }
+        : { detail: 'metadata', queriesAll: true, read: readBefore(bucket, level, w) }),
+    })
+  }
+
+  #count(found: readonly ListedKey[], slot: number | undefined): void {
+    const counted = slot === undefined ? found : found.filter(({ key }) => slotOfKey(key, 0, key.length) === slot)
+    this.#round.done += counted.length
+  }
+
+  /**
+   * Deletes the keys that a scan has found. A key that has changed since the scan is read again and deleted in a second
+   * attempt.
+   */
+  async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
+    for (let remaining = found; remaining.length > 0; ) {
+      // Before deleting, wait for a fresh lease renewal from the node that coordinates the bulk deletion. If this
+      // machine was suspended, the lease may look valid although the bulk deletion has long ended. The scan may then
+      // have found newer keys, which must not be deleted.
+      await this.#lease.confirm()
+      const changed: ListedKey[] = []
+      for (let at = 0; at < remaining.length; at += deletionsPerStep) {
+        if (!this.#lease.isValid()) throw partitionError('unavailable')
+        const batch = remaining.slice(at, at + deletionsPerStep)
+        const results = await Promise.allSettled(
+          batch.map((each) => this.#host.deleteListed(bucket, each, this.#request.bucket!)),
+        )
+        const errors: RequestError[] = []
+        for (const [index, result] of results.entries())
+          if (result.status === 'rejected') errors.push(result.reason)
+          else if (result.value === 'changed') changed.push({ key: batch[index]!.key })
+          else if (result.value === 'deleted') this.#round.done++
+        if (errors.length > 0) throw errors.find(({ code }) => code === 'CASKADE_UNCERTAIN') ?? errors[0]
+      }
+      remaining = changed
+    }
+  }
+}

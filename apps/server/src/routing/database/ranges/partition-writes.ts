@@ -1,0 +1,85 @@
+import { CommandArguments } from '../../../keyspace/command-arguments.js'
+import {
+  decodeIndexWorkDone,
+  decodeOutcome,
+  decodeVersions,
+  encodeDeletions,
+  encodeIndexWork,
+  encodeOperations,
+  encodeRedisCommand,
+  type ForwardedIndexWork,
+} from '../../../keyspace/forwarded-command-format.js'
+import { withoutValue } from '../../../keyspace/operations.js'
+import type { RequestError } from '../../../keyspace/request-error.js'
+import type { Partitions } from '../../strong/partitions.js'
+import { encodeLeased } from './range-job-format.js'
+
+/*
+ * The write commands that scatter-gather jobs (`RangeJobs`) send, each for the keys of one partition. Without a
+ * `leaseId`, they use only commands that cluster protocol 7 supports.
+ */
+
+/** The first byte of a RESP integer reply. */
+const integerPrefix = 0x3a
+
+export async function deleteKeys(
+  partitions: Partitions,
+  partition: number,
+  keys: readonly Uint8Array[],
+  leaseId: string | undefined,
+): Promise<void> {
+  if (leaseId !== undefined)
+    decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
+  else {
+    const command = encodeOperations(
+      keys.map((key) => withoutValue('delete', Buffer.from(key))),
+      false,
+    )
+    decodeOutcome((await partitions.execute(partition, command, true)).reply, command)
+  }
+}
+
+/**
+ * Deletes collections with DEL, which removes the B-tree pages of small collections much faster than the background
+ * garbage collector would. Falls back to `deleteKeys` if DEL returns an error or is too large.
+ */
+export async function deleteCollections(
+  partitions: Partitions,
+  partition: number,
+  keys: readonly Uint8Array[],
+  leaseId: string | undefined,
+): Promise<void> {
+  const argv = [Buffer.from('DEL'), ...keys]
+  const args = new CommandArguments()
+  args.bytes = Buffer.concat(argv)
+  for (let i = 0, at = 0; i < argv.length; at += argv[i++]!.length) args.add(at, at + argv[i]!.length)
+  const command = encodeRedisCommand(2, 0, args)
+  try {
+    const { reply } = await partitions.execute(partition, leaseId ? encodeLeased(leaseId, command) : command, true)
+    if (reply[0] === integerPrefix) return
+  } catch (error) {
+    if ((error as RequestError).code !== 'CASKADE_TOO_LARGE') throw error
+  }
+  await deleteKeys(partitions, partition, keys, leaseId)
+}
+
+/**
+ * Adds, removes or checks index entries at a partition's leader, in as many commands as the keys need. For a check,
+ * resolves to the keys whose entries are missing or surplus.
+ */
+export async function workOnIndexIn(
+  partitions: Partitions,
+  partition: number,
+  work: ForwardedIndexWork,
+): Promise<Uint8Array[]> {
+  const writes = work.action === 'add' || work.action === 'remove'
+  const found: Uint8Array[] = []
+  for (let { keys } = work; keys.length > 0; ) {
+    const done = decodeIndexWorkDone(
+      (await partitions.execute(partition, encodeIndexWork({ ...work, keys }), writes)).reply,
+    )
+    found.push(...done.found)
+    keys = keys.slice(done.count)
+  }
+  return found
+}

@@ -1,0 +1,184 @@
+import { BucketRecords, clientKeyOf, type KeyPage, protocolOf, storedKey } from '@caskade/cluster'
+import { gates, overlappingQuorum } from '@caskade/cluster/internal'
+import { CaskadeError } from '@caskade/engine'
+import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
+import type { Partitions } from '../strong/partitions.js'
+
+/** A peer request for a page of a multi-master bucket's keys. `prefix` and `after` are base64. */
+interface BucketKeysRequest extends DeferrableRequest {
+  readonly about: 'bucket-keys'
+  /**
+   * The requester's topology epoch. A node responds only if it has the same epoch, because otherwise it may not hold
+   * the partitions that the requester expects it to hold.
+   */
+  readonly epoch: number
+  readonly prefix: string
+  readonly after: string | undefined
+  readonly limit: number
+  /** Restricts the page to one partition. Since protocol 10. */
+  readonly partition?: number | undefined
+}
+interface BucketKeysResponse {
+  readonly keys: string[]
+  readonly last: string | undefined
+}
+
+const pageKeysMax = 1000
+const searchKeysMax = 100
+const retryMs = 20
+const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
+const keyOf = (text: string) => Buffer.from(text, 'base64')
+
+export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
+  new RequestError('CASKADE_UNAVAILABLE', `too few replicas responded to list the ${bucketLabel(bucket)}: try again`)
+
+/**
+ * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
+ * `StoreChange` uses it to prove that no key has a prefix. Before cluster protocol 9, clients' key scans use it too.
+ */
+export class BucketKeys {
+  readonly #partitions: Partitions
+
+  constructor(partitions: Partitions) {
+    this.#partitions = partitions
+    partitions.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
+  }
+
+  /** Returns the next keys that have a value on any node of a read quorum, or an empty array at the end. */
+  async next(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    after: Uint8Array | undefined,
+    limit: number,
+  ): Promise<Uint8Array[]> {
+    for (let from = after && storedKey(bucket.replication.number, after); ; ) {
+      const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
+      const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.r)
+      if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
+      from = last
+      // Yield to the event loop. If no peer had to be queried, nothing else in this loop lets other clients be served.
+      await this.#partitions.runtime.sleep(0)
+    }
+  }
+
+  /**
+   * Returns a key with the prefix that has a value on any node and that `accepts` confirms. All replicas must respond.
+   * Keys are in hash order, so this scans the whole bucket: as many partitions at a time as there are nodes.
+   */
+  async find(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    accepts: (key: Uint8Array) => Promise<boolean>,
+  ): Promise<Uint8Array | undefined> {
+    const { node, runtime, count, livingOthers } = this.#partitions
+    let found: Uint8Array | undefined
+    let hasFailed = false
+    /** Searches up to `pagesMax` pages, and returns whether that has ended the search. */
+    const search = async (partition?: number, pagesMax = Number.POSITIVE_INFINITY): Promise<boolean> => {
+      let after: string | undefined
+      for (let pages = 0; pages < pagesMax; pages++) {
+        const range = { prefix: textOf(prefix), after, limit: searchKeysMax, partition }
+        const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.n)
+        for (const key of keys.map(clientKeyOf)) if (found === undefined && (await accepts(key))) found = key
+        if (found !== undefined || hasFailed || last === undefined) return true
+        after = textOf(last)
+        await runtime.nextTurn()
+      }
+      return false
+    }
+    const isDivisible = protocolOf(node.topology!) >= gates.nestedBuckets.protocol
+    if (await search(undefined, isDivisible ? 1 : undefined)) return found
+    let next = 0
+    const searchPartitions = async (): Promise<void> => {
+      while (next < count && found === undefined && !hasFailed) await search(next++)
+    }
+    await Promise.all(Array.from({ length: livingOthers.length + 1 }, searchPartitions)).catch((error) => {
+      hasFailed = true
+      throw error
+    })
+    return found
+  }
+
+  localRecords({ replication }: MultiMasterBucket): BucketRecords {
+    const { node } = this.#partitions
+    return new BucketRecords(node.replicaStore!, node.topology!, replication)
+  }
+
+  async #requestFromAll(
+    bucket: MultiMasterBucket,
+    range: Omit<BucketKeysRequest, 'about' | 'epoch'>,
+    r: number,
+  ): Promise<KeyPage> {
+    const partitions = this.#partitions
+    const { node } = partitions
+    for (
+      const { deadlineMs } = partitions.multiMaster;
+      this.#partitions.runtime.nowMs() < deadlineMs;
+      await this.#partitions.runtime.sleep(retryMs)
+    ) {
+      // The nodes find the bucket by the prefix, which another one may have taken over.
+      if (partitions.buckets?.stored.of(keyOf(range.prefix))?.multiMaster !== bucket.multiMaster)
+        throw bucketChangingError(bucket)
+      const records = this.localRecords(bucket)
+      const request: BucketKeysRequest = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
+      const others = partitions.livingOthers
+      const remote = others.map((other) =>
+        retryUntilSorted(partitions.runtime, (canWait) =>
+          partitions.peers.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
+        ),
+      )
+      const local = retryUntilSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
+      const responses = await Promise.all([...remote, local])
+      const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
+      const scanned = range.partition === undefined ? [...Array(partitions.count).keys()] : [range.partition]
+      const isEnough = scanned.every((partition) => {
+        const readers = records.readers(partition)
+        // If the quorums do not overlap, a live replica may have the only copy of a write.
+        const living = readers.filter((each) => each === node.strong?.self || others.includes(each))
+        const needed = Math.max(
+          Math.min(r, readers.length),
+          Math.min(overlappingQuorum(bucket.replication), living.length),
+        )
+        return readers.filter((each) => responders.includes(each)).length >= needed
+      })
+      if (isEnough) return records.merge(responses.filter((each) => each !== undefined).map(pageOf))
+    }
+    throw tooFewReplicas(bucket)
+  }
+
+  #handleRequest({
+    epoch,
+    prefix,
+    after,
+    limit,
+    partition,
+    canWait,
+  }: BucketKeysRequest): BucketKeysResponse | null | undefined {
+    const bucket = this.#partitions.buckets?.stored.multiMasterOf(keyOf(prefix))
+    if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
+    if (this.#partitions.node.repairState?.isRefetching) return undefined
+    try {
+      if (canWait && this.#partitions.node.replicaStore!.prepareScan?.() === false) return null
+      const from = after === undefined ? undefined : keyOf(after)
+      const { keys, last } = this.localRecords(bucket).page(
+        keyOf(prefix),
+        from,
+        limit,
+        this.#partitions.multiMaster.clock.now(),
+        partition,
+      )
+      return { keys: keys.map(textOf), last: last && textOf(last) }
+    } catch (error) {
+      // The local store is corrupt. Give no response: the other replicas may still form a quorum.
+      if (error instanceof CaskadeError) return undefined
+      throw error
+    }
+  }
+}
+
+const pageOf = ({ keys, last }: BucketKeysResponse): KeyPage => ({
+  keys: keys.map(keyOf),
+  last: last === undefined ? undefined : keyOf(last),
+})

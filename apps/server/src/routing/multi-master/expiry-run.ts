@@ -1,0 +1,74 @@
+import { areSmall } from '@caskade/cluster/internal'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { KeyObserver } from '../route.js'
+import type { Partitions } from '../strong/partitions.js'
+import type { ConditionalRequest } from './conditions/conditional-run.js'
+import type { FetchedKey } from './fetched-store.js'
+import { type QuorumRequest, QuorumRun } from './quorum-run.js'
+
+/** A command that changes the expiry of one multi-master key. */
+export interface ExpiryRequest extends QuorumRequest {
+  /** Returns the same command as a conditional write. */
+  asConditional(): ConditionalRequest
+}
+
+/**
+ * Executes a change of expiry as a conditional write (docs/cluster/conditions.md#changes-of-expiry). It uses a quorum read
+ * and a quorum write instead if the cluster's protocol has no conditional writes, or if a node does not respond and the
+ * bucket needs no majority of nodes.
+ */
+export class ExpiryRun extends QuorumRun {
+  readonly #partitions: Partitions
+  readonly #request: ExpiryRequest
+  readonly #mayFallBack: boolean
+  #hasTriedLeader = false
+
+  constructor(partitions: Partitions, observer: KeyObserver, key: FetchedKey, request: ExpiryRequest, nowMs?: number) {
+    super(partitions, observer, key, request, nowMs)
+    this.#partitions = partitions
+    this.#request = request
+    this.#mayFallBack = areSmall(key.bucket.replication) || key.bucket.replication.n === 1
+  }
+
+  override start(): void {
+    const { conditionalWrites } = this.#partitions
+    const { bucket, key } = this.fetched
+    const usesLeader = this.#mayFallBack
+      ? conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key)
+      : conditionalWrites.areSupported
+    if (usesLeader) this.#runAtLeader()
+    else super.start()
+  }
+
+  /** A plain write would keep losing to a stream of `INCR` commands, so it joins their queue if there is a leader. */
+  protected override retry(refused: readonly FetchedKey[]): void {
+    const { bucket, key } = this.fetched
+    if (!this.#hasTriedLeader && this.#partitions.conditionalWrites.seemAvailable(bucket, key)) this.#runAtLeader()
+    else super.retry(refused)
+  }
+
+  #runAtLeader(): void {
+    const { conditionalWrites, runtime } = this.#partitions
+    const { command, modifies, w, replied } = this.#request.asConditional()
+    const deadlineMs = this.#mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
+    this.#hasTriedLeader = true
+    conditionalWrites.run({ key: this.fetched.key, command, modifies, w }, deadlineMs).then(
+      (result) => {
+        replied(result)
+        this.startNext()
+      },
+      (error: unknown) => this.#onError(error),
+    )
+  }
+
+  #onError(error: unknown): void {
+    const code = error instanceof RequestError ? error.code : undefined
+    // The leader refuses every key with siblings, even if the command would delete it or leave it as it is.
+    this.mayRewrite = code !== 'CASKADE_BAD_REQUEST'
+    if (!this.mayRewrite || (this.#mayFallBack && code === 'CASKADE_UNAVAILABLE')) super.start()
+    else {
+      this.#request.failed(error)
+      this.startNext()
+    }
+  }
+}

@@ -1,0 +1,306 @@
+import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
+import {
+  type ConditionalMint,
+  canReplaceAll,
+  expiresAtMax,
+  majority,
+  mayMissWrites,
+  type RestoredRecord,
+} from '@caskade/cluster/internal'
+import { copyBytes, type Entry } from '@caskade/engine'
+import {
+  bucketChangingError,
+  bucketLabel,
+  type KeyBucket,
+  type MultiMasterBucket,
+} from '../../keyspace/bucket-table.js'
+import type { RecordOperation } from '../../keyspace/operations.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { Partitions } from '../strong/partitions.js'
+import { RequestClock } from './request-clock.js'
+
+export interface ReadOptions {
+  readonly level?: Level
+  readonly r?: number
+  /** The causal context that a read at the level `session` must cover. */
+  readonly context?: Uint8Array
+  /** Whether a conditional write will act on the result. */
+  readonly isForUpdate?: boolean
+  /** Whether the value goes only to a client. See `GetRequest.isPlain`. */
+  readonly isPlain?: boolean
+  /** If the bucket's quorums do not overlap: the further replicas to ask, so that the read sees all acknowledged writes. */
+  readonly widensTo?: 'responsive' | 'reachable'
+}
+
+/** Whether a request with this level, and this `r` or `w`, uses the quorum of its bucket. */
+export const isDefaultQuorum = (level: Level | undefined, count: number | undefined): boolean =>
+  (level ?? 'quorum') === 'quorum' && count === undefined
+
+/** Returns the options of the read that precedes a write. It must not need more replicas than that write. */
+export function readBefore(
+  { replication }: MultiMasterBucket,
+  level: Level | undefined,
+  w: number | undefined,
+): ReadOptions {
+  if (level === 'eventual') return { level }
+  // A read with 1 < r < majority needs n - r + 1 replicas. Without overlapping quorums, it is widened instead.
+  const isSmall = w !== undefined && w < majority(replication.n) && mayMissWrites(replication)
+  return { level: level === 'session' ? 'quorum' : level, r: isSmall ? 1 : w }
+}
+
+export interface MultiMasterWrite {
+  /** The value, as encoded by `taggedValue`, or `undefined` for a deletion. */
+  readonly value: Uint8Array | undefined
+  /** Expiry time in milliseconds since the Unix epoch. If absent or 0, the bucket's default TTL applies. */
+  readonly expiresAt?: number
+  readonly context?: Uint8Array
+  readonly level?: Level
+  readonly w?: number
+  readonly condition?: { readonly ifVersion: number }
+  /** A complete set of siblings, from a restore or import, to write instead of `value`. */
+  readonly restoredRecord?: RestoredRecord | undefined
+  readonly conditional?: ConditionalMint
+  /** Whether the write replaces all siblings without a context. See `MultiMaster.canReplaceAll`. */
+  readonly replacesAll?: boolean
+}
+
+/** A record of a strong or multi-master bucket. If the key has several siblings, `value` is the latest one. */
+export interface BucketEntry extends Entry {
+  /** The causal context. Present only in a multi-master bucket. */
+  readonly context?: Uint8Array
+  /** All siblings, latest first. Present only if there is more than one. */
+  readonly siblings?: readonly Entry[]
+}
+
+type ResultCallback = (result: KeyResult) => void
+export type SuccessResult = Exclude<KeyResult, ErrorResult>
+
+/**
+ * Maximum total size of one key's siblings (concurrent values). The limit is low enough for the record to fit into one
+ * peer message, even after merging the siblings that several replicas have accepted independently.
+ */
+const valuesBytesMax = 4 << 20
+
+/**
+ * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and
+ * `QuorumRun`, `ConditionalLeader`, `MultiMasterRoute` and `BucketPages` call it.
+ *
+ * It rejects requests for buckets that are being created or deleted, applies default TTLs, hides expired siblings, and
+ * delays write results under backpressure.
+ */
+export class MultiMaster {
+  readonly clock: RequestClock
+  readonly #partitions: Partitions
+
+  constructor(partitions: Partitions) {
+    this.#partitions = partitions
+    this.clock = new RequestClock(partitions)
+  }
+
+  /** The monotonic deadline for a request that begins now. */
+  get deadlineMs(): number {
+    return this.#partitions.runtime.nowMs() + this.#partitions.deadline.timeoutMs
+  }
+
+  /** Whether a put at the bucket's own quorum can replace the key's record without reading it. */
+  canReplaceAll({ replication }: MultiMasterBucket): boolean {
+    return replication.resolution.rule === 'lww' || canReplaceAll(this.#partitions.node.topology!, replication)
+  }
+
+  /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
+  submitRead(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    options: ReadOptions,
+    deadlineMs: number,
+    done: ResultCallback,
+  ): void {
+    if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
+    const { requests } = this.#partitions.node
+    const { level, r, context: sessionContext, isForUpdate, isPlain, widensTo } = options
+    const id = requests.nextId()
+    requests.submit(
+      {
+        type: 'get',
+        id,
+        bucket: bucket.multiMaster,
+        key,
+        level,
+        r,
+        sessionContext,
+        isForUpdate,
+        isPlain,
+        widensTo,
+        deadlineMs,
+      },
+      (result) => done(result.status === 'error' ? result : withoutExpired(result, this.clock)),
+    )
+  }
+
+  submitWrite(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    write: MultiMasterWrite,
+    deadlineMs: number,
+    done: ResultCallback,
+  ): void {
+    if (!admits(this.#partitions.buckets?.of(key), bucket, done)) return
+    const { node } = this.#partitions
+    const { requests } = node
+    const name = bucket.multiMaster
+    const { value, context, level, w, condition, conditional, replacesAll } = write
+    const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)
+    const restoredRecord = write.restoredRecord && {
+      replaces: write.restoredRecord.replaces,
+      values: write.restoredRecord.values.map((each) => ({
+        value: each.value,
+        expiresAt: expiryIn(bucket, each.expiresAt, this.clock),
+      })),
+    }
+    const id = requests.nextId()
+    requests.submit(
+      value === undefined
+        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, conditional, replacesAll, deadlineMs }
+        : {
+            type: 'put',
+            id,
+            bucket: name,
+            key,
+            context,
+            level,
+            w,
+            condition,
+            conditional,
+            deadlineMs,
+            value,
+            expiresAt,
+            restoredRecord,
+            replacesAll,
+          },
+      (result) => {
+        const pause = node.files?.bucketBackpressure()
+        if (pause === undefined) done(result)
+        else void pause.then(() => done(result))
+      },
+    )
+  }
+
+  /** Like `submitRead`, but returns a promise, which rejects with a `RequestError`. */
+  read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<SuccessResult> {
+    return asPromise((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
+  }
+}
+
+/**
+ * Whether `bucket`, which the caller may have looked up in an earlier topology, is still the key's `current` one and is
+ * active. If not, `done` gets an error.
+ */
+function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done: ResultCallback): boolean {
+  const isSame = current?.multiMaster === bucket.multiMaster && current.since === bucket.since
+  if (isSame && current.state === 'active') return true
+  const { message } = bucketChangingError(current === undefined || current.state === 'active' ? bucket : current)
+  queueMicrotask(() => done({ status: 'error', code: 'CASKADE_UNAVAILABLE', message }))
+  return false
+}
+
+/** Returns the expiry time that a value gets, for which a command has `requested` one or none. */
+export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: RequestClock): number {
+  const expiresAt = Math.min(requested || (ttlMs && clock.now() + ttlMs), expiresAtMax)
+  // The result is unused. The call registers the expiry time with the store's clock, which then persists the current
+  // time when needed, so that a restart cannot revive the expired record.
+  if (expiresAt) clock.hasExpired(expiresAt)
+  return expiresAt
+}
+
+/**
+ * Removes expired siblings from a read result, using the store's expiry clock, which never goes backwards. The replicas
+ * have already checked expiry, but against the system clock, which may have been set back.
+ */
+export function withoutExpired(result: SuccessResult, clock: RequestClock): SuccessResult {
+  // The key may be missing because it has just expired. `clock.now()` makes the store's expiry clock remember the
+  // current time. That clock never goes backwards, so the key stays expired even if the system clock is set back.
+  if (result.status === 'notFound') clock.now()
+  if (result.status !== 'ok') return result
+  const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)
+  if (result.values.every(isLive)) return result
+  const { version, context, timestampMs, repairedMs } = result
+  const values = result.values.filter(isLive)
+  return values.length === 0
+    ? { status: 'notFound', version: 0, context, repairedMs }
+    : { status: 'ok', values, version, context, timestampMs, repairedMs }
+}
+
+const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>
+  new Promise((resolve, reject) => {
+    submit((result) => (result.status === 'error' ? reject(errorOf(result)) : resolve(result)))
+  })
+
+export const errorOf = ({ code, message }: ErrorResult): RequestError =>
+  new RequestError(code === 'CASKADE_CONDITION' ? 'CASKADE_CONDITION_FAILED' : code, message)
+
+export function checkValueBytes(bucket: MultiMasterBucket, bytes: number): void {
+  const { resolution } = bucket.replication
+  const bytesMax = resolution.rule === 'lww' ? valuesBytesMax : Math.floor(valuesBytesMax / resolution.siblingsMax)
+  if (bytes > bytesMax)
+    throw new RequestError(
+      'CASKADE_TOO_LARGE',
+      `a value in the ${bucketLabel(bucket)} must have at most ${bytesMax} bytes, got ${bytes}`,
+    )
+}
+
+/**
+ * Encodes a value for a multi-master bucket: one `valueTag` byte, then the value's bytes. Throws if the value exceeds
+ * the bucket's limit.
+ */
+export function taggedValue(bucket: MultiMasterBucket, tag: number, source: Uint8Array, start: number, end: number) {
+  checkValueBytes(bucket, end - start)
+  return withTag(tag, source, start, end)
+}
+
+/** Encodes a value like `taggedValue`, but without checking its size. */
+function withTag(tag: number, source: Uint8Array, start = 0, end: number = source.length): Buffer {
+  const value = Buffer.allocUnsafe(1 + end - start)
+  value[0] = tag
+  copyBytes(source, start, end, value, 1)
+  return value
+}
+
+/** Converts the siblings of an imported or restored record to the values of a `RestoredRecord`. */
+export const restoredValues = (siblings: readonly RecordOperation[], now: number): RestoredRecord['values'] =>
+  siblings.map(({ tag, value, expiresAt, ttlMs }) => ({
+    value: withTag(tag, value),
+    expiresAt: ttlMs === 0 ? expiresAt : now + ttlMs,
+  }))
+
+export const siblingsOf = (key: Uint8Array, { values, version }: ValueResult): Entry[] =>
+  values.map(({ value, timestampMs: writtenAt, expiresAt }) => ({
+    key,
+    value: value.subarray(1),
+    tag: value[0]!,
+    sequence: 0,
+    version,
+    writtenAt,
+    expiresAt,
+  }))
+
+/** Converts a read result to an entry, or to `undefined` if the read found no value. */
+export function entryOf(key: Uint8Array, result: KeyResult): BucketEntry | undefined {
+  if (result.status !== 'ok') return undefined
+  const siblings = siblingsOf(key, result)
+  const { value, tag, version, writtenAt, expiresAt } = siblings[0]!
+  const { context } = result
+  return {
+    key,
+    value,
+    tag,
+    sequence: 0,
+    version,
+    writtenAt,
+    expiresAt,
+    context,
+    siblings: siblings.length > 1 ? siblings : undefined,
+  }
+}
+
+export const valueBytesOf = (entry: BucketEntry): number =>
+  entry.siblings?.reduce((sum, { value }) => sum + value.length, 0) ?? entry.value.length

@@ -1,0 +1,54 @@
+import type { BucketTable, MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { type KeyList, keyProblem } from '../../keyspace/keys.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import type { Request } from './request.js'
+
+/**
+ * Validates a request's keys and their buckets. Returns the error for the client, or `undefined` if the request may
+ * run.
+ */
+export function refusalOf(request: Request, buckets: BucketTable | undefined): RequestError | undefined {
+  const byBucket = buckets && bucketProblem(buckets, request)
+  if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
+  const { keyCount } = request
+  // A key that is written to another database gets that database's prefix, which may make it too long. For a single-key
+  // command such as MOVE, do not check that here, because the key may not exist, and then nothing is written. `KeyView`
+  // checks the length when it writes the key.
+  const database = (keyCount > 1 && request.targetDatabase) || request.database
+  for (let i = 0; i < keyCount; i++) {
+    const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
+    if (problem === undefined || request.isPage?.(i) === true) continue
+    if (!isEmpty(request, i) || request.allowsEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
+  }
+  return undefined
+}
+
+const isEmpty = (keys: KeyList, index: number): boolean => keys.keyStart(index) === keys.keyEnd(index)
+
+/** Whether a request uses a key in database 0. MOVE uses its key in two databases, and COPY one key in each. */
+function isInFirstDatabase({ database, targetDatabase, keyCount }: Request, index: number): boolean {
+  if (targetDatabase === undefined || index < keyCount - 1) return !database
+  return targetDatabase === 0 || (keyCount === 1 && !database)
+}
+
+/** Returns the multi-master bucket of a request's key, if it has one. Only Redis database 0 has buckets. */
+export const bucketAt = (buckets: BucketTable, request: Request, index: number): MultiMasterBucket | undefined =>
+  isEmpty(request, index) || !isInFirstDatabase(request, index)
+    ? undefined
+    : buckets.multiMasterOf(request.keyBytes(index), request.keyStart(index), request.keyEnd(index))
+
+/**
+ * Returns an error message if the request has keys in a multi-master bucket but is not supported there, otherwise
+ * `undefined`.
+ */
+function bucketProblem(buckets: BucketTable, request: Request): string | undefined {
+  if (request.database && request.targetDatabase !== 0) return undefined
+  let first: MultiMasterBucket | undefined
+  let hasStrongKeys = false
+  for (let i = 0; i < request.keyCount; i++) {
+    const bucket = bucketAt(buckets, request, i)
+    first ??= bucket
+    hasStrongKeys ||= bucket === undefined
+  }
+  return first && request.bucketProblem(first, hasStrongKeys)
+}
