@@ -1,4 +1,4 @@
-export type { BucketOptions } from './coordination/bucket-changes.js'
+export type { BucketOptions } from './coordination/bucket-settings.js'
 export { bucketLosses } from './coordination/forced-claim.js'
 export { blockedPartitions, type GiveUp, giveUpRefusal, survivorsOf } from './coordination/give-up-changes.js'
 export type { PrefixStep } from './coordination/prefix-changes.js'

@@ -2,8 +2,8 @@
 
 import { gates } from './port/protocol.js'
 
-export { originOf } from './coordination/bucket-changes.js'
 export { bucketNames } from './coordination/bucket-replicas.js'
+export { originOf } from './coordination/bucket-settings.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'

@@ -106,7 +106,7 @@ describe('a base with multi-master buckets', () => {
   async function filled(nodes: number) {
     const deployment = await measuredCluster(nodes)
     for (const { prefix, kind } of buckets)
-      await deployment.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind }))
+      await deployment.use(({ partitions }) => partitions!.bucketSettings.put(prefix, { kind }))
     await write(deployment, all, fields.value)
     await deployment.advance(500)
     /** The keys of each segment, and the position after it. */

@@ -113,8 +113,8 @@ export class NestingLoad {
       `${exists ? 'delete' : JSON.stringify(settings)} "${prefix}"`,
       async ({ partitions }) =>
         exists
-          ? partitions!.bucketChanges.delete(prefix)
-          : void (await partitions!.bucketChanges.put(prefix, settings)),
+          ? partitions!.bucketSettings.delete(prefix)
+          : void (await partitions!.bucketSettings.put(prefix, settings)),
     )
     if (outcome !== 'ok') return
     this.counts[exists ? 'deleted' : 'created']++

@@ -81,7 +81,7 @@ test.for(seeds.flatMap((seed) => [true, false].map((isOld) => ({ seed, isOld }))
   async ({ seed, isOld }) => {
     const { world, use, routers } = await cluster(seed)
     const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
-    await use(({ partitions }) => partitions!.bucketChanges.put('m:', settings))
+    await use(({ partitions }) => partitions!.bucketSettings.put('m:', settings))
     await world.run(world.nowMs + 500)
     const spies = routers.map(({ partitions }) => vi.spyOn(partitions!.multiMaster, 'submitWrite'))
     // A node of protocol 8 reads the key, and writes with that context.

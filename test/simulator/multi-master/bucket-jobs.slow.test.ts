@@ -12,7 +12,7 @@ const seeds = Array.from({ length: rounds(4, 1) }, (_, i) => i + 1)
 
 async function filled(seed: number, nodes: number, keys: string[], settings = {}) {
   const deployment = await cluster(seed, nodes)
-  await deployment.use(({ partitions }) => partitions!.bucketChanges.put('m:', { kind: 'multi-master', ...settings }))
+  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }))
   await write(deployment, keys)
   await deployment.advance(500)
   return deployment

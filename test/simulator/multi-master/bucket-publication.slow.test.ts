@@ -15,7 +15,7 @@ const ages = ({ world }: Deployment) => world.nodes.flatMap((node) => unpublishe
 
 async function withBucket(settings = {}, nodes = 3) {
   const deployment = await cluster(1, nodes)
-  await deployment.use(({ partitions }) => partitions!.bucketChanges.put('m:', { kind: 'multi-master', ...settings }))
+  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }))
   return deployment
 }
 
@@ -166,7 +166,7 @@ test('the keys of a deleted bucket are published as deletions, and no mark is le
   await write(deployment, keys(30))
   await events()
   await use((router) => router.deletePrefix(Buffer.from('m:'), {}, {}))
-  await use(({ partitions }) => partitions!.bucketChanges.delete('m:'))
+  await use(({ partitions }) => partitions!.bucketSettings.delete('m:'))
   await write(deployment, keys(1), Buffer.from('strong'))
   const found = await events()
   expect(found).toEqual(expect.arrayContaining(keys(30).map((key) => `delete ${key} `)))
@@ -178,7 +178,9 @@ describe('beside a bucket in trouble', () => {
   async function withTroubledBucket(settings: object) {
     const deployment = await withBucket()
     for (const [prefix, each] of Object.entries({ 't:': settings, 't:in:': {} }))
-      await deployment.use(({ partitions }) => partitions!.bucketChanges.put(prefix, { kind: 'multi-master', ...each }))
+      await deployment.use(({ partitions }) =>
+        partitions!.bucketSettings.put(prefix, { kind: 'multi-master', ...each }),
+      )
     await setHistory(deployment, true)
     return deployment
   }

@@ -9,8 +9,8 @@ const kinds = { strong: { kind: 'strong' }, lww: { kind: 'multi-master' } } as c
 type Layout = Record<string, keyof typeof kinds>
 
 const create = ({ use }: Deployment, prefix: string, kind: keyof typeof kinds) =>
-  use(({ partitions }) => partitions!.bucketChanges.put(prefix, kinds[kind]))
-const drop = ({ use }: Deployment, prefix: string) => use(({ partitions }) => partitions!.bucketChanges.delete(prefix))
+  use(({ partitions }) => partitions!.bucketSettings.put(prefix, kinds[kind]))
+const drop = ({ use }: Deployment, prefix: string) => use(({ partitions }) => partitions!.bucketSettings.delete(prefix))
 const deletePrefix = ({ use }: Deployment, prefix: string) =>
   use((router) => router.deletePrefix(Buffer.from(prefix), {}, {}))
 /** The simulator's strong store needs keys that begin with their hash tag. */
@@ -172,12 +172,12 @@ test.each(['strong', 'lww'] as const)(
 
 test('changes of buckets that overlap wait for each other', async () => {
   const deployment = await cluster()
-  const { bucketChanges } = deployment.routers[0]!.partitions!
+  const { bucketSettings } = deployment.routers[0]!.partitions!
   await deployment.use(async ({ runtime, partitions }) => {
-    const outer = bucketChanges.put('{', kinds.lww)
+    const outer = bucketSettings.put('{', kinds.lww)
     while (partitions!.buckets === undefined) await runtime.sleep(1)
     expect(partitions!.buckets.named('{')!.state).toBe('creating')
-    await Promise.all([outer, bucketChanges.put('{b', kinds.strong)])
+    await Promise.all([outer, bucketSettings.put('{b', kinds.strong)])
   })
   expect(deployment.world.topology!.prefixes!.map(({ state }) => state)).toEqual(['active', 'active'])
 })
@@ -191,7 +191,7 @@ test.each(['strong', 'lww'] as const)(
     vi.spyOn(bucketKeys, 'find').mockImplementationOnce((...all) => runtime.sleep(1000).then(() => find(...all)))
     const ended = vi.fn()
     deployment.world.nodes[1]!.process!.server!.use(
-      ({ partitions }) => partitions!.bucketChanges.put('{b', kinds[kind]),
+      ({ partitions }) => partitions!.bucketSettings.put('{b', kinds[kind]),
       ended,
     )
     await create(deployment, '{b', kind)
@@ -227,7 +227,7 @@ test('a page that ends at a deleted key of another bucket does not derail the li
 
 test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that only node %i has', async (node) => {
   const { world, use, command } = await cluster()
-  await use(({ partitions }) => partitions!.bucketChanges.put('', { kind: 'multi-master', r: 1, w: 1 }))
+  await use(({ partitions }) => partitions!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 1 }))
   const key = keysUnder('a', 50).find((each) => leaderOf(world, each)!.index === 1)!
   await use((router) => router.write({ ...put(key), value: Buffer.from('5') }, { consistency: 'all' }, nobody))
   const stored = storedKey(world.topology!.buckets.at(-1)!.number, Buffer.from(key))
@@ -238,7 +238,7 @@ test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that
 
 test('a cluster that is multi-master as a whole lists and counts its keys without a leader', async () => {
   const deployment = await cluster()
-  await deployment.use(({ partitions }) => partitions!.bucketChanges.put('', { kind: 'multi-master', r: 1, w: 3 }))
+  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 3 }))
   await write(deployment, keysUnder('a', 5))
   for (const node of deployment.world.nodes.slice(1)) node.kill()
   await deployment.advance(8000)

@@ -19,7 +19,7 @@ test.for(ciCases(seeds, 2))('no change of nested buckets hides a key: seed %i', 
 const bugs = [
   {
     title: 'no key is sought after the fence',
-    file: 'buckets/bucket-changes.js',
+    file: 'buckets/bucket-settings.js',
     text: 'await change.check(false)',
     seed: 4,
   },

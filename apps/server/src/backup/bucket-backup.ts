@@ -108,10 +108,10 @@ export async function loadRestoredBuckets(
 }
 
 async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: AbortSignal | undefined): Promise<void> {
-  const { bucketChanges, node } = router.partitions!
+  const { bucketSettings, node } = router.partitions!
   const { replicas } = node.settings
   const put = (prefix: string, settings: BucketSettings) =>
-    bucketChanges.put(prefix, restorableSettings(settings, replicas))
+    bucketSettings.put(prefix, restorableSettings(settings, replicas))
   let buckets: (BucketSettings & { prefix: string })[] | undefined
   for await (const block of blocks) {
     signal?.throwIfAborted()

@@ -90,7 +90,7 @@ export class TrackingRig {
       },
       of: (key: Uint8Array, start: number) => Number(key[start] !== 0x61),
       buckets: { multiMasterOf: (key: Uint8Array) => (key[0] === 0x6d ? {} : undefined) },
-      bucketChanges: { storeChangeCount: 0 },
+      bucketSettings: { storeChangeCount: 0 },
       deadline: { requestTimeoutMs: 2000, timeoutMsMin: 100 },
       leader: { onExecuted: undefined },
       peers: { handlers: new Map(), callMember },

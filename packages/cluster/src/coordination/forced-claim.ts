@@ -1,8 +1,8 @@
 import type { MemberNumber } from '../port/identity.js'
 import { keepsMajority } from '../port/partition-config.js'
 import type { Bucket, Topology } from '../port/topology.js'
-import { isAltering, restartMoves } from './bucket-changes.js'
 import { bucketsInUse, displayNameOf, lossOf, quorumsOf, servedBy } from './bucket-replicas.js'
+import { isAltering, restartMoves } from './bucket-settings.js'
 
 /* The multi-master part of `give-up`. See docs/cluster/topology.md#giving-up-lost-nodes. */
 

@@ -13,8 +13,8 @@ import {
   type MemberState,
   type Topology,
 } from '../port/topology.js'
-import { isAltering } from './bucket-changes.js'
 import { haveSameBucketReplicas } from './bucket-replicas.js'
+import { isAltering } from './bucket-settings.js'
 import { ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'
 import { placementForFactor, placementOf, type Replacement } from './placement-changes.js'

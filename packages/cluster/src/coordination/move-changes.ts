@@ -1,6 +1,6 @@
 import { sameMembers } from '../port/identity.js'
 import type { Move, Topology } from '../port/topology.js'
-import { endAlterations, isAltering } from './bucket-changes.js'
+import { endAlterations, isAltering } from './bucket-settings.js'
 import { ChangeRefusal } from './change-outcome.js'
 
 /**

@@ -1,6 +1,6 @@
 import { gates, protocolOf } from '../port/protocol.js'
 import type { BucketPrefix, Topology } from '../port/topology.js'
-import { type BucketOptions, checkOptions, createBucket } from './bucket-changes.js'
+import { type BucketOptions, checkOptions, createBucket } from './bucket-settings.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
 

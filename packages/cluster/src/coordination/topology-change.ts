@@ -1,7 +1,7 @@
 import type { MemberNumber } from '../port/identity.js'
 import { type ChangeId, type ClientAddresses, isDeleted, type Settings, type Topology } from '../port/topology.js'
-import { alterBucket, type BucketOptions, createBucket, raiseBuckets, takeBackRaises } from './bucket-changes.js'
 import { bucketNames, displayNameOf } from './bucket-replicas.js'
+import { alterBucket, type BucketOptions, createBucket, raiseBuckets, takeBackRaises } from './bucket-settings.js'
 import { type SetCatalog, setCatalog } from './catalog-change.js'
 import { type ChangeOutcome, ChangeRefusal } from './change-outcome.js'
 import type { NewNode } from './create-topology.js'

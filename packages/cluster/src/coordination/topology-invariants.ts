@@ -3,8 +3,8 @@ import { sameMembers } from '../port/identity.js'
 import { isReplicaOfAny, isValidNextReplicaSet, type PartitionConfigs } from '../port/partition-config.js'
 import { protocolOf } from '../port/protocol.js'
 import type { Bucket, Topology } from '../port/topology.js'
-import { originOf } from './bucket-changes.js'
 import { haveSameBucketReplicas, sameQuorums } from './bucket-replicas.js'
+import { originOf } from './bucket-settings.js'
 
 /**
  * Checks a topology change before it is proposed. See docs/cluster/topology.md#invariants.

@@ -206,7 +206,7 @@ export const gates = {
     text: 'Requests to multi-master buckets travel in blocks, which takes less CPU time.',
   },
   /** Enables the marks of unpublished changes, their messages, and multi-master states in the history. */
-  bucketChanges: { protocol: 10, text: 'Change streams and continuous backups include multi-master buckets.' },
+  publication: { protocol: 10, text: 'Change streams and continuous backups include multi-master buckets.' },
   /** Member stores use manifest version 7, which releases without this protocol refuse to open. */
   manifestV7: { protocol: 11 },
   /** Enables resets with a key scope, the record of an owed reset, and the request for each bucket's publication lag. */

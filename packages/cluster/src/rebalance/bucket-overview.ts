@@ -1,5 +1,5 @@
-import { originOf } from '../coordination/bucket-changes.js'
 import { bucketsInUse, displayNameOf, needsGiveUp, quorumsOf, servedBy } from '../coordination/bucket-replicas.js'
+import { originOf } from '../coordination/bucket-settings.js'
 import { conditionalQuorum } from '../multi-master/replication/quorum.js'
 import type { MemberNumber } from '../port/identity.js'
 import { type Bucket, completeReplicasOf, type Move, type Quorums, type Topology } from '../port/topology.js'

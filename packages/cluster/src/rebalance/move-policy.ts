@@ -1,5 +1,5 @@
-import { isAltering, isChangeStranded } from '../coordination/bucket-changes.js'
 import { haveSameBucketReplicas, usedReplicas } from '../coordination/bucket-replicas.js'
+import { isAltering, isChangeStranded } from '../coordination/bucket-settings.js'
 import { movesWanted } from '../coordination/move-changes.js'
 import type { TopologyChange } from '../coordination/topology-change.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'

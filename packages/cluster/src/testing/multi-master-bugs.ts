@@ -46,7 +46,7 @@ export const multiMasterBugs = {
   'ballot-reused': inFile('proposer.js')('this.#self = self;', 'this.#self = { member: 0, boot: 0 };'),
   'chosen-by-new-voters-only': inFile('proposer.js')('[base.voters, value.voters]', '[value.voters]'),
   'life-not-new': inFile('coordinated-node.js')('member?.life ?? this.#randomId()', "'0'.repeat(16)"),
-  'bucket-altered-at-once': inFile('bucket-changes.js')(
+  'bucket-altered-at-once': inFile('bucket-settings.js')(
     'return restartMoves({ ...topology, buckets })',
     'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
   ),

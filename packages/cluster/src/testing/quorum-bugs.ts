@@ -2,7 +2,7 @@ import { inFile } from './strong-bugs.js'
 
 /** Deliberate bugs in changes of a bucket's quorums. The simulator must find each. */
 export const quorumBugs = {
-  'an interim write need not contain an earlier write quorum': inFile('bucket-changes.js')(
+  'an interim write need not contain an earlier write quorum': inFile('bucket-settings.js')(
     'Math.min(n - w, bucket.n - bucket.w)',
     '(n - w)',
   ),
@@ -21,7 +21,7 @@ export const eventualBugs = {
 export const smallQuorumBugs = {
   listing: { 'differing keys are read at r replicas': inFile('request-intake.js')('request.widensTo', 'undefined') },
   change: {
-    'a change to overlapping quorums copies nothing': inFile('bucket-changes.js')(
+    'a change to overlapping quorums copies nothing': inFile('bucket-settings.js')(
       'return restartMoves({ ...topology, buckets })',
       'return { ...topology, buckets: bucketsWith({ n, r, w }) }',
     ),

@@ -1,8 +1,8 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { noSuchBucket } from '../../routing/buckets/bucket-changes.js'
 import { BucketResponse, BucketSettings } from '../../routing/buckets/bucket-schema.js'
+import { noSuchBucket } from '../../routing/buckets/bucket-settings.js'
 import { checkPrefix, describeBucket } from '../../routing/buckets/settings-rules.js'
 import type { Partitions } from '../../routing/strong/partitions.js'
 import { Type } from '../../schema-type.js'
@@ -33,7 +33,7 @@ const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment)
  */
 export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {
   function changes() {
-    if (partitions !== undefined) return partitions.bucketChanges
+    if (partitions !== undefined) return partitions.bucketSettings
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
       'buckets need cluster support, which this node lacks: ' +

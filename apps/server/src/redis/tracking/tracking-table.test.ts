@@ -328,7 +328,7 @@ describe('in a cluster', () => {
     const one = connect(1)
     await read(one, 2, 'a1')
     await read(one, 3, 'b1')
-    rig.partitions.bucketChanges.storeChangeCount += 2
+    rig.partitions.bucketSettings.storeChangeCount += 2
     connect(2)
     expect(await after(250)).toEqual(['1: a1', '1: b1'])
     for (const leader of [2, 3]) await rig.respond(leader)

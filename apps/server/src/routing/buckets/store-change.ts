@@ -15,7 +15,7 @@ export interface BucketIntent {
 
 /**
  * What creating or deleting a bucket means for its keys, which pass between the bucket and its parent. Unless both are
- * strong, they have different stores, and an existing key would become invisible. `BucketChanges` uses this class to
+ * strong, they have different stores, and an existing key would become invisible. `BucketSettingsWriter` uses this class to
  * refuse such a change.
  */
 export class StoreChange {

@@ -15,4 +15,4 @@ export function writeSiteOf(partitions: Partitions | undefined, key: string): Wr
 
 /** Returns a text that changes whenever keys get another kind of site, or none. */
 export const writeLayoutOf = (partitions: Partitions | undefined): string =>
-  `${partitions?.isClustered} ${partitions?.bucketChanges.storeChangeCount}`
+  `${partitions?.isClustered} ${partitions?.bucketSettings.storeChangeCount}`

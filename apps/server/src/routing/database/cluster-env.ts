@@ -78,7 +78,7 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   announce(): Promise<void> {
-    return this.#partitions.bucketChanges.fenceLeaders(this.#partitions.node.topology!.epoch)
+    return this.#partitions.bucketSettings.fenceLeaders(this.#partitions.node.topology!.epoch)
   }
 
   /**

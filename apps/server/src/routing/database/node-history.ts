@@ -97,7 +97,7 @@ export class NodeHistory implements StoreHistory {
   #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
     if (multiMaster) {
       if (this.#bucketsUnder(prefix).length > 0)
-        requireGate(this.#partitions!, gates.bucketChanges, 'change streams over multi-master buckets')
+        requireGate(this.#partitions!, gates.publication, 'change streams over multi-master buckets')
       return
     }
     const bucket = enclosingBucket(this.#partitions, prefix)

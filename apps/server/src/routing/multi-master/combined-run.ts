@@ -86,7 +86,7 @@ function unsentRecord({ runtime }: Partitions, { value, expiresAt }: FetchedKey)
 function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
   const keepsSiblings = first.fetched.bucket.replication.resolution.rule !== 'lww'
   let last: QuorumRun | undefined
-  for (let run = first.follower; run !== undefined && isCombinable(run.request); run = run.follower) {
+  for (let run = first.nextOnKey; run !== undefined && isCombinable(run.request); run = run.nextOnKey) {
     if (run.request.access !== 'read') last = run
     // A context says which siblings its client has seen, so the write that it covers must exist.
     else if (last !== undefined && keepsSiblings && run.request.returnsContext === true) break
@@ -98,7 +98,7 @@ function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
  * Goes on after `first` has succeeded. Its followers run on the record that it has read or written. Only the last of
  * their writes is replicated, and the replies from their first write on wait for it.
  */
-export function runFollowers(partitions: Partitions, first: QuorumRun): void {
+export function runNextOnKey(partitions: Partitions, first: QuorumRun): void {
   const { clock } = partitions.multiMaster
   const combinesWrites = isCombinable(first.request) && mayReadOwnWrites(first.fetched.bucket)
   const before = recordAfter(first.fetched)
@@ -109,7 +109,7 @@ export function runFollowers(partitions: Partitions, first: QuorumRun): void {
   let lastWritten: QuorumRun | undefined
   let mayWrite = lastWriter !== undefined
   for (let seenBytes = 0; record !== undefined && seenBytes < seenBytesMax; ) {
-    const run = previous.follower
+    const run = previous.nextOnKey
     if (run === undefined) break
     const readsAtQuorum = combinesWrites && run.request.access === 'read' && isCombinable(run.request)
     if (!mayWrite && (lastWritten !== undefined || !(readsAtQuorum || areSameReads(first.request, run.request)))) break
@@ -157,6 +157,6 @@ function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumR
     }
     if (isRefused) first.start()
     else if (result.status === 'error') last.startNext()
-    else runFollowers(partitions, last)
+    else runNextOnKey(partitions, last)
   })
 }

@@ -4,7 +4,7 @@ import { sameSlices } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { KeyObserver } from '../route.js'
 import type { Partitions } from '../strong/partitions.js'
-import { runFollowers } from './combined-run.js'
+import { runNextOnKey } from './combined-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
 import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
@@ -139,7 +139,7 @@ export class QuorumRun extends OrderedRun {
   }
 
   /** The next request, if it may run on the record that this one leaves. Keyspace events need every write and read. */
-  get follower(): QuorumRun | undefined {
+  get nextOnKey(): QuorumRun | undefined {
     const { next, fetched } = this
     if (!(next instanceof QuorumRun) || next.runsAlone || this.#observer.isOn) return undefined
     // A follower would skip the wait in `start`.
@@ -312,7 +312,7 @@ export class QuorumRun extends OrderedRun {
   #end(): void {
     if (this.#error === undefined) this.finish()
     else this.request.failed(errorOf(this.#hasWritten ? partialFailure : this.#error))
-    if (this.#error === undefined && this.follower !== undefined) runFollowers(this.#partitions, this)
+    if (this.#error === undefined && this.nextOnKey !== undefined) runNextOnKey(this.#partitions, this)
     else this.startNext()
   }
 }

@@ -16,7 +16,7 @@ import { gates } from '@caskade/cluster/internal'
 import { type Catalog, slotOfKey } from '@caskade/engine'
 import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'
-import { BucketChanges } from '../buckets/bucket-changes.js'
+import { BucketSettingsWriter } from '../buckets/bucket-settings.js'
 import { isMinority } from '../member/minority.js'
 import { PeerRequests } from '../member/peer-requests.js'
 import { RequestDeadline } from '../member/request-deadline.js'
@@ -88,7 +88,7 @@ export class Partitions {
   readonly listing: BucketListing = new BucketListing(this)
   readonly bucketKeys: BucketKeys = new BucketKeys(this)
   readonly bucketPages: BucketPages = new BucketPages(this)
-  readonly bucketChanges: BucketChanges = new BucketChanges(this)
+  readonly bucketSettings: BucketSettingsWriter = new BucketSettingsWriter(this)
   readonly space: SpaceCheck = new SpaceCheck(this)
   /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   readonly clock: () => number
@@ -127,13 +127,13 @@ export class Partitions {
   /** Called by the cluster node with each new topology. */
   adopt(topology: Topology): void {
     this.buckets = topology.prefixes && new BucketTable(topology)
-    this.bucketChanges.onTopology()
+    this.bucketSettings.onTopology()
     for (const listener of this.catalogListeners) listener(topology.catalog?.value)
   }
 
   close(): Promise<void> {
     this.isClosed = true
-    this.bucketChanges.close()
+    this.bucketSettings.close()
     return this.node.close()
   }
 

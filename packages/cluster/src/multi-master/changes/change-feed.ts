@@ -16,10 +16,10 @@ import { Publication } from './publication.js'
 
 /** Whether the history of this cluster gets the changes of multi-master buckets, if it has any. */
 export const publishesChanges = (topology: Topology): boolean =>
-  topology.catalog?.value.history !== undefined && protocolOf(topology) >= gates.bucketChanges.protocol
+  topology.catalog?.value.history !== undefined && protocolOf(topology) >= gates.publication.protocol
 
 /**
- * Feeds the changes of multi-master buckets into the history (docs/cluster/bucket-changes.md). It has a `Publication`
+ * Feeds the changes of multi-master buckets into the history (docs/cluster/publication.md). It has a `Publication`
  * while the topology calls for one, and does nothing otherwise. `MultiMasterNode` owns it, and `CoordinatedNode` runs its
  * timer, because it needs the strong partitions.
  */
@@ -38,7 +38,7 @@ export class ChangeFeed implements ColdReceiver {
     this.#send = send
     const { catalog } = deps.routes.topology
     if (this.#isNeeded) this.#begin(false)
-    else if (catalog !== undefined && protocolOf(deps.routes.topology) >= gates.bucketChanges.protocol)
+    else if (catalog !== undefined && protocolOf(deps.routes.topology) >= gates.publication.protocol)
       storeErrorOf(() => deps.store.get(marksPartition, stateKey) && this.#end())
   }
 

@@ -53,7 +53,7 @@ interface BucketQueues {
 const groupOf = ({ partition, key }: Mark): number => groupIdOf(partition, bucketOfKey(key))
 
 /**
- * A replica's part of publication (docs/cluster/bucket-changes.md). It takes each mark through these stages, until a
+ * A replica's part of publication (docs/cluster/publication.md). It takes each mark through these stages, until a
  * confirmation clears it:
  *
  * 1. A new write waits, because its leader publishes it anyway.

@@ -43,7 +43,7 @@ const answerTimeoutMs = 500
 
 /**
  * The publication of multi-master changes on one node, from when the history is switched on until it is switched off
- * (docs/cluster/bucket-changes.md). It connects the marks with their sender and the publisher, answers the queries of
+ * (docs/cluster/publication.md). It connects the marks with their sender and the publisher, answers the queries of
  * other replicas, and keeps track of which records the marks cover.
  */
 export class Publication implements ChangeMarks, ColdReceiver {

@@ -95,7 +95,7 @@ interface Entry {
 export type Confirm = (member: MemberNumber, cell: number, high: number, low: number) => void
 
 /**
- * The leader's part of publication (docs/cluster/bucket-changes.md). It reads each queued key from a majority, commits
+ * The leader's part of publication (docs/cluster/publication.md). It reads each queued key from a majority, commits
  * the results to the partition's history, and confirms them to the replicas.
  *
  * A partition has one batch at a time for each bucket, and a batch commits only if this node has led since before its

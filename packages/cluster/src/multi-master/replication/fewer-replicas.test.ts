@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { alterBucket } from '../../coordination/bucket-changes.js'
+import { alterBucket } from '../../coordination/bucket-settings.js'
 import { applyMoveStep } from '../../coordination/move-changes.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 

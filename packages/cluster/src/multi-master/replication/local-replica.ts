@@ -39,7 +39,7 @@ export interface LeafSource {
   changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void
 }
 
-/** The marks of changes that the history lacks (docs/cluster/bucket-changes.md). */
+/** The marks of changes that the history lacks (docs/cluster/publication.md). */
 export interface ChangeMarks {
   /** Set while a record is copied to a replica that may lack old records, with what its source knows about it. */
   copied: { readonly record: Uint8Array; readonly isPublished: boolean } | undefined

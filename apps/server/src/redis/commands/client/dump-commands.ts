@@ -166,5 +166,5 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
   const { Check } = await loadSchemaChecks()
   if (!Check(BucketSettings, settings))
     throw new RangeError('the <json> of CASKADE.BACKUP BUCKET does not contain valid bucket settings')
-  await partitions.bucketChanges.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
+  await partitions.bucketSettings.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
 }

@@ -47,7 +47,7 @@ const abandonedMs = 2000
  * a change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
  * back. Any node can finish an abandoned change. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
-export class BucketChanges {
+export class BucketSettingsWriter {
   /** How often a new topology has assigned keys to another store. */
   storeChangeCount = 0
   #storeLayout = storeLayoutOf(undefined)
