@@ -91,6 +91,21 @@ describe('each rule finds a violation', () => {
     expect(found(rules.serverFoldersPointDown, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
   })
 
+  test('an import that points up in routing/, and a folder without a row', () => {
+    const at = (path: string, specifier: string) => ({
+      path: `apps/server/src/routing/${path}`,
+      text: `import type { X } from '${specifier}'`,
+    })
+    const planted = [
+      at('strong/partitions.ts', '../multi-master/multi-master.js'),
+      at('multi-master/conditions/reservations.ts', '../../cluster-parts.js'),
+      at('database/node-env.ts', '../router.js'),
+      at('surprise/file.ts', '../request/request.js'),
+    ]
+    const allowed = [at('multi-master/quorum-run.ts', '../strong/partitions.js'), at('request/a.ts', '../../log.js')]
+    expect(found(rules.routingFoldersPointDown, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
+  })
+
   test.each(['if (partitions?.isClustered) wait()', 'const { isAlone } = node'])('a command that asks: %s', (text) => {
     const at = (path: string) => ({ path: `apps/server/src/${path}`, text })
     const planted = ['redis/wait-commands.ts', 'http/list-route.ts', 'resp/resp-server.ts', 'node.ts'].map(at)

@@ -51,7 +51,7 @@ test.for(Object.keys(faults))(
       await vi.waitFor(() => expect(kept.map((key) => cluster.leaderOf(key).number)).toContain(2), 90_000)
       await cluster.ready()
       const { server, url } = cluster.node(2)
-      const owner = method === 'page' ? server.partitions!.scans : server.partitions!
+      const owner = method === 'page' ? server.clusterParts!.scans : server.partitions!
       const spied = owner as unknown as Record<typeof method, (...args: unknown[]) => Promise<never>>
       const original = spied[method].bind(owner)
       let requests = 0

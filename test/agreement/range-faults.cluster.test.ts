@@ -36,11 +36,11 @@ test.for(Object.keys(faults))(
     async function struck<T>(work: () => Promise<T>, listingNode = 2): Promise<T> {
       await vi.waitFor(() => expect(names.map((name) => cluster.leaderOf(name).number)).toContain(2), 90_000)
       await cluster.ready()
-      const partitions = cluster.node(listingNode).server.partitions!
-      const list = partitions.scans.list.bind(partitions.scans)
+      const { scans } = cluster.node(listingNode).server.clusterParts!
+      const list = scans.list.bind(scans)
       let pages = 0
       let repair: Promise<() => Promise<unknown>> | undefined
-      const spy = vi.spyOn(partitions.scans, 'list').mockImplementation(async (range) => {
+      const spy = vi.spyOn(scans, 'list').mockImplementation(async (range) => {
         const page = await list({ ...range, limit: 20 })
         if (page.records.length > 0 && ++pages === 2) repair = faults[fault]!(cluster)
         await repair
@@ -88,7 +88,7 @@ test.for(Object.keys(faults))(
     const keys = names.map((name) => `m:${name}`)
     expect(await redis.call('CASKADE.LOAD', ...keys.flatMap((key) => [key, 'v', '0', '0']))).toBe('+OK\r\n')
     // The fault strikes during the count, and lasts.
-    const { bucketPages } = cluster.node(2).server.partitions!
+    const { bucketPages } = cluster.node(2).server.clusterParts!
     const next = bucketPages.next.bind(bucketPages)
     let repair: Promise<() => Promise<unknown>> | undefined
     vi.spyOn(bucketPages, 'next').mockImplementationOnce(async (bucket, range) => {

@@ -60,7 +60,7 @@ test.each(['lww', 'siblings'])(
     await from.redis.call('CASKADE.BACKUP', 'BUCKET', 'key', JSON.stringify({ kind: 'multi-master', rule }))
     for (let i = 0; i < 200; i++) await from.db.put(`key${i}`, i)
     // Node 2 mints and stores its share while it is cut off, and dies without an answer.
-    const { multiMaster } = to.cluster.node(2).server.partitions!
+    const { multiMaster } = to.cluster.node(2).server.clusterParts!
     const submit = multiMaster.submitWrite.bind(multiMaster)
     let killed: Promise<void> | undefined
     vi.spyOn(multiMaster, 'submitWrite').mockImplementation((bucket, name, write, deadlineMs) => {

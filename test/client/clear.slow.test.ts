@@ -37,8 +37,8 @@ afterAll(async () => {
 describe.each([9, 8, 7])('with the range jobs of protocol %i', (protocol) => {
   async function prepare() {
     for (const { server } of cluster.nodes) {
-      vi.spyOn(server.partitions!, 'hasRangeJobs', 'get').mockReturnValue(protocol >= 8)
-      vi.spyOn(server.partitions!, 'hasBucketJobs', 'get').mockReturnValue(protocol >= 9)
+      vi.spyOn(server.clusterParts!.localMember, 'hasRangeJobs', 'get').mockReturnValue(protocol >= 8)
+      vi.spyOn(server.clusterParts!.localMember, 'hasBucketJobs', 'get').mockReturnValue(protocol >= 9)
     }
     await Promise.all([
       fill('a:', 100),
@@ -83,7 +83,7 @@ test('the clear of a client lists no key, and goes on at another node if its own
   const pages = vi.spyOn(client, 'pages')
   let restarted: Promise<void> | undefined
   for (const node of cluster.nodes)
-    vi.spyOn(node.server.partitions!.peers, 'callMember').mockImplementationOnce(async () => {
+    vi.spyOn(node.server.clusterParts!.localMember.peers, 'callMember').mockImplementationOnce(async () => {
       restarted ??= cluster.kill(node).then(() => cluster.restart(node))
     })
   await client.clear({ prefix: Buffer.from('b:') }, call)
@@ -105,7 +105,7 @@ test('many clears at once all end', async () => {
 test('a clear that is aborted while the leaders work is uncertain', async () => {
   const aborting = new AbortController()
   for (const { server } of cluster.nodes)
-    vi.spyOn(server.partitions!.peers, 'callMember').mockImplementationOnce(async () => aborting.abort())
+    vi.spyOn(server.clusterParts!.localMember.peers, 'callMember').mockImplementationOnce(async () => aborting.abort())
   const clearing = client.clear({ prefix: Buffer.from('d:') }, { ...call, signal: aborting.signal })
   await expect(clearing).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
 })
@@ -119,7 +119,7 @@ test('one SCAN reads one page of a multi-master bucket, also if no key matches',
 test('DBSIZE does not share a count that began before a write of its client', async () => {
   const { server, port } = cluster.node(1)
   const [first, second] = [await RespClient.connect(port), await RespClient.connect(port)]
-  const { bucketPages } = server.partitions!
+  const { bucketPages } = server.clusterParts!
   const next = bucketPages.next.bind(bucketPages)
   let later: Promise<unknown> | undefined
   // By then, the first count has all strong keys.

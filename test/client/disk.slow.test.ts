@@ -138,7 +138,7 @@ describe('permissions', () => {
 test('a dead node is named by both calls, and the other nodes are compacted', async () => {
   const spy = vi.spyOn(storeOf(three, 3), 'compactRange')
   await three.stop(2)
-  await eventually(() => expect(three.node(1).server.partitions!.livingOthers).toEqual([3]))
+  await eventually(() => expect(three.node(1).server.clusterParts!.localMember.livingOthers).toEqual([3]))
   await using db = (await connect(three)).with({ timeoutMs: 2000 })
   await Promise.all([
     expect(db.diskUsage()).rejects.toMatchObject({

@@ -142,20 +142,44 @@ const serverRows = [
 const serverSources = (tree: readonly SourceFile[]) =>
   tree.filter((file) => file.path.startsWith(server) && isSource(file) && !isTest(file.path))
 
-/** A request goes from a port through the router and the view to the store, and imports point the same way. */
-export const serverFoldersPointDown: Rule = (tree) => {
-  const topOf = (path: string) => path.slice(server.length).split('/')[0]!.replace(/\.js$/, '.ts')
-  const rowOf = (top: string) => serverRows.findIndex((row) => row.includes(top))
-  return serverSources(tree).flatMap(({ path, text }) => {
-    const own = topOf(path)
-    if (rowOf(own) < 0) return [{ path, rule: `${own} has no row: give it one in the tidy test` }]
-    return imports(text)
-      .filter((specifier) => specifier.startsWith('.'))
-      .map((specifier) => topOf(posix.join(posix.dirname(path), specifier)))
-      .filter((other) => other !== own && rowOf(other) <= rowOf(own))
-      .map((other) => ({ path, rule: `${own} must not import ${other}` }))
-  })
+/** Checks that each of the parts at the top of `root` imports only the parts of later rows. */
+function rowsPointDown(tree: readonly SourceFile[], root: string, rows: readonly string[][]): Violation[] {
+  const topOf = (path: string) => path.slice(root.length).split('/')[0]!.replace(/\.js$/, '.ts')
+  const rowOf = (top: string) => rows.findIndex((row) => row.includes(top))
+  return serverSources(tree)
+    .filter(({ path }) => path.startsWith(root))
+    .flatMap(({ path, text }) => {
+      const own = topOf(path)
+      if (rowOf(own) < 0) return [{ path, rule: `${own} has no row: give it one in the tidy test` }]
+      return imports(text)
+        .filter((specifier) => specifier.startsWith('.'))
+        .map((specifier) => posix.join(posix.dirname(path), specifier))
+        .filter((imported) => imported.startsWith(root))
+        .map(topOf)
+        .filter((other) => other !== own && rowOf(other) <= rowOf(own))
+        .map((other) => ({ path, rule: `${own} must not import ${other}` }))
+    })
 }
+
+/** A request goes from a port through the router and the view to the store, and imports point the same way. */
+export const serverFoldersPointDown: Rule = (tree) => rowsPointDown(tree, server, serverRows)
+
+/** The folders and files at the top of `routing/`. Each imports only those of later rows. */
+const routingRows = [
+  ['open-records.ts'],
+  ['router.ts'],
+  ['standalone-route.ts', 'strong-route.ts', 'multi-master-route.ts'],
+  ['route.ts', 'cluster-parts.ts'],
+  ['database'],
+  ['buckets'],
+  ['multi-master'],
+  ['strong'],
+  ['member'],
+  ['request'],
+]
+
+/** No object of `routing/` can name the router, or the list of all objects, and so reach what it was not given. */
+export const routingFoldersPointDown: Rule = (tree) => rowsPointDown(tree, `${server}routing/`, routingRows)
 
 /** A command body is the same on every route. So in redis/, only execution/ may import routes. */
 export const bodiesImportNoRoutes: Rule = (tree) =>
@@ -322,6 +346,7 @@ export const rules = {
   onlyIoTouchesFiles,
   foldersFormNoCircle: foldersFormNoCycle,
   serverFoldersPointDown,
+  routingFoldersPointDown,
   bodiesImportNoRoutes,
   onlyRoutingAsksIfAlone: onlyRoutingChecksStandalone,
   noPathsAcrossPackages,

@@ -163,7 +163,7 @@ describe('over HTTP', () => {
 })
 
 test('a large batch has a bounded number of conditional writes in flight, and reports failures by index', async () => {
-  const { conditionalWrites } = at(0).node.partitions!
+  const { conditionalWrites } = at(0).node.clusterParts!
   const run = conditionalWrites.run.bind(conditionalWrites)
   let [inFlight, inFlightMax] = [0, 0]
   using _ = vi.spyOn(conditionalWrites, 'run').mockImplementation((...parameters) => {

@@ -13,8 +13,8 @@ const background = new Set([
 /** The leases, locks and budgets that each running node holds for requests, for `leakCheck`. */
 export const heldByNode = new WeakMap<object, HeldCounts>()
 
-export function heldByRequests({ partitions, strong, env }: Router): ReturnType<HeldCounts> {
-  const held = Object.entries(partitions?.node.strong?.held ?? {}).filter(([name]) => !background.has(name))
+export function heldByRequests({ localMember, strong, env }: Router): ReturnType<HeldCounts> {
+  const held = Object.entries(localMember?.node.strong?.held ?? {}).filter(([name]) => !background.has(name))
   return {
     ...Object.fromEntries(held),
     clearLeases: strong?.clientClears.running ?? 0,

@@ -41,6 +41,7 @@ import { defaultLimits } from './redis/resp-limits.js'
 import { StoreClock } from './redis/scripts/store-clock.js'
 import { RespServer } from './resp/resp-server.js'
 import type { SentinelPort } from './resp/sentinel-port/sentinel-port.js'
+import type { ClusterParts } from './routing/cluster-parts.js'
 import { advertisedToClients, type OpenedPorts } from './routing/member/advertised-addresses.js'
 import { StrangerFile } from './routing/member/stranger-file.js'
 import { openRecords } from './routing/open-records.js'
@@ -89,6 +90,8 @@ export interface Node {
    * be part of a cluster, because it has no open peer port or uses the Bitcask store.
    */
   readonly partitions: Partitions | undefined
+  /** @internal All objects of the node's cluster side, for tests. */
+  readonly clusterParts: ClusterParts | undefined
   /**
    * An explanation, with a remedy, if the node refuses all clients because a cluster expects a different member at its
    * peer address. Normally `undefined`.
@@ -199,7 +202,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   const startProbes = new StartProbes(config, log, certificate, connectionBudget)
   const stranger = new StrangerFile(directory, log)
   const startupDeps = { stranger, clusterClock, waits: (reason: string) => startProbes.reportWaiting(reason) }
-  const { store, partitions, closeStore } = await openRecords(storeConfig, directory, log, startupDeps).catch(
+  const { store, clusterParts, closeStore } = await openRecords(storeConfig, directory, log, startupDeps).catch(
     async (error: unknown) => {
       await startProbes.close()
       certificate?.close()
@@ -208,20 +211,23 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     },
   )
 
-  const removed = new Promise<void>((resolve) => partitions?.departure.once('removed', resolve))
-  const removedSoon = new Promise<void>((resolve) => partitions?.departure.once('soon', resolve))
-  const health = new NodeHealth(store, partitions, stranger)
+  const localMember = clusterParts?.localMember
+  const removed = new Promise<void>((resolve) => localMember?.departure.once('removed', resolve))
+  const removedSoon = new Promise<void>((resolve) => localMember?.departure.once('soon', resolve))
+  const health = new NodeHealth(store, localMember, stranger)
   const cluster = new ClusterView({
     isStranger: () => stranger.reason !== undefined,
     store,
-    partitions,
+    localMember,
+    bucketKeys: clusterParts?.bucketKeys,
+    bucketClock: clusterParts?.multiMaster.clock,
     machine: config.machine,
     zone: config.zone,
     clock: clusterClock.now,
   })
   const router = new Router({
     store,
-    partitions,
+    clusterParts,
     partitionCount: config.partitions,
     runtime: config.runtime,
     onWarning: (event, { message }) => log.warn({ event, reason: message }),
@@ -232,11 +238,11 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     ...(maxmemory !== undefined && { maxmemory }),
     ...(policy && { policy }),
   })
-  const partitionNotes = openPartitionNotes(config, savedNotes, partitions, log)
+  const partitionNotes = openPartitionNotes(config, savedNotes, localMember, log)
   const scrub = new Scrub({
     store,
     tasks: env.tasks,
-    partitions,
+    localMember,
     encryption: config.encryption,
     intervalMs: 1000 * config.scrubIntervalSeconds,
     clock: clusterClock.now,
@@ -269,16 +275,16 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     const httpLog = limitRepeats(log.child({ component: 'http' }))
     const backups = new Backups({
       store,
-      source: partitions && new ClusterCheckpoint(router, partitions, config.encryption),
+      source: localMember && new ClusterCheckpoint(router, localMember, config.encryption),
       encryption: config.encryption,
-      target: new TargetState(partitions),
+      target: new TargetState(localMember),
       directory: config.backupDir,
       clock: config.clock,
       listBuckets: (options) => listBuckets(router, options),
       onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
     })
     let ports: Awaited<ReturnType<typeof openPorts>> | undefined
-    const disks = { usage: new DiskUsage(directory, store, partitions), compaction: new ManualCompaction(router) }
+    const disks = { usage: new DiskUsage(directory, store, localMember), compaction: new ManualCompaction(router) }
     const resp = new RespServer({
       store,
       router,
@@ -319,7 +325,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       config,
       store,
       env,
-      partitions,
+      localMember,
       cluster,
       resp,
       traffic: router.traffic,
@@ -335,7 +341,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       health,
       store,
       router,
-      partitions,
+      localMember,
       cluster,
       clusterClock,
       certificate,
@@ -369,9 +375,9 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       scrub,
       compaction: disks.compaction,
       diskUsage: disks.usage,
-      members: new Members(partitions, { host: config.machine, zone: config.zone }, config.replicas),
+      members: new Members(clusterParts, { host: config.machine, zone: config.zone }, config.replicas),
       giveUpCoordinator:
-        partitions && new GiveUpCoordinator(partitions, (report) => log.warn({ event: 'nodes-given-up', ...report })),
+        localMember && new GiveUpCoordinator(localMember, (report) => log.warn({ event: 'nodes-given-up', ...report })),
       onFailure: (error, code, request) =>
         httpLog(
           code === 'CASKADE_UNAVAILABLE' ? 'warn' : 'error',
@@ -382,26 +388,26 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     listening.push({ server: http })
 
     // Catch up before opening the ports. Until then, other nodes serve clients faster than this one could.
-    await partitions?.catchUp(catchUpMsMax, () =>
+    await localMember?.catchUp(catchUpMsMax, () =>
       startProbes.reportWaiting('it is fetching the writes that it has missed'),
     )
     await loadRestoredBuckets(router, directory, config, log)
     await flagsApplied
-    const peers = partitions && { host: config.peerHost, port: partitions.node.port }
+    const peers = localMember && { host: config.peerHost, port: localMember.node.port }
     connectionBudget.start(config.maxClients)
     ports = await openPorts(config, { resp, http, certificate, startProbes, log })
     const respAddress = { host: config.respHost, port: ports.resp }
     const httpAddress = { host: config.httpHost, port: ports.http }
     const addresses = advertisedToClients(config, ports)
     resp.addresses = addresses
-    if (partitions !== undefined) partitions.node.clientAddresses = addresses
+    if (localMember !== undefined) localMember.node.clientAddresses = addresses
     cluster.selfReport = () => nodeSelfReport(reported, addresses)
     let sentinelPort: SentinelPort | undefined
     if (hasSentinelPort(config)) {
       const { SentinelPort } = await loadSentinelPort()
       sentinelPort = new SentinelPort(config, resp.sentinel, respLog, connectionBudget)
       listening.push({ server: sentinelPort })
-      await sentinelPort.open(addresses, certificate, partitions)
+      await sentinelPort.open(addresses, certificate, localMember)
     }
     // When this node is being removed, disconnect Redis clients early, while their last commands can still be answered.
     void Promise.race([removedSoon, removed]).then(() =>
@@ -418,7 +424,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     let leadershipTransfer: Promise<void> | undefined
     function transferLeadership(): Promise<void> | undefined {
       health.phase = 'draining'
-      leadershipTransfer ??= partitions?.transferLeadership(
+      leadershipTransfer ??= localMember?.transferLeadership(
         Math.min(config.drainMs, 2 * config.requestTimeoutMs),
         hurried.signal,
       )
@@ -444,7 +450,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       tlsPorts: ports.tls,
       sentinelPorts: sentinelPort?.ports ?? {},
       peers,
-      partitions,
+      partitions: clusterParts?.partitions,
+      clusterParts,
       get refusal() {
         return stranger.reason
       },

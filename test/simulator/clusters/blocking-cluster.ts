@@ -8,10 +8,11 @@ export const promptMs = 100
 export async function start(nodes = 3) {
   const deployment = await cluster(1, nodes)
   const { world } = deployment
-  const partitions = deployment.routers[0]!.partitions!
+  const partitions = deployment.routers[0]!.clusterParts!.partitions
   const partitionOf = (key: string) => partitions.of(Buffer.from(key), 0, key.length)
   const leaderOf = (key: string) => partitions.node.topology!.rows[partitionOf(key)]!.at(-1)!.leader
-  const nodeOf = (member: number) => deployment.routers.findIndex((router) => router.partitions!.node.member === member)
+  const nodeOf = (member: number) =>
+    deployment.routers.findIndex((router) => router.localMember!.node.member === member)
   let entries = 0
   world.strongLog.onCommit = () => entries++
   const transact = vi.spyOn(partitions, 'transact')

@@ -16,7 +16,7 @@ const list = encodeRecords(keys.map((key) => ({ ...fields, key: Buffer.from(key)
 async function measuredCluster(nodes: number) {
   const deployment = await cluster(1, nodes)
   const { world, routers, use } = deployment
-  const members = routers.map((router) => router.partitions!.node)
+  const members = routers.map((router) => router.localMember!.node)
   const leaders = () => members[0]!.topology!.rows.map((configs) => configs.at(-1)!.leader)
   const work = members.map(() => 0)
   for (const [index, node] of world.nodes.entries()) {
@@ -75,7 +75,7 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
     }))
       for (const { key, stamp } of decodeRecords(mergeWindow(window))) {
         listed.push(Buffer.from(key).toString())
-        entries.add(`${routers[0]!.partitions!.of(key, 0, key.length)} ${stamp}`)
+        entries.add(`${routers[0]!.clusterParts!.partitions.of(key, 0, key.length)} ${stamp}`)
       }
   }
   const backup = await busiest(() => listBase(dump))
@@ -106,7 +106,7 @@ describe('a base with multi-master buckets', () => {
   async function filled(nodes: number) {
     const deployment = await measuredCluster(nodes)
     for (const { prefix, kind } of buckets)
-      await deployment.use(({ partitions }) => partitions!.bucketSettings.put(prefix, { kind }))
+      await deployment.use(({ clusterParts }) => clusterParts!.bucketSettings.put(prefix, { kind }))
     await write(deployment, all, fields.value)
     await deployment.advance(500)
     /** The keys of each segment, and the position after it. */
@@ -140,7 +140,7 @@ describe('a base with multi-master buckets', () => {
     const older: typeof dump = (slot, args) => dump(slot, args.includes('BUCKET') ? [...args, 'unknown'] : args)
     // Short pages, so that there are positions inside of partitions.
     for (const { process } of world.nodes) {
-      const { bucketPages } = process!.server!.router.partitions!
+      const { bucketPages } = process!.server!.router.clusterParts!
       const next = bucketPages.next.bind(bucketPages)
       bucketPages.next = (bucket, range) => next(bucket, { ...range, limit: 12 })
     }

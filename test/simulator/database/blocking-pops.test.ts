@@ -49,8 +49,8 @@ describe('the cost of a blocking pop', () => {
     const pop = async (key: string, job: number) => expect(await run(`BLPOP ${keys.join(' ')} 0`)).toBe(`${key} ${job}`)
     await run(`RPUSH ${keys[1]} ${jobs.join(' ')}`, 1)
     await pop(keys[1], 0)
-    const requestHandlers = routers[0]!.partitions!.peers.handlers
-    const notified = vi.spyOn(routers[0]!.partitions!.node.runtime, 'soon')
+    const requestHandlers = routers[0]!.localMember!.peers.handlers
+    const notified = vi.spyOn(routers[0]!.localMember!.node.runtime, 'soon')
     const heard = vi.fn(requestHandlers.get('written')!)
     requestHandlers.set('written', heard)
     for (const job of jobs.slice(1)) {
@@ -90,7 +90,7 @@ describe('races', () => {
 
   test('a write between an empty first run and the subscription wakes the waiter', async () => {
     const { send, run, replyTo, advance, newKeys, routers } = await start()
-    const partitions = routers[0]!.partitions!
+    const partitions = routers[0]!.clusterParts!.partitions
     const { transact } = Object.getPrototypeOf(partitions) as typeof partitions
     for (const [wait, write, wanted] of [
       ['BLPOP KEY 0', 'RPUSH KEY job', 'job'],
@@ -100,7 +100,7 @@ describe('races', () => {
       vi.mocked(partitions.transact).mockImplementationOnce(async (transaction) => {
         const answer = await transact.call(partitions, transaction)
         const reply = Uint8Array.from(answer.reply)
-        await partitions.runtime.sleep(promptMs)
+        await routers[0]!.runtime.sleep(promptMs)
         return { ...answer, reply }
       })
       const waiting = send(wait.replace('KEY', key))
@@ -115,7 +115,7 @@ describe('races', () => {
     const keys = [...newKeys(), ...newKeys()].filter((key) => leadingNode(key) !== 0)
     const waiting = send(`BLPOP ${keys.join(' ')} 0`)
     await advance(promptMs)
-    const requestHandlers = routers[0]!.partitions!.peers.handlers
+    const requestHandlers = routers[0]!.localMember!.peers.handlers
     const heard = requestHandlers.get('written')!
     requestHandlers.set('written', () => true)
     await run(`RPUSH ${keys[0]} early`, 1)
@@ -179,18 +179,20 @@ describe('races', () => {
     const { run, newKeys, routers } = await start()
     const keys = [...newKeys(), ...newKeys(), ...newKeys()].join(' ')
     expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
-    vi.mocked(routers[0]!.partitions!.execute).mockRejectedValue(new RequestError('CASKADE_UNAVAILABLE', 'no leader'))
+    vi.mocked(routers[0]!.clusterParts!.partitions.execute).mockRejectedValue(
+      new RequestError('CASKADE_UNAVAILABLE', 'no leader'),
+    )
     expect(await run(`BLPOP ${keys} 0.01`)).toBe('*-1')
   })
 
   test('a waiter subscribes again if its read has outlasted the subscription', async () => {
     const { send, run, replyTo, advance, newKeys, routers } = await start()
-    const partitions = routers[0]!.partitions!
+    const partitions = routers[0]!.clusterParts!.partitions
     const { execute } = Object.getPrototypeOf(partitions) as typeof partitions
     const [key] = newKeys()
     expect(await run(`BLPOP ${key} 0.01`)).toBe('*-1')
     vi.mocked(partitions.execute).mockImplementationOnce(async (...parameters) => {
-      await partitions.runtime.sleep(7000)
+      await routers[0]!.runtime.sleep(7000)
       return execute.apply(partitions, parameters)
     })
     const waiting = send(`BLPOP ${key} 0`)

@@ -99,10 +99,11 @@ describe.each([
 /** Holds back the steps of all walks, which have chosen their keys by then. The result lets them go. */
 async function withHeldSteps(deployment: Deployment): Promise<() => Promise<void>> {
   let [held, isHolding] = [0, true]
-  for (const { partitions } of deployment.routers) {
-    const ask = partitions!.execute.bind(partitions)
-    partitions!.execute = async (...request) => {
-      for (held++; isHolding; ) await partitions!.runtime.sleep(10)
+  for (const { clusterParts } of deployment.routers) {
+    const { partitions } = clusterParts!
+    const ask = partitions.execute.bind(partitions)
+    partitions.execute = async (...request) => {
+      for (held++; isHolding; ) await clusterParts!.localMember.runtime.sleep(10)
       return ask(...request)
     }
   }
@@ -138,7 +139,7 @@ test('the others evict while one leader gives no answers, and the task says so',
   await put(deployment, names(0, 30))
   deployment.routers
     .find(({ env }) => env.leads(Buffer.from('{100}')))!
-    .partitions!.peers.handlers.set('eviction-walk', () => {})
+    .clusterParts!.localMember.peers.handlers.set('eviction-walk', () => {})
   await limit(deployment, 1)
   await deployment.advance(15_000)
   expect(keysIn(deployment)).toContain('{100}')

@@ -51,7 +51,7 @@ test('while nothing happens, their cost does not depend on their number, and con
   await advance(20_000)
   const { transactions, reads } = costs()
   expect(transactions).toBeLessThanOrEqual(30)
-  expect(reads).toBeLessThanOrEqual(20 * routers[0]!.partitions!.count)
+  expect(reads).toBeLessThanOrEqual(20 * routers[0]!.clusterParts!.partitions.count)
   const info = (await run(`XINFO CONSUMERS ${a} g`, 1))!
   const idleMs = [...info.matchAll(/idle :(\d+)/g)].map(([, ms]) => Number(ms))
   expect(idleMs).toHaveLength(39)
@@ -123,7 +123,7 @@ test('without notifications, the periodic check finds each write', async () => {
   const { a, block, run, advance, routers } = await startStreams()
   const list = `${a}list`
   const calls = await block([...consumers(3, [a]), ...Array(3).fill(`BLPOP ${list} 0`)])
-  routers[0]!.partitions!.peers.handlers.set('written', () => true)
+  routers[0]!.localMember!.peers.handlers.set('written', () => true)
   for (const count of [1, 2, 3]) {
     for (const write of [`XADD ${a} * job 1`, `RPUSH ${list} job`]) await run(write, 1)
     await advance(1000 + promptMs)
@@ -144,7 +144,7 @@ test('consumers get the entries that are added at a new leader', async () => {
 test('a first waiter that cannot read its other stream holds up nobody', async () => {
   const { a, b, block, run, advance, routers } = await startStreams()
   const calls = await block([...consumers(5, [a, b]), ...consumers(1, [a]), `XREAD BLOCK 0 STREAMS ${a} $`])
-  const partitions = routers[0]!.partitions!
+  const partitions = routers[0]!.clusterParts!.partitions
   const { transact } = Object.getPrototypeOf(partitions) as typeof partitions
   vi.mocked(partitions.transact).mockImplementation((transaction) =>
     transaction.keys.length > 1

@@ -36,12 +36,16 @@ test('the work of the busiest node for a count, an index and a clear falls with 
 describe('a listing at ten nodes', () => {
   const list = async (deployment: Deployment, range: object) => {
     const sizes: number[] = []
-    const listAll = async ({ partitions }: Router) => {
+    const listAll = async ({ clusterParts }: Router) => {
       // The simulator would shorten the pages.
-      const { node } = partitions!
+      const { node } = clusterParts!.localMember
       node.list = Object.getPrototypeOf(node).list
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-        const page: Awaited<ReturnType<Router['list']>> = await partitions!.scans.page({ limit: 500, after, ...range })
+        const page: Awaited<ReturnType<Router['list']>> = await clusterParts!.listing.page({
+          limit: 500,
+          after,
+          ...range,
+        })
         sizes.push(page.entries.length)
         after = page.last
       }
@@ -76,9 +80,9 @@ describe('a listing at ten nodes', () => {
 /** Slows the subtasks down, and calls `strike` at the third node's `nth` page. */
 function atPage({ routers, world }: Deployment, nth: number, strike: () => void) {
   let pages = 0
-  for (const [index, { partitions, runtime }] of routers.entries()) {
-    const list = partitions!.scans.list.bind(partitions!.scans)
-    partitions!.scans.list = async (range) => {
+  for (const [index, { clusterParts, runtime }] of routers.entries()) {
+    const list = clusterParts!.scans.list.bind(clusterParts!.scans)
+    clusterParts!.scans.list = async (range) => {
       const page = await list({ ...range, limit: 10 })
       if (index === 2 && ++pages === nth) world.after(0, strike)
       await runtime.sleep(30)
@@ -93,7 +97,7 @@ describe.each(Object.keys(faults))('with a leader that is %s', (name) => {
 
   test.each(seeds)('a count is exact (seed %i)', async (seed) => {
     const deployment = await filled(seed, 4, keys)
-    Object.assign(deployment.routers[0]!.partitions!.deadline, { requestTimeoutMs: 10_000 })
+    Object.assign(deployment.routers[0]!.localMember!.timeouts, { requestTimeoutMs: 10_000 })
     const strike = vi.fn(() => faults[name]!(deployment.world))
     atPage(deployment, 5 + seed, strike)
     expect(await count(deployment)).toBe(keys.length)
@@ -133,11 +137,12 @@ describe.each(Object.keys(faults))('with a leader that is %s', (name) => {
 test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after the reply', async (heldMs) => {
   const keys = keysOf(200)
   const deployment = await filled(1, 3, keys)
-  const { partitions, runtime } = deployment.routers[2]!
-  const ask = partitions!.execute.bind(partitions)
-  vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
+  const { clusterParts, runtime } = deployment.routers[2]!
+  const { partitions, localMember } = clusterParts!
+  const ask = partitions.execute.bind(partitions)
+  vi.spyOn(partitions, 'execute').mockImplementationOnce(async (...command) => {
     // The asking node loses track of this subtask, and begins another one at the same leader.
-    vi.spyOn(partitions!.peers.handlers, 'get').mockReturnValueOnce(() => null)
+    vi.spyOn(localMember.peers.handlers, 'get').mockReturnValueOnce(() => null)
     await runtime.sleep(heldMs)
     return ask(...command)
   })
@@ -150,19 +155,20 @@ test.each([1500, 20_000])('a deletion that is held up for %i ms cannot run after
 test('a deletion whose lease has expired does not run after the clear has given up', async () => {
   const keys = keysOf(200)
   const deployment = await filled(1, 3, keys)
-  const { partitions, runtime } = deployment.routers[2]!
-  const ask = partitions!.execute.bind(partitions)
-  const poll = partitions!.peers.handlers.get('range-poll')!
+  const { clusterParts, runtime } = deployment.routers[2]!
+  const { partitions, localMember } = clusterParts!
+  const ask = partitions.execute.bind(partitions)
+  const poll = localMember.peers.handlers.get('range-poll')!
   let isHeld = true
-  vi.spyOn(partitions!, 'execute').mockImplementationOnce(async (...command) => {
-    partitions!.peers.handlers.set('range-poll', () => null)
+  vi.spyOn(partitions, 'execute').mockImplementationOnce(async (...command) => {
+    localMember.peers.handlers.set('range-poll', () => null)
     while (isHeld) await runtime.sleep(100)
     return ask(...command)
   })
   await expect(clear(deployment)).rejects.toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   await write(deployment, keys)
   isHeld = false
-  partitions!.peers.handlers.set('range-poll', poll)
+  localMember.peers.handlers.set('range-poll', poll)
   await deployment.advance(1000)
   expect(await count(deployment)).toBe(keys.length)
 })
@@ -195,8 +201,8 @@ test('clears at all nodes at once, as cluster clients send them, delete each key
 describe('while a leader sorts its memtable for longer than the request timeout', () => {
   async function sorting(leader: number) {
     const deployment = await filled(1, 3, keysOf(100))
-    const { runtime, partitions } = deployment.routers[leader]!
-    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.deadline.requestTimeoutMs
+    const { runtime, clusterParts } = deployment.routers[leader]!
+    const sortedAtMs = runtime.nowMs() + 2.5 * clusterParts!.localMember.timeouts.requestTimeoutMs
     const { records } = deployment.world.nodes[leader]!.strongDisk.store
     const { borrowRange } = records
     records.borrowRange = (range) => ({
@@ -222,8 +228,8 @@ describe('while a leader sorts its memtable for longer than the request timeout'
     const since = deployment.routers[0]!.runtime.wallMs()
     await write(deployment, keysOf(20))
     await deployment.advance(10_000)
-    const { runtime, partitions } = deployment.routers[2]!
-    const sortedAtMs = runtime.nowMs() + 2.5 * partitions!.deadline.requestTimeoutMs
+    const { runtime, clusterParts } = deployment.routers[2]!
+    const sortedAtMs = runtime.nowMs() + 2.5 * clusterParts!.localMember.timeouts.requestTimeoutMs
     deployment.world.nodes[2]!.strongDisk.store.records.prepareScan = () => runtime.nowMs() >= sortedAtMs
     const { changes } = await deployment.use(({ history }) => history.read({ since }))
     expect([changes.length, runtime.nowMs() >= sortedAtMs]).toEqual([20, true])
@@ -233,8 +239,8 @@ describe('while a leader sorts its memtable for longer than the request timeout'
     const { deployment } = await sorting(2)
     const { world, routers } = deployment
     for (const node of world.nodes.slice(1))
-      world.after(routers[0]!.partitions!.deadline.requestTimeoutMs, () => node.kill())
-    await expect(deployment.use(({ partitions }) => partitions!.scans.list({ limit: 10 }))).rejects.toMatchObject({
+      world.after(routers[0]!.localMember!.timeouts.requestTimeoutMs, () => node.kill())
+    await expect(deployment.use(({ clusterParts }) => clusterParts!.scans.list({ limit: 10 }))).rejects.toMatchObject({
       code: 'CASKADE_UNAVAILABLE',
     })
   })

@@ -23,7 +23,7 @@ export const leaderStalled = defineFault<LeaderStall>({
   begin(world, { key, at, nth, how, forMs }) {
     const leader = leaderOf(world, key)
     if (leader === undefined) return () => {}
-    const { multiMaster } = leader.process!.server!.router.partitions!
+    const { multiMaster } = leader.process!.server!.router.clusterParts!
     const { submitRead, submitWrite } = multiMaster
     let count = 0
     const stall = (): void => {

@@ -148,7 +148,7 @@ export const failureInWrite = defineFault<WriteFault>({
     const leader = leaderOf(world, key)
     if (leader === undefined) return () => {}
     const node = whom === 'leader' ? leader.index : world.topology!.claim[partitionOf(key)]![0]! - 1
-    const { multiMaster } = leader.process!.server!.router.partitions!
+    const { multiMaster } = leader.process!.server!.router.clusterParts!
     const { submitWrite } = multiMaster
     let writes = 0
     let end: (() => void) | undefined

@@ -129,7 +129,7 @@ export class CollectionLoad {
       this.#popped.push(...elements)
       if (isBlocking && elements.length > 0) this.#counts.blockingPops++
       // A blocking pop learns its reply as long as its own node lives and is not isolated.
-      if (reply === undefined || (isUnknown(reply) && (!isBlocking || server.router.partitions!.isInMinority))) {
+      if (reply === undefined || (isUnknown(reply) && (!isBlocking || server.router.localMember!.isInMinority))) {
         this.#mayBeLost += count
         this.#counts.unknownPops++
       }

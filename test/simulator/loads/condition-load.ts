@@ -254,13 +254,13 @@ export class ConditionLoad {
   /** Runs a request at a running node, and adds it to the key's history. */
   #request(key: Key, facts: Facts, run: (server: SimulatedServer, router: Router) => Promise<Result>): Promise<Result> {
     const world = this.#world
-    const serving = world.nodes.filter(({ process }) => process?.server?.router.partitions?.buckets !== undefined)
+    const serving = world.nodes.filter(({ process }) => process?.server?.router.localMember?.buckets !== undefined)
     if (serving.length === 0) return Promise.resolve({ outcome: 'refused' })
     const node = serving.find((each) => each === key.node) ?? this.#random.pick(serving)
     const server = node.process!.server!
     const { timeoutMs } = this.#plan
     const invokedAt = world.nowMs
-    Object.assign(server.router.partitions!.deadline, { requestTimeoutMs: timeoutMs })
+    Object.assign(server.router.localMember!.timeouts, { requestTimeoutMs: timeoutMs })
     this.#openRequests++
     return new Promise((resolve) =>
       server.use(

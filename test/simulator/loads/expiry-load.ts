@@ -162,7 +162,9 @@ export class ExpiryLoad {
   }
 
   #server(): SimulatedServer {
-    const serving = this.#world.nodes.filter(({ process }) => process?.server?.router.partitions?.buckets !== undefined)
+    const serving = this.#world.nodes.filter(
+      ({ process }) => process?.server?.router.localMember?.buckets !== undefined,
+    )
     return this.#random.pick(serving.filter(({ isPaused }) => !isPaused)).process!.server!
   }
 

@@ -111,10 +111,10 @@ export class NestingLoad {
     if (exists && random.chance(0.5)) return
     const { outcome } = await this.#request(
       `${exists ? 'delete' : JSON.stringify(settings)} "${prefix}"`,
-      async ({ partitions }) =>
+      async ({ clusterParts }) =>
         exists
-          ? partitions!.bucketSettings.delete(prefix)
-          : void (await partitions!.bucketSettings.put(prefix, settings)),
+          ? clusterParts!.bucketSettings.delete(prefix)
+          : void (await clusterParts!.bucketSettings.put(prefix, settings)),
     )
     if (outcome !== 'ok') return
     this.counts[exists ? 'deleted' : 'created']++
@@ -200,7 +200,7 @@ export class NestingLoad {
   /** Runs a request at a random running node. */
   #request<T>(what: string, run: (router: Router) => Promise<T>): Promise<Answer<T>> {
     const world = this.#world
-    const serving = world.nodes.filter(({ process }) => process?.server?.router.partitions?.buckets !== undefined)
+    const serving = world.nodes.filter(({ process }) => process?.server?.router.localMember?.buckets !== undefined)
     if (serving.length === 0) return Promise.resolve({ outcome: 'refused' })
     const { index, process } = this.#random.pick(serving)
     const beganAt = world.nowMs

@@ -81,12 +81,15 @@ test.for(seeds.flatMap((seed) => [true, false].map((isOld) => ({ seed, isOld }))
   async ({ seed, isOld }) => {
     const { world, use, routers } = await cluster(seed)
     const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
-    await use(({ partitions }) => partitions!.bucketSettings.put('m:', settings))
+    await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', settings))
     await world.run(world.nowMs + 500)
-    const spies = routers.map(({ partitions }) => vi.spyOn(partitions!.multiMaster, 'submitWrite'))
+    const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitWrite'))
     // A node of protocol 8 reads the key, and writes with that context.
-    for (const { partitions } of isOld ? routers : [])
-      vi.spyOn(partitions!.node, 'topology', 'get').mockReturnValue({ ...partitions!.node.topology!, protocol: 8 })
+    for (const { clusterParts } of isOld ? routers : [])
+      vi.spyOn(clusterParts!.localMember.node, 'topology', 'get').mockReturnValue({
+        ...clusterParts!.localMember.node.topology!,
+        protocol: 8,
+      })
     const writers = 30
     const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
     const errors: unknown[] = []

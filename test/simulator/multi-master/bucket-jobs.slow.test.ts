@@ -12,7 +12,9 @@ const seeds = Array.from({ length: rounds(4, 1) }, (_, i) => i + 1)
 
 async function filled(seed: number, nodes: number, keys: string[], settings = {}) {
   const deployment = await cluster(seed, nodes)
-  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }))
+  await deployment.use(({ clusterParts }) =>
+    clusterParts!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }),
+  )
   await write(deployment, keys)
   await deployment.advance(500)
   return deployment
@@ -35,13 +37,13 @@ const withValue = (keys: string[]) => keys.map((key) => `${key}={"n":1}`).sort()
 /** The store of a node, and the place of a key in it. */
 function replicaOf({ world, routers }: Deployment, node: number, name: string) {
   const key = Buffer.from(name)
-  const { number } = routers[0]!.partitions!.buckets!.multiMaster[0]!.replication
+  const { number } = routers[0]!.localMember!.buckets!.multiMaster[0]!.replication
   const partition = partitionOfSlot(slotOfKey(key, 0, key.length), partitionCount)
   return { store: world.nodes[node]!.process!.server!.member.replicaStore!, partition, key: storedKey(number, key) }
 }
 
 const spyOnReads = ({ routers }: Deployment) => {
-  const spies = routers.map(({ partitions }) => vi.spyOn(partitions!.multiMaster, 'submitRead'))
+  const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitRead'))
   return () => spies.reduce((sum, { mock }) => sum + mock.calls.length, 0)
 }
 
@@ -132,10 +134,12 @@ test.each([1, 2])('a clear with r = %i deletes values that only one owner has', 
     }
   await clear(deployment)
   await deployment.advance(500)
-  const results = await deployment.use(({ partitions }) =>
+  const results = await deployment.use(({ clusterParts }) =>
     Promise.all(
       keys.map((key) =>
-        partitions!.multiMaster.read(partitions!.buckets!.multiMaster[0]!, Buffer.from(key), { level: 'all' }),
+        clusterParts!.multiMaster.read(clusterParts!.localMember.buckets!.multiMaster[0]!, Buffer.from(key), {
+          level: 'all',
+        }),
       ),
     ),
   )
@@ -144,9 +148,9 @@ test.each([1, 2])('a clear with r = %i deletes values that only one owner has', 
 
 test('before protocol 9, the owners skip the keys that lack a prefix', async () => {
   const deployment = await filled(1, 3, bucketKeys(300))
-  const { partitions } = deployment.routers[0]!
-  vi.spyOn(partitions!, 'hasBucketJobs', 'get').mockReturnValue(false)
-  const pages = vi.spyOn(partitions!.bucketKeys, 'next')
+  const { clusterParts } = deployment.routers[0]!
+  vi.spyOn(clusterParts!.localMember, 'hasBucketJobs', 'get').mockReturnValue(false)
+  const pages = vi.spyOn(clusterParts!.bucketKeys, 'next')
   expect(await listed(deployment, { prefix: Buffer.from('m:{29}'), limit: 10 })).toEqual(withValue(['m:{29}marker']))
   expect(pages).toHaveBeenCalledTimes(2)
 })
@@ -180,8 +184,8 @@ test('other owners answer for a damaged partition, and without a quorum a count 
 /** Slows the subtasks down, and calls `strike` at the third node's `nth` page. */
 function atPage({ routers, world }: Deployment, nth: number, strike: () => void) {
   let pages = 0
-  for (const [index, { partitions, runtime }] of routers.entries()) {
-    const { bucketPages } = partitions!
+  for (const [index, { clusterParts, runtime }] of routers.entries()) {
+    const { bucketPages } = clusterParts!
     const next = bucketPages.next.bind(bucketPages)
     bucketPages.next = async (bucket, range) => {
       if (index === 2 && ++pages === nth) world.after(0, strike)
@@ -198,7 +202,8 @@ describe.each(Object.keys(faults))('with an owner that is %s', (name) => {
 
   test.each(seeds)('a count is exact (seed %i)', async (seed) => {
     const deployment = await filled(seed, 4, keys)
-    for (const { partitions } of deployment.routers) Object.assign(partitions!.deadline, { requestTimeoutMs: 10_000 })
+    for (const { clusterParts } of deployment.routers)
+      Object.assign(clusterParts!.localMember.timeouts, { requestTimeoutMs: 10_000 })
     const strike = vi.fn(() => faults[name]!(deployment.world))
     atPage(deployment, 2 + seed, strike)
     expect(await count(deployment)).toBe(keys.length)
@@ -211,8 +216,8 @@ describe.each(Object.keys(faults))('with an owner that is %s', (name) => {
       const deployment = await filled(seed, 4, keys, { rule })
       // A few delays of 1.5 s in a row exceed the usual timeout, and the clear then rightly fails.
       if (name.includes('delays'))
-        for (const { partitions } of deployment.routers)
-          Object.assign(partitions!.deadline, { requestTimeoutMs: 10_000 })
+        for (const { clusterParts } of deployment.routers)
+          Object.assign(clusterParts!.localMember.timeouts, { requestTimeoutMs: 10_000 })
       let repair!: () => void
       atPage(deployment, 2 + seed, () => (repair = faults[name]!(deployment.world)))
       await clear(deployment)
@@ -231,9 +236,9 @@ test.each(['paused', 'suspended with its clocks'])(
   async (name) => {
     const keys = bucketKeys(200)
     const deployment = await filled(1, 3, keys)
-    const { multiMaster } = deployment.routers[0]!.partitions!
+    const { multiMaster } = deployment.routers[0]!.clusterParts!
     // The first node works on all partitions, and forwards a third of the deletions to the third one.
-    vi.spyOn(deployment.routers[0]!.partitions!.node.scans!, 'workerOf').mockReturnValue(1)
+    vi.spyOn(deployment.routers[0]!.localMember!.node.scans!, 'workerOf').mockReturnValue(1)
     const submitWrite = multiMaster.submitWrite.bind(multiMaster)
     let repair: (() => void) | undefined
     multiMaster.submitWrite = (...write) => {

@@ -15,7 +15,9 @@ const ages = ({ world }: Deployment) => world.nodes.flatMap((node) => unpublishe
 
 async function withBucket(settings = {}, nodes = 3) {
   const deployment = await cluster(1, nodes)
-  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }))
+  await deployment.use(({ clusterParts }) =>
+    clusterParts!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }),
+  )
   return deployment
 }
 
@@ -166,7 +168,7 @@ test('the keys of a deleted bucket are published as deletions, and no mark is le
   await write(deployment, keys(30))
   await events()
   await use((router) => router.deletePrefix(Buffer.from('m:'), {}, {}))
-  await use(({ partitions }) => partitions!.bucketSettings.delete('m:'))
+  await use(({ clusterParts }) => clusterParts!.bucketSettings.delete('m:'))
   await write(deployment, keys(1), Buffer.from('strong'))
   const found = await events()
   expect(found).toEqual(expect.arrayContaining(keys(30).map((key) => `delete ${key} `)))
@@ -178,8 +180,8 @@ describe('beside a bucket in trouble', () => {
   async function withTroubledBucket(settings: object) {
     const deployment = await withBucket()
     for (const [prefix, each] of Object.entries({ 't:': settings, 't:in:': {} }))
-      await deployment.use(({ partitions }) =>
-        partitions!.bucketSettings.put(prefix, { kind: 'multi-master', ...each }),
+      await deployment.use(({ clusterParts }) =>
+        clusterParts!.bucketSettings.put(prefix, { kind: 'multi-master', ...each }),
       )
     await setHistory(deployment, true)
     return deployment
@@ -263,9 +265,9 @@ describe('beside a bucket in trouble', () => {
     await writeTroubled(deployment, 3000)
     await advance(300)
     // Only a leader that stores a write publishes it unasked.
-    const { partitions } = deployment.routers[0]!
+    const { clusterParts } = deployment.routers[0]!
     const leaderOf = (key: string) =>
-      world.topology!.rows[partitions!.of(Buffer.from(key), 0, key.length)]!.at(-1)!.leader
+      world.topology!.rows[clusterParts!.partitions.of(Buffer.from(key), 0, key.length)]!.at(-1)!.leader
     const healthy = keys(100).filter((key) => leaderOf(key) !== 3)
     await write(deployment, healthy)
     await advance(500)

@@ -34,7 +34,7 @@ test.for(
 
 test('without a majority, a conditional write is refused and does not hold up plain writes', async () => {
   const { world, use, command, advance } = await cluster()
-  await use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', r: 3, w: 1 }))
+  await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', { kind: 'multi-master', r: 3, w: 1 }))
   const others = [world.nodes[0]!, world.nodes[2]!]
   for (const node of others) node.kill()
   await advance(8000)

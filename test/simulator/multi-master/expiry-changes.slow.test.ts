@@ -11,7 +11,9 @@ const keys = [1, 2, 3, 4, 5, 6].map((tag) => `m:{${tag}}`)
 
 async function withKeys(settings: { n?: number; r?: number; w?: number; rule?: 'lww' | 'siblings' }) {
   const deployment = await cluster()
-  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }))
+  await deployment.use(({ clusterParts }) =>
+    clusterParts!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }),
+  )
   for (const key of keys) await deployment.command('SET', key, 'old')
   await deployment.advance(500)
   return deployment

@@ -12,7 +12,7 @@ const timeout = 120_000
  */
 async function withDeadHolder() {
   const { world, use, advance } = await cluster(1, 5)
-  await use(({ partitions }) => partitions!.bucketSettings.put('m:', { kind: 'multi-master' }))
+  await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', { kind: 'multi-master' }))
   const key = 'm:counter'
   const partition = partitionOf(key)
   const replicas = world.topology!.claim[partition]!.map((member) => world.nodes[member - 1]!)

@@ -9,8 +9,9 @@ const kinds = { strong: { kind: 'strong' }, lww: { kind: 'multi-master' } } as c
 type Layout = Record<string, keyof typeof kinds>
 
 const create = ({ use }: Deployment, prefix: string, kind: keyof typeof kinds) =>
-  use(({ partitions }) => partitions!.bucketSettings.put(prefix, kinds[kind]))
-const drop = ({ use }: Deployment, prefix: string) => use(({ partitions }) => partitions!.bucketSettings.delete(prefix))
+  use(({ clusterParts }) => clusterParts!.bucketSettings.put(prefix, kinds[kind]))
+const drop = ({ use }: Deployment, prefix: string) =>
+  use(({ clusterParts }) => clusterParts!.bucketSettings.delete(prefix))
 const deletePrefix = ({ use }: Deployment, prefix: string) =>
   use((router) => router.deletePrefix(Buffer.from(prefix), {}, {}))
 /** The simulator's strong store needs keys that begin with their hash tag. */
@@ -116,10 +117,10 @@ test('a bucket that is larger than a page is searched to its end, by one node, w
     await expect(create(deployment, '{b', 'strong')).rejects.toThrow(key)
     await deployment.use((router) => router.write({ ...put(key), type: 'delete' }, {}, nobody))
   }
-  const searches = routers.map(({ partitions, runtime }) => {
-    const find = partitions!.bucketKeys.find.bind(partitions!.bucketKeys)
+  const searches = routers.map(({ clusterParts, runtime }) => {
+    const find = clusterParts!.bucketKeys.find.bind(clusterParts!.bucketKeys)
     return vi
-      .spyOn(partitions!.bucketKeys, 'find')
+      .spyOn(clusterParts!.bucketKeys, 'find')
       .mockImplementation((...all) => runtime.sleep(5000).then(() => find(...all)))
   })
   let isCreated = false
@@ -172,11 +173,11 @@ test.each(['strong', 'lww'] as const)(
 
 test('changes of buckets that overlap wait for each other', async () => {
   const deployment = await cluster()
-  const { bucketSettings } = deployment.routers[0]!.partitions!
-  await deployment.use(async ({ runtime, partitions }) => {
+  const { bucketSettings } = deployment.routers[0]!.clusterParts!
+  await deployment.use(async ({ runtime, clusterParts }) => {
     const outer = bucketSettings.put('{', kinds.lww)
-    while (partitions!.buckets === undefined) await runtime.sleep(1)
-    expect(partitions!.buckets.named('{')!.state).toBe('creating')
+    while (clusterParts!.localMember.buckets === undefined) await runtime.sleep(1)
+    expect(clusterParts!.localMember.buckets.named('{')!.state).toBe('creating')
     await Promise.all([outer, bucketSettings.put('{b', kinds.strong)])
   })
   expect(deployment.world.topology!.prefixes!.map(({ state }) => state)).toEqual(['active', 'active'])
@@ -186,12 +187,13 @@ test.each(['strong', 'lww'] as const)(
   'a creation succeeds if another has made the %s bucket during its search',
   async (kind) => {
     const deployment = await withBuckets({ '': 'lww' })
-    const { bucketKeys, runtime } = deployment.routers[1]!.partitions!
+    const { clusterParts, runtime } = deployment.routers[1]!
+    const { bucketKeys } = clusterParts!
     const find = bucketKeys.find.bind(bucketKeys)
     vi.spyOn(bucketKeys, 'find').mockImplementationOnce((...all) => runtime.sleep(1000).then(() => find(...all)))
     const ended = vi.fn()
     deployment.world.nodes[1]!.process!.server!.use(
-      ({ partitions }) => partitions!.bucketSettings.put('{b', kinds[kind]),
+      ({ clusterParts }) => clusterParts!.bucketSettings.put('{b', kinds[kind]),
       ended,
     )
     await create(deployment, '{b', kind)
@@ -203,20 +205,20 @@ test.each(['strong', 'lww'] as const)(
 
 test('a page that ends at a deleted key of another bucket does not derail the listing', async () => {
   const deployment = await withBuckets({ '': 'lww' })
-  const { partitions } = deployment.routers[0]!
+  const { clusterParts } = deployment.routers[0]!
   const keys = [...keysUnder('a', 10), ...keysUnder('z', 10)]
   await write(deployment, keys)
   await create(deployment, '{b', 'strong')
   await write(deployment, keysUnder('b', 5))
   // Each scan stops early once, as it does after thousands of tombstones.
-  const next = partitions!.bucketPages.next.bind(partitions!.bucketPages)
+  const next = clusterParts!.bucketPages.next.bind(clusterParts!.bucketPages)
   const first = keyIn(0)
   expect(keys.map(partitionOf)).not.toContain(0)
-  vi.spyOn(partitions!.bucketPages, 'next')
+  vi.spyOn(clusterParts!.bucketPages, 'next')
     .mockResolvedValueOnce({ found: [], last: Buffer.from(first) })
     .mockImplementationOnce(async (...all) => ({ ...(await next(...all)), last: Buffer.from(first) }))
-  const list = partitions!.scans.list.bind(partitions!.scans)
-  vi.spyOn(partitions!.scans, 'list')
+  const list = clusterParts!.scans.list.bind(clusterParts!.scans)
+  vi.spyOn(clusterParts!.scans, 'list')
     .mockResolvedValueOnce({ records: new Uint8Array(), last: Buffer.from('{a-0}') })
     .mockImplementation(async (range) => {
       const page = await list(range)
@@ -227,7 +229,7 @@ test('a page that ends at a deleted key of another bucket does not derail the li
 
 test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that only node %i has', async (node) => {
   const { world, use, command } = await cluster()
-  await use(({ partitions }) => partitions!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 1 }))
+  await use(({ clusterParts }) => clusterParts!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 1 }))
   const key = keysUnder('a', 50).find((each) => leaderOf(world, each)!.index === 1)!
   await use((router) => router.write({ ...put(key), value: Buffer.from('5') }, { consistency: 'all' }, nobody))
   const stored = storedKey(world.topology!.buckets.at(-1)!.number, Buffer.from(key))
@@ -238,7 +240,7 @@ test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that
 
 test('a cluster that is multi-master as a whole lists and counts its keys without a leader', async () => {
   const deployment = await cluster()
-  await deployment.use(({ partitions }) => partitions!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 3 }))
+  await deployment.use(({ clusterParts }) => clusterParts!.bucketSettings.put('', { kind: 'multi-master', r: 1, w: 3 }))
   await write(deployment, keysUnder('a', 5))
   for (const node of deployment.world.nodes.slice(1)) node.kill()
   await deployment.advance(8000)

@@ -3,9 +3,11 @@ import { type Store, slotOfKey } from '@caskade/engine'
 import { isMultiMaster } from '../keyspace/bucket-table.js'
 import { describeBucket } from '../routing/buckets/settings-rules.js'
 import { asSeenAt } from '../routing/member/advertised-addresses.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import { currentSlotMap } from '../routing/member/slot-map.js'
+import type { BucketKeys } from '../routing/multi-master/bucket-keys.js'
 import { type BucketEntry, entryOf } from '../routing/multi-master/multi-master.js'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { RequestClock } from '../routing/multi-master/request-clock.js'
 import { multiMasterSummary } from './bucket-summary.js'
 import type { ClusterReport, Explanation, KeyReplicaStatus, NodeSelfReport, SlotsReport } from './cluster-schema.js'
 import { clusterSummary, readSummary } from './cluster-summary.js'
@@ -18,7 +20,11 @@ type ViewRequest = { about: 'node' } | { about: 'behind' } | { about: 'sample' }
 export interface ClusterViewOptions {
   store: Store
   /** The node's interface to its cluster, or `undefined` if the node cannot be part of one. */
-  partitions: Partitions | undefined
+  localMember: LocalMember | undefined
+  /** Reads this node's multi-master records. Present with `localMember`. */
+  bucketKeys?: Pick<BucketKeys, 'localRecords'> | undefined
+  /** The clock by which those records expire. Present with `localMember`. */
+  bucketClock?: Pick<RequestClock, 'now'> | undefined
   machine: string
   zone: string
   /** Returns the time in milliseconds since the epoch. */
@@ -50,15 +56,15 @@ export class ClusterView {
   constructor(options: ClusterViewOptions) {
     this.#options = options
     for (const about of ['node', 'behind', 'sample', 'record'])
-      options.partitions?.peers.handlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
+      options.localMember?.peers.handlers.set(about, (request: ViewRequest) => this.#handleRequest(request))
   }
 
   /** Membership and replication status, or `undefined` if the node has not joined its cluster yet. */
   get overview(): ClusterOverview | undefined {
-    const { partitions, machine: host, zone } = this.#options
-    if (partitions?.isClustered === true) return partitions.node.overview
-    const count = partitions?.count ?? 1
-    const address = partitions === undefined ? '' : partitions.node.address
+    const { localMember, machine: host, zone } = this.#options
+    if (localMember?.isClustered === true) return localMember.node.overview
+    const count = localMember?.partitionCount ?? 1
+    const address = localMember === undefined ? '' : localMember.node.address
     const self = {
       number: 1,
       host,
@@ -95,7 +101,7 @@ export class ClusterView {
     if (overview === undefined) return notJoined
     const { self, members, buckets, ...totals } = overview
     const now = this.#options.clock()
-    const topology = this.#options.partitions?.node.topology
+    const topology = this.#options.localMember?.node.topology
     const nodes = await Promise.all(
       members.map(async (each) => {
         const { number, host, zone, address, state, deadForMs, leads, holds, recopy, unfitReasons, isWarming } = each
@@ -146,9 +152,9 @@ export class ClusterView {
 
   slots(localHost = '127.0.0.1'): SlotsReport {
     if (this.selfReport === undefined) return { epoch: 0, nodes: [] }
-    const { epoch, nodes } = currentSlotMap(this.#options.partitions, this.selfReport())
+    const { epoch, nodes } = currentSlotMap(this.#options.localMember, this.selfReport())
     const living = nodes.filter(({ isAlive }) => isAlive)
-    const members = epoch === 0 ? undefined : this.#options.partitions?.node.topology?.members
+    const members = epoch === 0 ? undefined : this.#options.localMember?.node.topology?.members
     return {
       epoch,
       nodes: living.map(({ number, addresses, slots }) => ({
@@ -170,15 +176,17 @@ export class ClusterView {
   }
 
   async explain(key: Buffer): Promise<Explanation> {
-    const { partitions } = this.#options
-    const partition = partitions?.of(key, 0, key.length) ?? 0
+    const { localMember } = this.#options
+    const partition = localMember?.partitionOf(key, 0, key.length) ?? 0
     const { overview } = this
     const self = overview?.self ?? 0
-    const bucket = partitions?.buckets?.of(key)
-    const readers = isMultiMaster(bucket) ? partitions!.bucketKeys.localRecords(bucket).readers(partition) : undefined
+    const bucket = localMember?.buckets?.of(key)
+    const readers = isMultiMaster(bucket)
+      ? this.#options.bucketKeys!.localRecords(bucket).readers(partition)
+      : undefined
     const partitionConfig = readers
       ? { leader: readers[0]!, owners: readers }
-      : partitions?.node.topology?.rows[partition]?.at(-1)
+      : localMember?.node.topology?.rows[partition]?.at(-1)
     const { leader, owners } = partitionConfig ?? { leader: self, owners: [self] }
     const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))
     const copies = await Promise.all(
@@ -203,28 +211,29 @@ export class ClusterView {
 
   async #callNode<Result>(node: number, self: number, request: ViewRequest): Promise<Result | undefined> {
     if (node === self) return this.#handleRequest(request) as Result
-    return this.#options.partitions!.peers.callNode(node, request)
+    return this.#options.localMember!.peers.callNode(node, request)
   }
 
   #handleRequest(request: ViewRequest): unknown {
     if (request.about === 'node') return this.selfReport?.()
-    if (request.about === 'behind') return this.#options.partitions?.node.partitionsBehind ?? 0
+    if (request.about === 'behind') return this.#options.localMember?.node.partitionsBehind ?? 0
     if (request.about === 'sample') return this.sample?.()
     return this.#localReplicaStatus(Buffer.from(request.key, 'base64'))
   }
 
   #localReplicaStatus(key: Buffer): KeyReplicaStatus {
-    const { partitions, store } = this.#options
-    if (partitions?.isClustered !== true) return { leads: true, complete: true, ...recordMetadata(store.getEntry(key)) }
-    const bucket = partitions.buckets?.multiMasterOf(key)
+    const { localMember, store } = this.#options
+    if (localMember?.isClustered !== true)
+      return { leads: true, complete: true, ...recordMetadata(store.getEntry(key)) }
+    const bucket = localMember.buckets?.multiMasterOf(key)
     if (bucket !== undefined) {
-      const record = partitions.bucketKeys.localRecords(bucket).read(key, partitions.multiMaster.clock.now())
+      const record = this.#options.bucketKeys!.localRecords(bucket).read(key, this.#options.bucketClock!.now())
       return { leads: false, complete: true, ...recordMetadata(entryOf(key, record)) }
     }
-    const partition = partitions.of(key, 0, key.length)
-    const { strong } = partitions.node
-    const records = strong?.readHere(partition, 0, partitions.node.now)
-    const metadata = records && partitions.unlessDamaged(() => recordMetadata(records.getEntry(key)))
+    const partition = localMember.partitionOf(key, 0, key.length)
+    const { strong } = localMember.node
+    const records = strong?.readHere(partition, 0, localMember.node.now)
+    const metadata = records && localMember.unlessDamaged(() => recordMetadata(records.getEntry(key)))
     return { leads: strong?.status(partition)?.leads === true, complete: metadata !== undefined, ...metadata }
   }
 }

@@ -8,7 +8,7 @@ import type { ReportedNode } from './reported-node.js'
 
 /** Connects the Prometheus metrics to a node's components. */
 export function metricSources(node: ReportedNode): MetricSources {
-  const { startedAt, health, store, router, partitions, cluster, clusterClock, certificate, backups, scrub, resp } =
+  const { startedAt, health, store, router, localMember, cluster, clusterClock, certificate, backups, scrub, resp } =
     node
   return {
     version,
@@ -16,22 +16,22 @@ export function metricSources(node: ReportedNode): MetricSources {
     http: node.http(),
     resp,
     connections: node.connections,
-    stats: () => storeStats(store, partitions),
+    stats: () => storeStats(store, localMember),
     userKeys: () => inTurns(router.runtime, sampledKeys(store)),
     loopDelay: health.loopDelay,
     ready: () => health.isReady,
     backups,
-    isCollectionStopped: () => partitions?.node.repairState?.isCollectionStopped ?? false,
-    requestPaths: () => partitions?.node.requestPaths ?? { packed: 0, general: 0 },
+    isCollectionStopped: () => localMember?.node.repairState?.isCollectionStopped ?? false,
+    requestPaths: () => localMember?.node.requestPaths ?? { packed: 0, general: 0 },
     cluster: () => cluster.overview,
-    clockOffsetMs: () => partitions?.node.clockOffsetMs ?? 0,
-    timeAheadMs: () => Math.max(0, ...Object.values(partitions?.node.futureTimes ?? {})),
+    clockOffsetMs: () => localMember?.node.clockOffsetMs ?? 0,
+    timeAheadMs: () => Math.max(0, ...Object.values(localMember?.node.futureTimes ?? {})),
     certificateExpiresAt: () => certificate?.expiresAt ?? 0,
-    brokenLinks: () => partitions?.node.brokenLinks.length ?? 0,
-    backlogBytes: () => partitions?.node.strong?.backlogBytes ?? 0,
-    sharedReads: () => partitions?.node.strong?.sharedReads ?? 0,
-    stalledPartitions: () => partitions?.node.strong?.stalledPartitions.length ?? 0,
-    damage: () => partitions?.node.files?.damage,
+    brokenLinks: () => localMember?.node.brokenLinks.length ?? 0,
+    backlogBytes: () => localMember?.node.strong?.backlogBytes ?? 0,
+    sharedReads: () => localMember?.node.strong?.sharedReads ?? 0,
+    stalledPartitions: () => localMember?.node.strong?.stalledPartitions.length ?? 0,
+    damage: () => localMember?.node.files?.damage,
     history: () => router.history.stats(clusterClock.now()),
     eviction: router.eviction,
     tasks: () => taskStatuses(router),

@@ -1,7 +1,7 @@
 import type { Store } from '@caskade/engine'
+import type { LocalMember } from '../routing/member/local-member.js'
 import { storeStats } from '../routing/member/store-stats.js'
 import type { StrangerFile } from '../routing/member/stranger-file.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import { type LoopDelay, watchLoopDelay } from './metrics/loop-delay.js'
 import {
   type MemberStatus,
@@ -19,15 +19,15 @@ export class NodeHealth {
   phase: ReadinessInputs['phase'] = 'starting'
   readonly loopDelay: LoopDelay = watchLoopDelay()
   readonly #store: Store
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   readonly #stranger: Pick<StrangerFile, 'reason'>
   readonly #memberStatus: () => MemberStatus | undefined
 
-  constructor(store: Store, partitions: Partitions | undefined, stranger: Pick<StrangerFile, 'reason'>) {
+  constructor(store: Store, localMember: LocalMember | undefined, stranger: Pick<StrangerFile, 'reason'>) {
     this.#store = store
-    this.#partitions = partitions
+    this.#localMember = localMember
     this.#stranger = stranger
-    this.#memberStatus = watchMember(partitions)
+    this.#memberStatus = watchMember(localMember)
   }
 
   /** The reason why the node must refuse all clients, or `undefined` if it may serve them. */
@@ -38,8 +38,8 @@ export class NodeHealth {
   /** The reason why the node refuses writes, or `undefined` if it accepts them. */
   get writesRefused(): string | undefined {
     return (
-      storeStats(this.#store, this.#partitions).writesRefused ??
-      (this.#partitions?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
+      storeStats(this.#store, this.#localMember).writesRefused ??
+      (this.#localMember?.node.strong?.refusesWrites === true ? 'the journals cannot be written' : undefined)
     )
   }
 
@@ -50,7 +50,7 @@ export class NodeHealth {
   notReadyReasons(scope: ReadinessScope): string[] {
     const { phase, loopDelay, refusal } = this
     // A draining member reports that it refuses writes, so that it gets no leadership. That is not a fault of its disk.
-    const { writesRefused } = phase === 'draining' ? storeStats(this.#store, this.#partitions) : this
+    const { writesRefused } = phase === 'draining' ? storeStats(this.#store, this.#localMember) : this
     return notReadyReasons(
       { phase, writesRefused, loopDelayP99Ms: loopDelay.p99Ms, stranger: refusal, member: this.#memberStatus() },
       scope,

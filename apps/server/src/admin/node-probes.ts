@@ -25,7 +25,7 @@ export interface NodeProbes {
 /** Creates a node's probes. The metrics and checkup modules are loaded on first use, so that the node starts faster. */
 export function nodeProbes(node: ReportedNode): NodeProbes {
   const { config, health, store, cluster, resp, partitionNotes } = node
-  const stores = { directory: store.directory, stats: () => storeStats(store, node.partitions) }
+  const stores = { directory: store.directory, stats: () => storeStats(store, node.localMember) }
   let metrics: Metrics | undefined
   return {
     notReadyReasons: (scope) => health.notReadyReasons(scope),

@@ -33,9 +33,12 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     http: { host: config.httpHost, port: ports?.http ?? config.httpPort },
     tls: certificate && { ports: ports?.tls, certificateExpiresAt: certificate.expiresAt },
     residentMemoryBytes: residentMemoryBytes(),
-    store: { ...storeStats(store, node.partitions), keysEstimate: await inTurns(router.runtime, estimatedKeys(store)) },
-    ...(node.partitions?.buckets?.multiMaster.length && {
-      bucketKeysEstimate: await inTurns(router.runtime, localBucketKeys(node.partitions)),
+    store: {
+      ...storeStats(store, node.localMember),
+      keysEstimate: await inTurns(router.runtime, estimatedKeys(store)),
+    },
+    ...(node.localMember?.buckets?.multiMaster.length && {
+      bucketKeysEstimate: await inTurns(router.runtime, localBucketKeys(router.clusterParts)),
     }),
     backup: backups.target.reported,
     history: router.history.stats(clusterClock.now()),
@@ -46,20 +49,20 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
 
 /** Builds this node's entry in the cluster status. */
 export function nodeSelfReport(node: ReportedNode, addresses: ClientAddresses): NodeSelfReport {
-  const { health, router, partitions, clusterClock } = node
-  const disk = partitions?.node.diskSpace
+  const { health, router, localMember, clusterClock } = node
+  const disk = localMember?.node.diskSpace
   return {
     version,
     ...addresses,
     ...(disk && { disk }),
-    clockOffsetMs: partitions?.node.clockOffsetMs ?? 0,
+    clockOffsetMs: localMember?.node.clockOffsetMs ?? 0,
     isClockCorrected: clusterClock.correctionMs !== 0,
-    ...(partitions?.node.futureTimes ?? { fenceAheadMs: 0, storedTimeAheadMs: 0 }),
+    ...(localMember?.node.futureTimes ?? { fenceAheadMs: 0, storedTimeAheadMs: 0 }),
     tasks: taskStatuses(router),
     refusesWrites: health.writesRefused !== undefined,
-    stalledPartitions: partitions?.node.strong?.stalledPartitions ?? [],
-    brokenLinks: partitions?.node.brokenLinks ?? [],
-    ...damageStatus(partitions?.node.files?.damage),
+    stalledPartitions: localMember?.node.strong?.stalledPartitions ?? [],
+    brokenLinks: localMember?.node.brokenLinks ?? [],
+    ...damageStatus(localMember?.node.files?.damage),
     residentMemoryBytes: residentMemoryBytes(),
   }
 }

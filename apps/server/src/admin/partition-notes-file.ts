@@ -9,7 +9,7 @@ import {
   encodePartitionNotes,
   type PartitionNote,
 } from '../redis/partition-notes/partition-notes-format.js'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 
 export const partitionNotesPath = (directory: string): string => join(directory, 'partition-notes.json')
 
@@ -30,12 +30,12 @@ export const readPartitionNotes = async (directory: string): Promise<PartitionNo
 export function openPartitionNotes(
   config: NodeConfig,
   { directory, saved }: { directory: string; saved: readonly PartitionNote[] },
-  partitions: Partitions | undefined,
+  localMember: LocalMember | undefined,
   log: Logger,
 ): PartitionNotesFile | undefined {
   if (config.partitions === 1 || config.store === 'bitcask') return undefined
   const path = partitionNotesPath(directory)
-  const isFixed = (): boolean => partitions?.isClustered === true
+  const isFixed = (): boolean => localMember?.isClustered === true
   const logWarnings = (selected: readonly PartitionNote[]): void => {
     for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: selected }))
       log.warn({ event: 'needs-one-partition' }, `${text} ${advice}`)
@@ -59,7 +59,7 @@ export function openPartitionNotes(
     },
   })
   let wasFixed = isFixed()
-  partitions?.catalogListeners.push(() => {
+  localMember?.catalogListeners.push(() => {
     if (!wasFixed && isFixed()) logWarnings(notes.all)
     wasFixed = isFixed()
   })

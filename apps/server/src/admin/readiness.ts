@@ -1,5 +1,5 @@
 import type { ClusterOverview } from '@caskade/cluster'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import { lacksQuorum } from './bucket-status.js'
 
 /**
@@ -48,12 +48,12 @@ const loopDelayReadyMaxMs = 500
 
 /** Returns a function that reads the member's status, and remembers between calls whether the member has caught up. */
 export function watchMember(
-  partitions: Pick<Partitions, 'isClustered' | 'node'> | undefined,
+  localMember: Pick<LocalMember, 'isClustered' | 'node'> | undefined,
 ): () => MemberStatus | undefined {
   let isReturning = true
   return () => {
-    if (partitions?.isClustered !== true) return undefined
-    const { overview, topology, strong, unfitReasons } = partitions.node
+    if (localMember?.isClustered !== true) return undefined
+    const { overview, topology, strong, unfitReasons } = localMember.node
     const { partitionsBehind = 0, partitionsCatchingUp = 0 } = strong ?? {}
     const voters = topology === undefined || topology.etcd !== undefined ? [] : topology.voters
     isReturning = !selfEntry(overview)?.leads || (isReturning && partitionsBehind > 0)

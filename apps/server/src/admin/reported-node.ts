@@ -6,8 +6,8 @@ import type { NodeConfig } from '../config/node-config.js'
 import type { ConnectionStats } from '../connections/connection-budget.js'
 import type { Users } from '../redis/users/users.js'
 import type { OpenedPorts } from '../routing/member/advertised-addresses.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import type { Router } from '../routing/router.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { ClusterView } from './cluster-view.js'
 import type { NodeHealth } from './node-health.js'
@@ -24,7 +24,7 @@ export interface ReportedNode {
   readonly health: NodeHealth
   readonly store: Store
   readonly router: Router
-  readonly partitions: Partitions | undefined
+  readonly localMember: LocalMember | undefined
   readonly cluster: ClusterView
   readonly clusterClock: ClusterClock
   readonly certificate: NodeCertificate | undefined

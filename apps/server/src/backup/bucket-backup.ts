@@ -11,9 +11,8 @@ import type { Logger } from '../log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/settings-rules.js'
 import type { Router } from '../routing/router.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import { type BucketBlocks, bucketBlocksIn, bucketFileOf, type ListedBuckets } from './bucket-file.js'
-import { bucketPage, bucketSettingsOf } from './raw-listing.js'
+import { bucketPage, bucketSettingsOf, type ListingDeps } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
 /*
@@ -31,11 +30,11 @@ export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuc
   async function* blocks(): BucketBlocks {
     yield Buffer.from(JSON.stringify(buckets))
     for (const { prefix } of buckets.filter(({ kind }) => kind === 'multi-master'))
-      yield* blocksOf(router.partitions!, Buffer.from(prefix), signal)
+      yield* blocksOf(router.clusterParts!, Buffer.from(prefix), signal)
   }
-  const layout = storeLayoutOf(router.partitions?.buckets?.stored)
+  const layout = storeLayoutOf(router.localMember?.buckets?.stored)
   function checkUnchanged(): void {
-    if (storeLayoutOf(router.partitions?.buckets?.stored) !== layout)
+    if (storeLayoutOf(router.localMember?.buckets?.stored) !== layout)
       throw new RequestError('CASKADE_UNAVAILABLE', 'a bucket was created or deleted during the backup: try again')
   }
   return buckets.length === 0 ? undefined : Object.assign(blocks(), { checkUnchanged })
@@ -45,18 +44,19 @@ export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuc
  * Yields the records of one multi-master bucket. The partitions are split into one group per live node, and the groups
  * are read concurrently.
  */
-async function* blocksOf(partitions: Partitions, prefix: Uint8Array, signal: AbortSignal | undefined): BucketBlocks {
-  const count = partitions.hasBucketJobs ? Math.min(partitions.livingOthers.length + 1, partitions.count) : 1
-  const all = [...Array(partitions.count).keys()]
+async function* blocksOf(deps: ListingDeps, prefix: Uint8Array, signal: AbortSignal | undefined): BucketBlocks {
+  const { localMember } = deps
+  const count = localMember.hasBucketJobs
+    ? Math.min(localMember.livingOthers.length + 1, localMember.partitionCount)
+    : 1
+  const all = [...Array(localMember.partitionCount).keys()]
   let groups = Array.from({ length: count }, (_, group) => ({
     selected: all.filter((partition) => partition % count === group),
     after: new Uint8Array() as Uint8Array,
   }))
   while (groups.length > 0) {
     signal?.throwIfAborted()
-    const pages = await Promise.all(
-      groups.map(({ selected, after }) => bucketPage(partitions, after, prefix, selected)),
-    )
+    const pages = await Promise.all(groups.map(({ selected, after }) => bucketPage(deps, after, prefix, selected)))
     for (const { records } of pages) if (records.length > 0) yield records
     groups = groups.flatMap(({ selected }, i) =>
       pages[i]!.last === undefined ? [] : { selected, after: pages[i]!.last },
@@ -77,7 +77,7 @@ export async function loadRestoredBuckets(
   const blocks = bucketBlocksIn(directory, encryption)
   if (blocks === undefined) return
   const file = bucketFileOf(directory)
-  const node = router.partitions?.node
+  const node = router.localMember?.node
   const warn = (where: string, reason: string) =>
     log.warn(
       { event: 'buckets-not-restored', file: where },
@@ -108,7 +108,8 @@ export async function loadRestoredBuckets(
 }
 
 async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: AbortSignal | undefined): Promise<void> {
-  const { bucketSettings, node } = router.partitions!
+  const { bucketSettings, localMember } = router.clusterParts!
+  const { node } = localMember
   const { replicas } = node.settings
   const put = (prefix: string, settings: BucketSettings) =>
     bucketSettings.put(prefix, restorableSettings(settings, replicas))

@@ -224,7 +224,7 @@ test('a base reads a majority, also if the bucket reads one replica', async () =
   const { cluster, from } = await clusterWithBucket({ r: 1, w: 1 })
   await from.redis.last('SET m:1 1')
   await from.run('history on')
-  const scans = cluster.nodes.map(({ server }) => vi.spyOn(server.partitions!.bucketPages, 'next'))
+  const scans = cluster.nodes.map(({ server }) => vi.spyOn(server.clusterParts!.bucketPages, 'next'))
   await backup(await connectTo(from), await temporaryDirectory(), { key: writeKey, once: true, jobs: 1 })
   expect(scans.flatMap(({ mock }) => mock.calls.map(([, range]) => range.atMajority))).toEqual([true, true, true, true])
 })

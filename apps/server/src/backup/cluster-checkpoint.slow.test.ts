@@ -83,16 +83,16 @@ test.for([false, true])('a member that cannot reach all leaders makes no backup;
 
 test('a backup switches off only a history that nobody else has asked for', async () => {
   const member = (await clusterOf(3, true))[0]!
-  const partitions = member.node.partitions!
-  const history = partitions.node.history!
+  const { node, peers } = member.node.clusterParts!.localMember
+  const history = node.history!
   const isOnAfterBackup = async (): Promise<boolean> => {
     expect((await backUp(member)).error).toBeUndefined()
     return (await history.status()).isOn
   }
   expect(await isOnAfterBackup()).toBe(false)
 
-  const callOthers = partitions.peers.callOthers.bind(partitions.peers)
-  const spy = vi.spyOn(partitions.peers, 'callOthers').mockImplementation(async (request, ...rest) => {
+  const callOthers = peers.callOthers.bind(peers)
+  const spy = vi.spyOn(peers, 'callOthers').mockImplementation(async (request, ...rest) => {
     if (request.about === 'backup-needs-history') await history.set({})
     return callOthers(request, ...rest)
   })

@@ -21,8 +21,8 @@ import { copyCatalog, hasTemporaryHistory } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { admitCollections } from '../routing/database/collection-gate.js'
 import { asRequestError } from '../routing/database/node-env.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import type { Router } from '../routing/router.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import { spaceProblem } from './copy-space-policy.js'
 import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
@@ -48,15 +48,15 @@ const codeOf = (error: unknown): unknown => (error as { code?: unknown }).code
  */
 export class ClusterCheckpoint {
   readonly #router: Router
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #encryption: EncryptionOptions | undefined
   #needsHistory = false
 
-  constructor(router: Router, partitions: Partitions, encryption?: EncryptionOptions) {
+  constructor(router: Router, localMember: LocalMember, encryption?: EncryptionOptions) {
     this.#encryption = encryption
     this.#router = router
-    this.#partitions = partitions
-    partitions.peers.handlers.set('backup-needs-history', () => this.#needsHistory)
+    this.#localMember = localMember
+    localMember.peers.handlers.set('backup-needs-history', () => this.#needsHistory)
   }
 
   /** Writes a checkpoint to `path`, like `Store.checkpoint`, to which it delegates if this is the only node. */
@@ -64,7 +64,7 @@ export class ClusterCheckpoint {
     const { store, route } = this.#router
     if (route.epoch === undefined)
       throw new RequestError('CASKADE_UNAVAILABLE', 'this node is joining its cluster: try again, or ask another one')
-    if (route.epoch === 0 || presentMembers(this.#partitions.node.topology!).size === 1)
+    if (route.epoch === 0 || presentMembers(this.#localMember.node.topology!).size === 1)
       return store.checkpoint(path, options)
     try {
       await this.#withHistory(() => this.#checkpointCluster(path, options))
@@ -105,7 +105,7 @@ export class ClusterCheckpoint {
     } finally {
       this.#needsHistory = false
       const isNeeded = async () =>
-        (await this.#partitions.peers.callOthers({ about: 'backup-needs-history' })).includes(true)
+        (await this.#localMember.peers.callOthers({ about: 'backup-needs-history' })).includes(true)
       // Disable the change history that was enabled for backups. Errors are ignored, because the next backup tries
       // again.
       if (hasTemporaryHistory(env.catalog) && !(await isNeeded())) await set(false).catch(() => {})
@@ -117,7 +117,7 @@ export class ClusterCheckpoint {
     const workDirectory = join(dirname(path), `.${basename(path)}${workSuffix}`)
     try {
       await using store = await openStore(workDirectory, {
-        clock: this.#partitions.clock,
+        clock: this.#localMember.clock,
         memtableBytes: 16 << 20,
         encryption: this.#encryption,
       })
@@ -162,7 +162,7 @@ export class ClusterCheckpoint {
         expiresAt,
         version,
       }))
-      if (ingested.some(({ tag }) => isOfCollection(tag))) admitCollections({ store, partitions: undefined })
+      if (ingested.some(({ tag }) => isOfCollection(tag))) admitCollections({ store, localMember: undefined })
       if (ingested.length > 0) await store.ingest(ingested, { signal })
       if (after !== undefined) await this.#checkSpace(store, after)
       const { latest } = await history.read({ signal })
@@ -196,7 +196,7 @@ export class ClusterCheckpoint {
    * shows a commit only once the nodes' clocks have reached its timestamp.
    */
   #checkClock(latest: number, { end, isNewest }: HistoryPage): void {
-    const clockMs = Math.min(this.#partitions.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
+    const clockMs = Math.min(this.#localMember.clock(), isNewest ? wallMsOf(end.time) : Number.POSITIVE_INFINITY)
     if (wallMsOf(latest) - clockMs <= clockLeadMsMax) return
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
@@ -219,7 +219,7 @@ function applyChange(store: Store, change: HistoryChange, listedUpTo: Uint8Array
       'the backup may be inconsistent, because the cluster reported a possible loss of writes while it ran: ' +
         'run it again',
     )
-  if (type === 'put' && isOfCollection(tag)) admitCollections({ store, partitions: undefined })
+  if (type === 'put' && isOfCollection(tag)) admitCollections({ store, localMember: undefined })
   if (type === 'deleteRange') store.deleteRangeSync({ gte: key, ...(value.length > 0 && { lt: value }) })
   else if (listedUpTo !== undefined && Buffer.compare(key, listedUpTo) > 0) return
   else if (type === 'put') store.putSync(key, value, { tag, expiresAt, version })

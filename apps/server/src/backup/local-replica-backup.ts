@@ -9,13 +9,13 @@ import { partitionsHeld, waitForLocalReplicas } from '../routing/strong/local-re
  */
 
 /** Throws a `RequestError` unless this member is a replica of every partition. */
-export function checkHoldsAllPartitions({ partitions }: Router): void {
-  const { topology, member } = partitions!.node
+export function checkHoldsAllPartitions({ localMember }: Router): void {
+  const { topology, member } = localMember!.node
   const heldCount = partitionsHeld(topology!, member).length
-  if (heldCount < partitions!.count)
+  if (heldCount < localMember!.partitionCount)
     throw new RequestError(
       'CASKADE_UPGRADE_NEEDED',
-      `no backup was made, because this node has only ${heldCount} of the ${partitions!.count} partitions, ` +
+      `no backup was made, because this node has only ${heldCount} of the ${localMember!.partitionCount} partitions, ` +
         'and cannot fetch the others until "caskade upgrade finish" has run. ' +
         'Until then, use "caskade export"',
     )
@@ -27,7 +27,11 @@ export function checkHoldsAllPartitions({ partitions }: Router): void {
  */
 export async function catchUpWithLeaders(router: Router, { signal }: AbortOptions): Promise<void> {
   checkHoldsAllPartitions(router)
-  const behindCount = await waitForLocalReplicas(router, router.partitions!.deadline.requestTimeoutMs, signal)
+  const behindCount = await waitForLocalReplicas(
+    router.clusterParts!,
+    router.localMember!.timeouts.requestTimeoutMs,
+    signal,
+  )
   if (behindCount > 0)
     throw new RequestError(
       'CASKADE_UNAVAILABLE',

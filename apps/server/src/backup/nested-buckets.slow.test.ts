@@ -96,7 +96,7 @@ test('a base of nested buckets survives interruptions, and is restored to every 
     let isMarked: Promise<boolean> | undefined
     const onProgress = () => {
       isMarked ??= to.server
-        .partitions!.scans.strongPage({ prefix: Buffer.from(restoreKey) })
+        .clusterParts!.scans.page({ prefix: Buffer.from(restoreKey) })
         .then(({ entries }) => entries.length === 1)
     }
     expect(await restore(target, await connectTo(to), { onProgress, jobs: 1 })).toMatchObject({ records })

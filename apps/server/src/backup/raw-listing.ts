@@ -7,19 +7,28 @@ import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.
 import { rangeUnder } from '../keyspace/keys.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/settings-rules.js'
+import type { LocalMember } from '../routing/member/local-member.js'
+import type { BucketKeys } from '../routing/multi-master/bucket-keys.js'
 import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
-import type { ListedKey } from '../routing/multi-master/bucket-pages.js'
+import type { BucketPages, ListedKey } from '../routing/multi-master/bucket-pages.js'
 import type { Router } from '../routing/router.js'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { ClusterScans } from '../routing/strong/cluster-scans.js'
+
+export interface ListingDeps {
+  readonly localMember: LocalMember
+  readonly scans: Pick<ClusterScans, 'list'>
+  readonly bucketKeys: Pick<BucketKeys, 'next'>
+  readonly bucketPages: Pick<BucketPages, 'next' | 'read'>
+}
 
 /**
  * Whether a base of a continuous backup must read more replicas than the bucket's R. It has to see every state that the
  * history has, and those are only sure to be on a majority.
  */
-function needsMajority(partitions: Partitions, { replication }: MultiMasterBucket): boolean {
+function needsMajority(localMember: LocalMember, { replication }: MultiMasterBucket): boolean {
   const { n, r, change } = replication
   const overlapsEveryMajority = change === undefined && r + conditionalQuorum(replication) > n
-  return publishesChanges(partitions.node.topology!) && !overlapsEveryMajority
+  return publishesChanges(localMember.node.topology!) && !overlapsEveryMajority
 }
 
 /**
@@ -27,16 +36,16 @@ function needsMajority(partitions: Partitions, { replication }: MultiMasterBucke
  * their database prefixes. Records of strong buckets are in ascending key order.
  */
 export async function rawPage(router: Router, after: Uint8Array, withMultiMaster: boolean): Promise<EntryPage> {
-  const { partitions } = router
+  const { localMember } = router
   const range = {
-    atMajority: partitions?.buckets?.multiMaster.some((bucket) => needsMajority(partitions, bucket)) === true,
+    atMajority: localMember?.buckets?.multiMaster.some((bucket) => needsMajority(localMember, bucket)) === true,
     ...(after.length > 0 && { after }),
     keysOnly: false,
     purpose: 'copied' as const,
     limit: 5000,
     bytesMax: 1 << 20,
   }
-  const { entries, last } = await (withMultiMaster ? router.list(range) : partitions!.scans.strongPage(range))
+  const { entries, last } = await (withMultiMaster ? router.list(range) : router.clusterParts!.scans.page(range))
   return { entries: entries.filter(({ tag }) => tagIs.copied(tag)), last }
 }
 
@@ -62,11 +71,11 @@ const noBytes = new Uint8Array()
  * involved.
  */
 export async function partitionsPage(
-  partitions: Partitions,
+  { scans }: ListingDeps,
   after: Uint8Array,
   selected: ReadonlySet<number>,
 ): Promise<DumpPage> {
-  const page = await partitions.scans.list({
+  const page = await scans.list({
     after,
     partitions: selected,
     keysOnly: false,
@@ -89,25 +98,25 @@ export async function partitionsPage(
  * bucket, the page starts at the bucket's beginning. `isForBase` says that a continuous backup asks.
  */
 export async function bucketPage(
-  partitions: Partitions,
+  { localMember, bucketPages }: ListingDeps,
   after: Uint8Array,
   prefix: Uint8Array,
   selected: readonly number[],
   isForBase = false,
 ): Promise<DumpPage> {
-  const bucket = bucketWith(partitions, prefix)
-  const { found, last } = await partitions.bucketPages.next(bucket, {
+  const bucket = bucketWith(localMember, prefix)
+  const { found, last } = await bucketPages.next(bucket, {
     ...rangeUnder(prefix),
     ...bucketPageLimits,
     partitions: selected,
     after: startIn(prefix, after),
-    atMajority: isForBase && needsMajority(partitions, bucket),
+    atMajority: isForBase && needsMajority(localMember, bucket),
   })
   return { records: encodeSiblings(found), last }
 }
 
-function bucketWith(partitions: Partitions, prefix: Uint8Array): MultiMasterBucket {
-  const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => bytes.equals(prefix))
+function bucketWith(localMember: LocalMember, prefix: Uint8Array): MultiMasterBucket {
+  const bucket = localMember.buckets?.multiMaster.find(({ bytes }) => bytes.equals(prefix))
   if (bucket === undefined) throw new RangeError('no multi-master bucket has this prefix')
   return bucket
 }
@@ -129,12 +138,12 @@ function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
  * 0.3.
  */
 export async function bucketKeysPage(
-  partitions: Partitions,
+  { localMember, bucketKeys }: ListingDeps,
   after: Uint8Array,
   prefix: Uint8Array,
   bytesMax: number,
 ): Promise<DumpPage> {
-  const keys = await partitions.bucketKeys.next(bucketWith(partitions, prefix), prefix, startIn(prefix, after), 1000)
+  const keys = await bucketKeys.next(bucketWith(localMember, prefix), prefix, startIn(prefix, after), 1000)
   const fields = { kind: 'sibling', value: noBytes, tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
   for (; ; keys.length >>= 1) {
     const records = encodeRecords(keys.map((key) => ({ ...fields, key })))
@@ -146,19 +155,23 @@ export async function bucketKeysPage(
  * Reads all concurrent values (siblings) of the multi-master keys in `list`, which comes from `bucketKeysPage`. It
  * starts after the key `after`, and returns as many keys as fit into one response.
  */
-export async function siblingsPage(partitions: Partitions, after: Uint8Array, list: Uint8Array): Promise<DumpPage> {
+export async function siblingsPage(
+  { localMember, bucketPages }: ListingDeps,
+  after: Uint8Array,
+  list: Uint8Array,
+): Promise<DumpPage> {
   const all = Array.from(decodeRecords(list), ({ key }) => key)
   const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)
-  const [bucket, ...others] = new Set(keys.map((key) => partitions.buckets?.multiMasterOf(key)))
+  const [bucket, ...others] = new Set(keys.map((key) => localMember.buckets?.multiMasterOf(key)))
   if (bucket === undefined || others.length > 0)
     throw new RangeError('the keys must all belong to one multi-master bucket')
   const page = { keys: keys.map((key) => ({ key, differs: true })), last: keys.at(-1) }
-  const { found, last } = await partitions.bucketPages.read(bucket, page, bucketPageLimits)
+  const { found, last } = await bucketPages.read(bucket, page, bucketPageLimits)
   return { records: encodeSiblings(found), last }
 }
 
-export function bucketSettingsOf({ partitions }: Router): Omit<BucketResponse, 'state'>[] {
-  const buckets = partitions?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []
+export function bucketSettingsOf({ localMember }: Router): Omit<BucketResponse, 'state'>[] {
+  const buckets = localMember?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []
   return buckets
     .map(describeBucket)
     .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)

@@ -41,10 +41,12 @@ let directory: string
 const writePerPartition = (server: Node, query: string, operations: readonly object[]) =>
   bucketClient({ server }).ask('POST', `/api/v1/kv/batch/write?atomic=false${query}`, JSON.stringify({ operations }))
 
-async function stateOf({ partitions }: Node): Promise<string[][]> {
+async function stateOf({ clusterParts }: Node): Promise<string[][]> {
   const state: string[][] = []
   for (const key of keys.map((each) => Buffer.from(each))) {
-    const result = await partitions!.multiMaster.read(partitions!.buckets!.multiMasterOf(key)!, key, { level: 'all' })
+    const result = await clusterParts!.multiMaster.read(clusterParts!.localMember.buckets!.multiMasterOf(key)!, key, {
+      level: 'all',
+    })
     const values = result.status === 'ok' ? result.values : []
     state.push(values.map(({ value, expiresAt }) => `${createHash('sha1').update(value).digest('hex')} ${expiresAt}`))
   }

@@ -1,5 +1,5 @@
 import type { BackupState } from '@caskade/backup/node-side'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 
 /**
  * A status report of a continuous backup. In older releases, `caskade backup run` and the nodes send only
@@ -19,11 +19,11 @@ const isTime = (value: unknown): boolean => typeof value === 'number' && !Number
  */
 export class TargetState {
   reported: BackupState = { restorableAt: 0, provenAt: 0, problems: [], failures: 0 }
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
 
-  constructor(partitions?: Partitions) {
-    this.#partitions = partitions
-    partitions?.peers.handlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
+  constructor(localMember?: LocalMember) {
+    this.#localMember = localMember
+    localMember?.peers.handlers.set('backup-target', (report: TargetReport) => this.#adopt(report))
   }
 
   /** Stores a client's report and forwards it to the other nodes. Throws a `RangeError` if the report is malformed. */
@@ -43,7 +43,7 @@ export class TargetState {
       [failures, unreachableNodes].every((count) => Number.isSafeInteger(count) && count >= 0)
     if (!isValid) throw new RangeError('the backup status report is malformed')
     this.#adopt(report)
-    await this.#partitions?.peers.callOthers({ about: 'backup-target', ...this.reported })
+    await this.#localMember?.peers.callOthers({ about: 'backup-target', ...this.reported })
   }
 
   #adopt(report: TargetReport): true {

@@ -211,7 +211,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     indexRoutes(options.router.indexes),
     historyRoutes(options, port),
     userRoutes(options.users),
-    bucketRoutes(options.router.partitions),
+    bucketRoutes(options.router.clusterParts),
     checkpointRoute(options.backups),
     nodeRoutes(options.probes),
     clusterRoutes(options.cluster),

@@ -39,7 +39,7 @@ const isReserved = (key: Uint8Array): boolean => reservedRanges.some((range) => 
 
 /**
  * Maps keys to the buckets of one topology. The longest matching prefix wins, so the prefixes divide the key space into
- * spans, which a binary search finds. The table is immutable: `Partitions` builds a new one for each topology.
+ * spans, which a binary search finds. The table is immutable: `LocalMember` builds a new one for each topology.
  */
 export class BucketTable {
   /** All buckets, sorted by prefix. */

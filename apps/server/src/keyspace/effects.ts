@@ -14,7 +14,7 @@ export class TooManyEffectsError extends LimitError {}
  * Defers the side effects of commands, such as publishing a message. An effect cannot be undone, so it must wait while
  * its command may still be rolled back or run again.
  *
- * `Partitions` and `QuorumRun` call `hold` and `release` around a command body, and run the released effects once the
+ * `LeaderExecutor` and `QuorumRun` call `hold` and `release` around a command body, and run the released effects once the
  * writes have succeeded. Holds nest, and only the outermost `release` returns the effects.
  */
 export class Effects {

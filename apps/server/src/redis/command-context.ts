@@ -2,8 +2,8 @@ import type { CommandStore, PartitionStore } from '@caskade/cluster'
 import type { ListableStore } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Effects } from '../keyspace/effects.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import type { PublishedMessage } from '../routing/member/published-message-format.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import type { CollectionDeps } from './collections/collection-deps.js'
 import type { ReplyWriter } from './reply-writer.js'
 import type { ScanCursors } from './scan-cursors.js'
@@ -93,8 +93,8 @@ export interface KeylessNode {
     publish(message: PublishedMessage): number
   }
   readonly router: { readonly route: { readonly messageBytesMax: number } }
-  /** The cluster's partition state, or `undefined` if this node cannot join a cluster. */
-  readonly partitions: Pick<Partitions, 'count' | 'isStartingMember'> | undefined
+  /** This node as a member of its cluster, or `undefined` if this node cannot join a cluster. */
+  readonly localMember: Pick<LocalMember, 'partitionCount' | 'isStartingMember'> | undefined
   /** Monotonic time in milliseconds. */
   readonly monotonic: () => number
   readonly random: () => number

@@ -3,7 +3,7 @@ import type { Command } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
 import type { Session } from '../redis/sessions/session.js'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import type { ParseResult, RespParser } from './resp-parser.js'
 
 const batchMax = 32
@@ -62,9 +62,9 @@ export class CommandBatch implements Pipeline {
   }
 
   /** Looks up the commands and prefetches their keys. In a cluster, skips the keys that other nodes or stores have. */
-  prepare({ node: { commands, store }, database, usesMultiMaster }: Session, partitions?: Partitions): void {
-    const strong = partitions?.node.strong
-    const buckets = usesMultiMaster && database === 0 ? partitions?.buckets : undefined
+  prepare({ node: { commands, store }, database, usesMultiMaster }: Session, localMember?: LocalMember): void {
+    const strong = localMember?.node.strong
+    const buckets = usesMultiMaster && database === 0 ? localMember?.buckets : undefined
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       const command = commands.find(args.bytes, args.start(0), args.end(0))
@@ -72,7 +72,8 @@ export class CommandBatch implements Pipeline {
       if (this.count === 1 || !hasFirstKey(command, args)) continue
       const key = command.firstKey
       if (buckets?.multiMasterOf(args.bytes, args.start(key), args.end(key)) !== undefined) continue
-      const isLedElsewhere = strong?.isLeader(partitions!.of(args.bytes, args.start(key), args.end(key))) === false
+      const isLedElsewhere =
+        strong?.isLeader(localMember!.partitionOf(args.bytes, args.start(key), args.end(key))) === false
       if (!isLedElsewhere || command.recordSpec?.versionNeeded(args) !== undefined)
         this.#prefetch.add(store, command, args, database)
     }

@@ -14,7 +14,7 @@ async function withoutMajority(requestTimeoutMs: number) {
   await Promise.all([cluster.kill(2), cluster.kill(3)])
   const { server } = cluster.node(1)
   // Keeps the connection open after an error, as when only some partitions are down.
-  vi.spyOn(server.partitions!, 'isInMinority', 'get').mockReturnValue(false)
+  vi.spyOn(server.clusterParts!.localMember, 'isInMinority', 'get').mockReturnValue(false)
   // Ignore event loop stalls caused by other load on the test machine.
   const stall = vi.spyOn(server.partitions!.node, 'heldUpMs').mockReturnValue(0)
   const timeouts = spyOnTimeouts(server)

@@ -56,7 +56,7 @@ export class Redirects implements Redirector {
     const hasOneKey = command.lastKey === command.firstKey && (command.script ?? command.findKeys) === undefined
     if (command.isWrite || !hasOneKey) return false
     const { node, database, watched, isSubscribed } = this.#session
-    const { topology, member } = node.partitions!.node
+    const { topology, member } = node.localMember!.node
     if (topology === undefined || topology.epoch === this.#movedInEpoch || node.lastMonotonicMs < this.#nextAtMs)
       return false
     // Do not redirect a client with connection state that it would not have on another node.

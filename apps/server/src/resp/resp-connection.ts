@@ -116,7 +116,7 @@ export class RespConnection implements SessionLink {
     this.address = formatAddress(socket.remoteAddress, socket.remotePort)
     this.localAddress = formatAddress(socket.localAddress, socket.localPort)
     this.isTls = isTls(socket)
-    this.session = new Session(id, node, this, node.partitions?.isClustered !== true)
+    this.session = new Session(id, node, this, node.localMember?.isClustered !== true)
     this.#redirects = isClusterClient ? new Redirects(this.session, this.#received) : undefined
     this.session.redirects = this.#redirects
     this.#meter = new ReplyMeter(this.session, this.#received, out)
@@ -219,8 +219,8 @@ export class RespConnection implements SessionLink {
     this.#node.lastMonotonicMs = now
     this.session.lastSeenAt = now
     this.#redirects?.recordChunk(length, !this.#waiting && this.#received.end === 0)
-    const { partitions } = this.#node
-    const arrivedAt = partitions?.isClustered === true ? now - partitions.deadline.queuedMs(now) : now
+    const { localMember } = this.#node
+    const arrivedAt = localMember?.isClustered === true ? now - localMember.timeouts.queuedMs(now) : now
     if (this.#waiting && this.#received.end > 0) {
       this.#arrivals.add(length, arrivedAt)
       this.#meter.reads.append(length, now)
@@ -261,10 +261,10 @@ export class RespConnection implements SessionLink {
   }
 
   #process(moreIsReady: boolean): void {
-    const { partitions, lastMonotonicMs } = this.#node
+    const { localMember, lastMonotonicMs } = this.#node
     const { bytes, capacity } = this.#received
     try {
-      if (partitions?.isClustered === true) this.#runOnPartitions(moreIsReady)
+      if (localMember?.isClustered === true) this.#runOnPartitions(moreIsReady)
       else {
         this.#arrivals.begin(lastMonotonicMs)
         this.#run(moreIsReady)
@@ -280,7 +280,6 @@ export class RespConnection implements SessionLink {
       this.#meter.failUnwritten()
       this.kill()
     }
-    partitions?.deadline.endSubmitting()
     this.#meter.copyArguments(bytes)
     if (capacity !== 0) batch.release()
   }
@@ -362,10 +361,11 @@ export class RespConnection implements SessionLink {
     const end = this.#received.end - arrivals.laterBytes
     const parser = this.#parser
     const out = this.#out
-    const partitions = this.#node.partitions!
-    const { now } = partitions
+    const localMember = this.#node.localMember!
+    const { now } = localMember
     const waitedMs = Math.floor(this.#node.lastMonotonicMs - arrivals.oldestAtMs)
-    partitions.deadline.beginSubmitting(waitedMs, arrivals.hasTimedOutAgain)
+    const { hasTimedOutAgain } = arrivals
+    session.deadline = localMember.timeouts.deadlineAfter({ nowMs: now.monotonicMs, waitedMs, hasTimedOutAgain })
     out.protocol = session.protocol
     this.#node.now = this.#node.clock()
     this.#replies ??= new PartitionReplies(session.id, this.#node, out, this.#onComplete)
@@ -380,7 +380,7 @@ export class RespConnection implements SessionLink {
       parser.unauthenticated = !session.authenticated
       let start = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
-      batch.prepare(session, partitions)
+      batch.prepare(session, localMember)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.hasBarrier
@@ -585,7 +585,7 @@ export class RespConnection implements SessionLink {
     this.#submittedMax = Math.min(fitting, Math.max(32, 4 * replies.count), commandsInARowMax)
     // Commands that are in flight together wait for each other. Allow only as many as would finish within an eighth of
     // the request timeout at the measured rate, so that they do not time out in a busy cluster.
-    const inTime = Math.floor((replies.count * this.#node.partitions!.deadline.requestTimeoutMs) / 8 / elapsedMs)
+    const inTime = Math.floor((replies.count * this.#node.localMember!.timeouts.requestTimeoutMs) / 8 / elapsedMs)
     this.#submittedMax = Math.min(this.#submittedMax, Math.max(1, inTime))
     let wait: Promise<void> | undefined
     replies.writeAll(() => {
@@ -622,17 +622,17 @@ export class RespConnection implements SessionLink {
    * so that they do not each wait for a full one.
    */
   #recordNoReply(): void {
-    const { partitions, monotonic } = this.#node
+    const { localMember, monotonic } = this.#node
     const arrivals = this.#arrivals
     arrivals.hasFailed = true
     this.#hasLeaderTimedOut = true
     // After a second timeout (`hasTimedOutAgain`), commands are rejected immediately, so skip `failedUnread` below. It
     // makes newly read commands inherit the expired deadline. If every rejection renewed that, a busy client would
     // never be served again.
-    if (partitions === undefined || arrivals.hasTimedOutAgain) return
+    if (localMember === undefined || arrivals.hasTimedOutAgain) return
     const nowMs = monotonic()
-    const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + partitions.deadline.requestTimeoutMs)
-    arrivals.hasTimedOutAgain = nowMs - overdueSinceMs > partitions.deadline.timeoutMsMin / 2
+    const overdueSinceMs = Math.max(this.#submittedAt, arrivals.oldestAtMs + localMember.timeouts.requestTimeoutMs)
+    arrivals.hasTimedOutAgain = nowMs - overdueSinceMs > localMember.timeouts.timeoutMsMin / 2
     if (this.#socket.isPaused()) arrivals.failedUnread(nowMs)
   }
 
@@ -743,7 +743,7 @@ export class RespConnection implements SessionLink {
     const { isClusterClient, lastCommand, transaction } = this.session
     if (this.#received.end > 0 || this.#wasReadFull || transaction !== undefined) return false
     this.#hasLeaderTimedOut = false
-    return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.partitions?.isInMinority === true
+    return !isClusterClient && lastCommand?.group !== 'caskade' && this.#node.localMember?.isInMinority === true
   }
 
   #resumeSocket(): void {

@@ -44,12 +44,12 @@ import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { SlowLog } from '../redis/statistics/slow-log.js'
 import { TrackingTable } from '../redis/tracking/tracking-table.js'
 import { Users, type UsersOptions } from '../redis/users/users.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import { currentSlotMap } from '../routing/member/slot-map.js'
 import { CommandStatistics } from '../routing/request/command-statistics.js'
 import { kind } from '../routing/request/operation-kinds.js'
 import { Router } from '../routing/router.js'
 import { KeySubscriptions } from '../routing/strong/key-subscriptions.js'
-import type { Partitions } from '../routing/strong/partitions.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import { RespConnection } from './resp-connection.js'
 
@@ -129,7 +129,7 @@ export class RespServer {
   constructor(options: RespServerOptions) {
     const onWarning = (event: string, { message }: Error) => options.onEvent?.('warn', event, { reason: message })
     const { store, password, router = new Router({ store, onWarning }) } = options
-    const { partitions } = router
+    const { localMember } = router
     this.#connectionBudget = options.connectionBudget
     const valueBytesMax = options.valueBytesMax ?? 8 * 1024 * 1024
     if (!(valueBytesMax > keyBytesMax && valueBytesMax <= storeValueBytesMax))
@@ -163,12 +163,14 @@ export class RespServer {
         options.partitionNotes,
       ),
       collections: collectionDeps(random, router, options.collectionCacheBytes),
-      partitionCount: partitions?.count,
+      partitionCount: localMember?.partitionCount,
     }
     this.#node = {
       store,
       router,
-      partitions,
+      localMember,
+      partitions: router.clusterParts?.partitions,
+      leader: router.clusterParts?.leader,
       valueBytesMax,
       counters: forCommands.counters,
       scripts: forCommands.scripts,
@@ -177,12 +179,12 @@ export class RespServer {
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
       disks: options.disks,
-      pubsub: new PubSub(partitions),
+      pubsub: new PubSub(localMember),
       monitors: new Monitors(),
       sentinel: new Sentinel(options.sentinelName ?? 'mymaster', {
         runtime: router.runtime,
         slotMap: (isTls) => this.#node.slotMap(isTls),
-        canServe: () => this.#node.config.refusal === undefined && partitions?.isCutOff !== true,
+        canServe: () => this.#node.config.refusal === undefined && localMember?.isCutOff !== true,
       }),
       notifications,
       effects: router.effects,
@@ -191,7 +193,7 @@ export class RespServer {
       random,
       limits,
       users,
-      waiters: new Waiters(() => this.#node, new KeySubscriptions(partitions)),
+      waiters: new Waiters(() => this.#node, new KeySubscriptions(localMember)),
       tracking: new TrackingTable(router, limits),
       commands,
       statistics: new CommandStatistics(commands.numbered.length),
@@ -223,7 +225,7 @@ export class RespServer {
       lastMonotonicMs: router.runtime.nowMs(),
       clientBytes: 0,
       evict: () => this.#evict(),
-      slotMap: (isTls) => currentSlotMap(partitions, this.addresses ?? this.#listenedAddresses(), isTls),
+      slotMap: (isTls) => currentSlotMap(localMember, this.addresses ?? this.#listenedAddresses(), isTls),
       slotMapAccess: new SlotMapAccess(options.slotMap ?? 'auto', machineClock),
       runningCounts: new Map(),
       dbsizeCache: new Map(),
@@ -238,7 +240,7 @@ export class RespServer {
       observer: notifications,
       deliver: this.#node.pubsub.deliver,
     })
-    if (partitions !== undefined) this.#servePeers(partitions)
+    if (localMember !== undefined) this.#servePeers(localMember)
     notifications.adopt({ classes, setAt: 0 })
     this.#ownsRouter = options.router === undefined
     this.#out = new ReplyWriter(limits.outputBytesMax)
@@ -249,9 +251,9 @@ export class RespServer {
     return { resp: address, http: address, clusterClient: address }
   }
 
-  #servePeers(partitions: Partitions): void {
+  #servePeers(localMember: LocalMember): void {
     const { pubsub, notifications, scripts } = this.#node
-    partitions.peers.handlers
+    localMember.peers.handlers
       .set('scripts', (request: ScriptPeerRequest) => handleScriptRequest(scripts, request))
       .set('garbage', () => this.#node.router.garbage.wake())
       .set('clients', (request: ClientListRequest) => handleClientListRequest(this.#node, request))
@@ -459,7 +461,7 @@ export class RespServer {
     for (const connection of this.#connections.values()) connection.sweep(now)
     this.#node.counters.sampleRate(now)
     void this.#node.notifications.broadcast()
-    this.#cutOffSweeps = this.#node.partitions?.isInMinority === true ? this.#cutOffSweeps + 1 : 0
+    this.#cutOffSweeps = this.#node.localMember?.isInMinority === true ? this.#cutOffSweeps + 1 : 0
     if (this.#cutOffSweeps === cutOffSweepsMax) this.#disconnectSubscribers()
   }
 

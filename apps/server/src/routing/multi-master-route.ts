@@ -15,14 +15,18 @@ import {
 import { RequestError } from '../keyspace/request-error.js'
 import type { ClearQuorum } from './database/ranges/range-job-format.js'
 import type { RangeJob, RangeJobs } from './database/ranges/range-jobs.js'
+import type { LocalMember } from './member/local-member.js'
 import { requireGate } from './member/protocol-gate.js'
+import type { BucketListing } from './multi-master/bucket-listing.js'
 import type { ListedKey } from './multi-master/bucket-pages.js'
 import { conditionalWriteOf, needsLeader, onlyMustExist } from './multi-master/conditions/conditional-operations.js'
 import { type ConditionalRequest, ConditionalRun } from './multi-master/conditions/conditional-run.js'
 import type { ConditionalWrite } from './multi-master/conditions/conditional-write-format.js'
+import type { ConditionalWrites } from './multi-master/conditions/conditional-writes.js'
 import { badContext, contextFrom, contextText } from './multi-master/context-text.js'
-import { type ExpiryRequest, ExpiryRun } from './multi-master/expiry-run.js'
+import { type ExpiryDeps, type ExpiryRequest, ExpiryRun } from './multi-master/expiry-run.js'
 import { FetchedKey, FetchedStore } from './multi-master/fetched-store.js'
+import type { MultiMaster } from './multi-master/multi-master.js'
 import {
   type BucketEntry,
   checkValueBytes,
@@ -38,9 +42,9 @@ import type { OrderedRun } from './multi-master/ordered-run.js'
 import { type QuorumRequest, QuorumRun } from './multi-master/quorum-run.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket } from './request/key-selection.js'
 import { throwPartialClear } from './request/partition-error.js'
+import type { Deadline } from './request/request-timeouts.js'
 import { responseBytesMax, responseTooLarge } from './request/response-limits.js'
-import type { KeyObserver, Requester } from './route.js'
-import type { Partitions } from './strong/partitions.js'
+import type { Requester } from './route.js'
 
 /** The consistency level or explicit quorum sizes that a client has requested. */
 export interface Quorum {
@@ -104,6 +108,14 @@ const noValue = Buffer.alloc(0)
 /** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
 const concurrentConditionsMax = 256
 
+interface MultiMasterRouteDeps extends ExpiryDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'buckets' | 'timeouts'>
+  readonly multiMaster: MultiMaster
+  readonly conditionalWrites: ConditionalWrites
+  readonly listing: Pick<BucketListing, 'bucketsIn'>
+  readonly jobs: Pick<RangeJobs, 'total' | 'deleteListed'>
+}
+
 /**
  * Executes requests for keys of multi-master buckets. The command runs on this node, between a quorum read and a quorum
  * write (see `QuorumRun`). `Router` calls it for HTTP requests, and Redis commands use `prepare`.
@@ -112,27 +124,32 @@ const concurrentConditionsMax = 256
  * keys are not atomic. Key counts and bulk deletions run as scatter-gather jobs (`RangeJobs`).
  */
 export class MultiMasterRoute {
-  readonly #partitions: Partitions
-  readonly #observer: () => KeyObserver
-  readonly #jobs: RangeJobs
+  readonly #deps: MultiMasterRouteDeps
 
-  constructor(partitions: Partitions, observer: () => KeyObserver, jobs: RangeJobs) {
-    this.#jobs = jobs
-    jobs.deleteListed = (bucket, listed, quorum) => this.deleteListed(bucket, listed, quorum)
-    this.#partitions = partitions
-    this.#observer = observer
+  constructor(deps: MultiMasterRouteDeps) {
+    this.#deps = deps
+    deps.jobs.deleteListed = (bucket, listed, quorum) => this.deleteListed(bucket, listed, quorum)
   }
 
   /**
    * Prepares the execution of a request. Start it with `startAfter`. The bytes of the keys must not change
-   * until the request has ended. `nowMs` saves reading the monotonic clock.
+   * until the request has ended.
    */
-  prepare(keys: KeyList, request: QuorumRequest | ExpiryRequest | ConditionalRequest, nowMs?: number): OrderedRun {
+  prepare(
+    keys: KeyList,
+    request: QuorumRequest | ExpiryRequest | ConditionalRequest,
+    deadline: Deadline = this.#deps.localMember.timeouts.deadline(),
+  ): OrderedRun {
     if ('modifies' in request)
-      return new ConditionalRun(this.#partitions, keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request)
+      return new ConditionalRun(
+        this.#deps.conditionalWrites,
+        keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)),
+        request,
+        deadline,
+      )
     const first = this.#fetchedKey(keys, 0)
     if ('asConditional' in request && request.access === 'rewrite')
-      return new ExpiryRun(this.#partitions, this.#observer(), first, request, nowMs)
+      return new ExpiryRun(this.#deps, first, request, deadline)
     if (keys.keyCount > 1) {
       const names = new Set([keyName(first.key)])
       for (let i = 1, last = first; i < keys.keyCount; i++) {
@@ -141,12 +158,12 @@ export class MultiMasterRoute {
         names.add(name)
       }
     }
-    return new QuorumRun(this.#partitions, this.#observer(), first, request, nowMs)
+    return new QuorumRun(this.#deps, first, request, deadline)
   }
 
   #fetchedKey(keys: KeyList, index: number): FetchedKey {
     const key = keys.keyBytes(index).subarray(keys.keyStart(index), keys.keyEnd(index))
-    return new FetchedKey(this.#partitions.buckets!.multiMasterOf(key)!, key)
+    return new FetchedKey(this.#deps.localMember.buckets!.multiMasterOf(key)!, key)
   }
 
   async read(
@@ -156,7 +173,7 @@ export class MultiMasterRoute {
     requester: Requester,
   ): Promise<BucketEntry | undefined> {
     const context = quorum.consistency === 'session' ? joinedContexts(requester.context ?? '') : undefined
-    const result = await this.#partitions.multiMaster.read(bucket, key, {
+    const result = await this.#deps.multiMaster.read(bucket, key, {
       level: levelOf(quorum, bucket),
       r: quorum.r,
       context,
@@ -176,7 +193,7 @@ export class MultiMasterRoute {
     quorum: Quorum,
     found: (BucketEntry | undefined)[],
   ): Promise<void> {
-    const { multiMaster } = this.#partitions
+    const { multiMaster } = this.#deps
     // A batch carries no causal context, so a session read becomes a quorum read, which sees everything that the
     // session has written.
     const level = quorum.consistency === 'session' ? undefined : levelOf(quorum, buckets.find(isMultiMaster)!)
@@ -246,12 +263,12 @@ export class MultiMasterRoute {
     const level = levelOf(quorum, bucket)
     const w = quorum.w ?? (level === 'all' ? n : 0)
     if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, got ${w}`)
-    this.#partitions.conditionalWrites.checkProtocol()
-    return conditionalWriteOf(bucket, operations, w, this.#partitions.multiMaster.clock.now())
+    this.#deps.conditionalWrites.checkProtocol()
+    return conditionalWriteOf(bucket, operations, w, this.#deps.multiMaster.clock.now())
   }
 
   async #writeAtLeader(write: ConditionalWrite): Promise<KeyOutcome> {
-    const { conditionalWrites, multiMaster } = this.#partitions
+    const { conditionalWrites, multiMaster } = this.#deps
     const { reply, written } = await conditionalWrites.run(write, multiMaster.deadlineMs)
     return { failed: decodeOutcome(reply, write.command).failed, result: written }
   }
@@ -261,7 +278,7 @@ export class MultiMasterRoute {
    * for all keys before it throws an error.
    */
   async writeEach(keys: readonly KeyOperations[], quorum: Quorum, mode: PutMode): Promise<FailedCondition[]> {
-    const { isKnown } = this.#partitions.multiMaster.clock
+    const { isKnown } = this.#deps.multiMaster.clock
     const writers = keys.map((each) => {
       const write = this.#writerOf(each, quorum, mode)
       // A writer has turned the TTLs of siblings into expiry times, so it must be made again after a wait for the time.
@@ -289,7 +306,7 @@ export class MultiMasterRoute {
   }
 
   #awaitTime(key: KeyOperations, quorum: Quorum): Promise<void> {
-    const { clock, deadlineMs } = this.#partitions.multiMaster
+    const { clock, deadlineMs } = this.#deps.multiMaster
     const { bucket, operations } = key
     const needsPeer =
       hasConditionalWrite(key) ||
@@ -311,7 +328,7 @@ export class MultiMasterRoute {
     let writes = this.#batchWrites(first, bucket, quorum, mode)
     for (let i = 1; i < operations.length; i++) writes.push(...this.#batchWrites(operations[i]!, bucket, quorum, mode))
     // Under `lww`, the last write replaces the others. Those matter only for their events, conditions and contexts.
-    if (writes.length > 1 && bucket.replication.resolution.rule === 'lww' && !this.#observer().isOn)
+    if (writes.length > 1 && bucket.replication.resolution.rule === 'lww' && !this.#deps.observer().isOn)
       writes = writes.filter(
         (each, i, { length }) => i === length - 1 || each.context !== undefined || onlyMustExist(each.operation),
       )
@@ -334,9 +351,9 @@ export class MultiMasterRoute {
     if (resolution.rule === 'lww') return checkedWrites(original, bucket, quorum)
     const replaces = mode !== 'add' && !original.context?.length
     const copied = siblings ?? (replaces && original.type === 'put' ? [original] : undefined)
-    if (copied !== undefined && protocolOf(this.#partitions.node.topology!) >= gates.recordCopies.protocol) {
+    if (copied !== undefined && protocolOf(this.#deps.localMember.node.topology!) >= gates.recordCopies.protocol) {
       if (siblings === undefined) checkValueBytes(bucket, original.value.length)
-      const values = restoredValues(copied, this.#partitions.multiMaster.clock.now())
+      const values = restoredValues(copied, this.#deps.multiMaster.clock.now())
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
       // value is still needed, only to trigger the keyspace events.
       const { type, key, tag, expiresAt, ttlMs, conditions, context } = original
@@ -345,7 +362,7 @@ export class MultiMasterRoute {
     }
     if (siblings !== undefined && siblings.length > resolution.siblingsMax)
       requireGate(
-        this.#partitions,
+        this.#deps.localMember,
         gates.recordCopies,
         `copies of keys with more than ${resolution.siblingsMax} siblings`,
       )
@@ -364,20 +381,25 @@ export class MultiMasterRoute {
     const readsBeforeDelete =
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
-    const observer = this.#observer()
+    const observer = this.#deps.observer()
     return new Promise((resolve, reject) => {
-      new QuorumRun(this.#partitions, observer, new FetchedKey(bucket, key), {
-        access: readsBeforeDelete ? 'replace' : 'overwrite',
-        read: readBefore(bucket, level, w),
-        write: { level, w, context, restoredRecord },
-        addsSibling: isPut && !readsFirst,
-        body(fetched: CommandStore, clock: () => number) {
-          observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
-          return true
+      new QuorumRun(
+        this.#deps,
+        new FetchedKey(bucket, key),
+        {
+          access: readsBeforeDelete ? 'replace' : 'overwrite',
+          read: readBefore(bucket, level, w),
+          write: { level, w, context, restoredRecord },
+          addsSibling: isPut && !readsFirst,
+          body(fetched: CommandStore, clock: () => number) {
+            observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
+            return true
+          },
+          succeeded: (fetched) => resolve(fetched.result!),
+          failed: reject,
         },
-        succeeded: (fetched) => resolve(fetched.result!),
-        failed: reject,
-      }).startAfter(undefined)
+        this.#deps.localMember.timeouts.deadline(),
+      ).startAfter(undefined)
     })
   }
 
@@ -399,9 +421,9 @@ export class MultiMasterRoute {
   ): Promise<number> {
     const name = job.action.name === 'count' ? 'count' : 'clear'
     let total = 0
-    for (const bucket of this.#partitions.listing.bucketsIn(keys)) {
+    for (const bucket of this.#deps.listing.bucketsIn(keys)) {
       const ranges = [rangeInBucket(keys, bucket.bytes)]
-      total += await this.#jobs.total(name, { ...job, ...controls, bucket, ranges }, onProgress)
+      total += await this.#deps.jobs.total(name, { ...job, ...controls, bucket, ranges }, onProgress)
     }
     return total
   }
@@ -424,7 +446,7 @@ export class MultiMasterRoute {
       const { status } = await this.write(bucket, key, { operation, context: undefined, level, w }, true)
       return status === 'notFound' ? 'absent' : 'deleted'
     }
-    const { multiMaster } = this.#partitions
+    const { multiMaster } = this.#deps
     const write = { value: undefined, context: result.context, condition: { ifVersion: result.version }, level, w }
     const written = await new Promise<KeyResult>((done) =>
       multiMaster.submitWrite(bucket, key, write, multiMaster.deadlineMs, done),
@@ -433,7 +455,7 @@ export class MultiMasterRoute {
       if (written.code === 'CASKADE_CONDITION' || written.code === 'CASKADE_TOO_MANY_SIBLINGS') return 'changed'
       throw errorOf(written)
     }
-    const observer = this.#observer()
+    const observer = this.#deps.observer()
     if (observer.isOn) {
       const fetched = new FetchedKey(bucket, key)
       fetched.reset(result)

@@ -10,14 +10,14 @@ import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-
 import { settingNamed } from '../config/settings.js'
 import { storeSizesOf } from '../config/store-sizes.js'
 import { type Logger, limitRepeats } from '../log.js'
+import { type ClusterParts, wireCluster } from './cluster-parts.js'
 import { sharedSecretProblem } from './database/user-catalog.js'
 import { advertisedToPeers } from './member/advertised-addresses.js'
-import { Partitions } from './strong/partitions.js'
 
 export interface OpenRecords {
   readonly store: Store
-  /** The node's interface to its cluster, or `undefined` if the node cannot be part of one. */
-  readonly partitions: Partitions | undefined
+  /** The node's cluster side, or `undefined` if the node cannot be part of one. */
+  readonly clusterParts: ClusterParts | undefined
   closeStore(): Promise<void>
 }
 
@@ -69,7 +69,7 @@ export async function openRecords(
     }
     store.catalog?.takeBack()
     if (config.store === 'lsm') endStoredTransactions(store)
-    return { store, partitions: undefined, closeStore: () => store.close() }
+    return { store, clusterParts: undefined, closeStore: () => store.close() }
   }
   const clusterDirectory = join(directory, 'cluster')
   const hasOthers = config.join.length > 0 || existsSync(clusterDirectory)
@@ -90,19 +90,20 @@ export async function openRecords(
     throw new ConfigError("defaultBucket: 'multi-master' needs the option peerPort")
   if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
-    const partitions = await openPartitions(config, clusterDirectory, open, onFilesLost, log, deps)
-    member = partitions.node
+    const clusterParts = await openMember(config, clusterDirectory, open, onFilesLost, log, deps)
+    const { localMember } = clusterParts
+    member = localMember.node
     // Fsync the partitions' replicated logs (journals) at the sync interval too. Fsyncing only the store is not enough,
     // because after a power loss a write survives only if it is in its partition's log.
-    const syncJournals = () => partitions.node.strong?.syncJournals()
+    const syncJournals = () => localMember.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined
     const closeStore = () => {
       member = undefined
       stopSyncing?.()
-      return partitions.close()
+      return clusterParts.close()
     }
-    return { store: partitions.node.records, partitions, closeStore }
+    return { store: localMember.node.records, clusterParts, closeStore }
   } catch (error) {
     // A `RangeError` means that the data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
@@ -224,18 +225,20 @@ const warningEvents = [
   'damage-not-removed',
 ]
 
-async function openPartitions(
+async function openMember(
   config: NodeConfig,
   directory: string,
   open: (options: OpenOptions) => Promise<Store>,
   onEvent: (event: StoreEvent) => void,
   log: Logger,
   { stranger, clusterClock, waits }: StartupDeps,
-): Promise<Partitions> {
-  const partitions = new Partitions(config.partitions, config.requestTimeoutMs, config.clock, config.runtime)
+): Promise<ClusterParts> {
+  const { requestTimeoutMs, clock, runtime } = config
+  const parts = wireCluster({ partitionCount: config.partitions, requestTimeoutMs, clock, runtime })
+  const { localMember, leader } = parts
   const peerLog = limitRepeats(log.child({ component: 'cluster' }))
   let hasTopology = false
-  partitions.node = await RunningNode.open({
+  localMember.node = await RunningNode.open({
     directory,
     openRecords: open,
     recordsDirectory: dirname(directory),
@@ -270,13 +273,13 @@ async function openPartitions(
       repairIntervalMs: 1000 * config.repairIntervalSeconds,
       ...(Number.isFinite(config.moveBytesPerSecond) && { repairBytesPerSecond: config.moveBytesPerSecond }),
     },
-    run: partitions.leader.runLocally,
-    runInPlace: partitions.leader.runInPlace,
-    readSharing: partitions.leader.readSharing,
-    largeRunner: partitions.leader.largeRunner,
-    prefetch: partitions.leader.prefetch,
-    compilePattern: partitions.leader.compilePattern,
-    tell: partitions.leader.handlePeerRequest,
+    run: leader.runLocally,
+    runInPlace: leader.runInPlace,
+    readSharing: leader.readSharing,
+    largeRunner: leader.largeRunner,
+    prefetch: leader.prefetch,
+    compilePattern: leader.compilePattern,
+    tell: leader.handlePeerRequest,
     stateOptions: { ...commonOptions(config), onEvent },
     sink: {
       waits,
@@ -290,17 +293,17 @@ async function openPartitions(
           warnOfIgnoredDefaultBucket(config, topology, log)
         }
         hasTopology = true
-        partitions.adopt(topology)
-        // `partitions.node` is still unset for the first topology, which arrives while the node opens.
-        if (isAboutToLeave(topology, partitions.node?.member)) partitions.departure.emit('soon')
+        localMember.adopt(topology)
+        // `localMember.node` is still unset for the first topology, which arrives while the node opens.
+        if (isAboutToLeave(topology, localMember.node?.member)) localMember.departure.emit('soon')
       },
       event: (name, details) => peerLog(warningEvents.includes(name) ? 'warn' : 'info', details, name),
-      removed: () => partitions.departure.emit('removed'),
+      removed: () => localMember.departure.emit('removed'),
       // `stopOnBrokenInvariant` reports a broken invariant.
       failed: (error) => error instanceof InvariantError || endMember(log, error),
     },
   })
-  return partitions
+  return parts
 }
 
 function warnOfIgnoredReplicas(

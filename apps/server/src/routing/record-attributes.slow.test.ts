@@ -146,7 +146,8 @@ describe('in strong partitions', () => {
 describe('in a multi-master bucket', () => {
   /** Reads the records from a node's local replica, with their attributes as the HTTP API reports them. */
   function localReplicas({ server }: TestClusterNode, records: readonly { key: string }[]) {
-    const { buckets, bucketKeys, clock } = server.partitions!
+    const { localMember, bucketKeys } = server.clusterParts!
+    const { buckets, clock } = localMember
     return records.map(({ key }) => {
       const bytes = Buffer.from(key)
       return bucketKeys.localRecords(buckets!.multiMasterOf(bytes)!).read(bytes, clock())

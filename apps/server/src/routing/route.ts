@@ -1,9 +1,10 @@
 import type { Entry } from '@caskade/engine'
 import type { KeyRange } from '../keyspace/keys.js'
-import type { Observe, OperationsOutcome, RecordOperation } from '../keyspace/operations.js'
+import type { OperationsOutcome, RecordOperation } from '../keyspace/operations.js'
 import type { EntryPage } from './multi-master/bucket-listing.js'
 import type { CountedKeys, KeySelection, RangeWatcher } from './request/key-selection.js'
 import type { OperationsRequest } from './request/request.js'
+import type { Deadline } from './request/request-timeouts.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 
 /**
@@ -41,19 +42,6 @@ export interface Requester {
   readonly checkPermissions?: ((operations: readonly RecordOperation[]) => void) | undefined
 }
 
-/** Turns the key accesses of commands into Redis keyspace events. */
-export interface KeyObserver {
-  readonly isOn: boolean
-  readonly observe: Observe
-  /** Reports that a database is flushed without per-key events. `undefined` means all databases. */
-  flushed(database: number | undefined): void
-  /**
-   * Reports an evicted key. `isDirect` is true on a standalone node, where the key was deleted directly in the store
-   * instead of through a replicated log.
-   */
-  evicted?(key: Uint8Array, isDirect: boolean): void
-}
-
 /**
  * Executes requests for keys outside multi-master buckets. `StandaloneRoute` implements it on the local store, and
  * `StrongRoute` on a cluster.
@@ -87,13 +75,14 @@ export interface Route {
     selected: readonly number[],
     requester: Requester,
   ): Promise<OperationsResult>
-  list(range: ListedRange): Promise<EntryPage>
-  visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void>
+  list(range: ListedRange, deadline?: Deadline): Promise<EntryPage>
+  /** `deadline` applies to the first page. */
+  visit(range: ListedRange, visit: (entry: Entry) => boolean, deadline?: Deadline): Promise<void>
   count(keys: CountedKeys, watcher: RangeWatcher): Promise<number>
   /** Deletes the selected keys individually, so that the change history and keyspace events include each key. */
   deleteKeys(keys: KeySelection, watcher: RangeWatcher): Promise<void>
   /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
-  clear(database: number | undefined): Promise<void>
+  clear(database: number | undefined, deadline?: Deadline): Promise<void>
   /** Deletes the ranges in one atomic write. Returns false, without deleting anything, if that is not possible. */
   clearRanges(ranges: readonly KeyRange[]): boolean
   /** Returns which node leads the partition of this stored key. `none` means that there is no live leader. */

@@ -15,10 +15,12 @@ import {
 import { type KeyRange, keyName } from '../keyspace/keys.js'
 import { type FailedCondition, type Operation, unobserved, withoutValue } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
+import type { ClusterParts } from './cluster-parts.js'
 import { NodeEnv } from './database/node-env.js'
 import { NodeEviction } from './database/node-eviction.js'
 import { NodeHistory } from './database/node-history.js'
 import { NodeIndexes } from './database/node-indexes.js'
+import type { LocalMember } from './member/local-member.js'
 import { requireGate } from './member/protocol-gate.js'
 import type { EntryPage } from './multi-master/bucket-listing.js'
 import { conditionsOf } from './multi-master/conditions/conditional-operations.js'
@@ -32,27 +34,28 @@ import {
   type Quorum,
   type WriteResult,
 } from './multi-master-route.js'
+import type { KeyObserver } from './request/key-observer.js'
 import type { CountedKeys, RangeWatcher } from './request/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request/request.js'
 import { bucketAt, refusalOf } from './request/request-refusal.js'
+import type { Deadline } from './request/request-timeouts.js'
 import { responseTooLarge } from './request/response-limits.js'
 import { Traffic } from './request/traffic.js'
-import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
+import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import { StandaloneRoute } from './standalone-route.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 import type { CommandServices } from './strong/leader-executor.js'
-import type { Partitions } from './strong/partitions.js'
 import { SessionToken } from './strong/session-token.js'
 import { checkStrongQuorum } from './strong/strong-quorum.js'
 import { StrongRoute } from './strong-route.js'
 
 export interface RouterOptions {
   readonly store: Store
-  /** The node's interface to its cluster. Absent if the node cannot be part of one. */
-  readonly partitions?: Partitions | undefined
+  /** The node's cluster side. Absent if the node cannot be part of one. */
+  readonly clusterParts?: ClusterParts | undefined
   /** The number of partitions. A standalone node uses the number that it would have as a cluster. */
   readonly partitionCount?: number
-  /** Defaults to the runtime of `partitions`, or else to `realRuntime`. */
+  /** Defaults to the runtime of `clusterParts`, or else to `realRuntime`. */
   readonly runtime?: Runtime | undefined
   /** Called when a background task has failed and will retry, or when a setting cannot be honoured. */
   readonly onWarning?: (event: string, error: Error) => void
@@ -79,7 +82,9 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
  */
 export class Router {
   readonly store: Store
-  readonly partitions: Partitions | undefined
+  /** Like `localMember`, which is one of them, they are `undefined` if this node cannot be part of a cluster. */
+  readonly clusterParts: ClusterParts | undefined
+  readonly localMember: LocalMember | undefined
   readonly runtime: Runtime
   readonly env: NodeEnv
   readonly traffic: Traffic
@@ -97,34 +102,44 @@ export class Router {
   readonly #standalone: StandaloneRoute
   #observer: KeyObserver = { isOn: false, observe: unobserved, flushed() {} }
 
-  constructor({ store, partitions, partitionCount = 1, runtime, onWarning }: RouterOptions) {
+  constructor({ store, clusterParts, partitionCount = 1, runtime, onWarning }: RouterOptions) {
     const observer = () => this.#observer
     this.store = store
-    this.partitions = partitions
-    this.runtime = runtime ?? partitions?.runtime ?? realRuntime
-    this.env = new NodeEnv(store, partitions, this.runtime)
+    const localMember = clusterParts?.localMember
+    this.clusterParts = clusterParts
+    this.localMember = localMember
+    this.runtime = runtime ?? localMember?.runtime ?? realRuntime
+    this.env = new NodeEnv(store, clusterParts, this.runtime)
     this.traffic = new Traffic(this.runtime)
     this.garbage = new Collector(this.env, (error) => onWarning?.('pages-not-removed', error))
-    this.eviction = new NodeEviction(this.env, partitions, {
+    this.eviction = new NodeEviction(this.env, clusterParts, {
       observer,
       onGarbage: () => this.garbage.wake(),
       onError: (error) => onWarning?.('keys-not-evicted', error),
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
-    this.effects = partitions?.leader.effects ?? new Effects()
-    this.history = new NodeHistory(this.env, partitions)
+    this.effects = clusterParts?.leader.effects ?? new Effects()
+    this.history = new NodeHistory(this.env, localMember)
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
-    this.indexes = new NodeIndexes(this.env, partitions, (error) => onWarning?.('index-not-built', error))
+    this.indexes = new NodeIndexes(this.env, localMember, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
-    this.strong = partitions && new StrongRoute(partitions, jobs!)
-    this.multiMaster = partitions && new MultiMasterRoute(partitions, observer, jobs!)
+    this.strong = clusterParts && new StrongRoute(clusterParts, jobs!)
+    this.multiMaster =
+      clusterParts &&
+      new MultiMasterRoute({
+        ...clusterParts,
+        runtime: clusterParts.localMember.runtime,
+        effects: this.effects,
+        observer,
+        jobs: jobs!,
+      })
   }
 
   /** Installs the Redis command layer. Call it once, before the first request. */
   serve(services: CommandServices): void {
     this.#observer = services.observer
-    this.partitions?.leader.serve(services)
+    this.clusterParts?.leader.serve(services)
   }
 
   /**
@@ -140,12 +155,12 @@ export class Router {
    * partition leaders (`StrongRoute`) when another node joins or a bucket is created.
    */
   get route(): Route {
-    return this.partitions?.isClustered === true ? this.strong! : this.#standalone
+    return this.localMember?.isClustered === true ? this.strong! : this.#standalone
   }
 
   /** Whether a leader may run a release before protocol 7, which supports neither HyperLogLogs nor the empty key. */
   get mayHaveOldLeaders(): boolean {
-    const topology = this.partitions?.isClustered === true ? this.partitions.node.topology : undefined
+    const topology = this.localMember?.isClustered === true ? this.localMember.node.topology : undefined
     return topology !== undefined && protocolOf(topology) < gates.redisCommands.protocol
   }
 
@@ -154,12 +169,12 @@ export class Router {
    * including each command of a script.
    */
   refusal(request: Request): RequestError | undefined {
-    return refusalOf(request, this.partitions?.buckets)
+    return refusalOf(request, this.localMember?.buckets)
   }
 
   /** Returns a request's destination in a cluster: its partition, `severalPartitions` or `atQuorum`. */
   locate(request: Request): number {
-    const { buckets } = this.partitions!
+    const { buckets } = this.localMember!
     if (buckets !== undefined && !request.database)
       for (let i = 0; i < request.keyCount; i++) if (bucketAt(buckets, request, i) !== undefined) return atQuorum
     return this.strong!.locate(request)
@@ -167,7 +182,7 @@ export class Router {
 
   /** Groups the indexes of a request's keys by their destination in a cluster: a partition or `atQuorum`. */
   split(request: Request): Map<number, number[]> {
-    const buckets = request.database ? undefined : this.partitions!.buckets
+    const buckets = request.database ? undefined : this.localMember!.buckets
     return byPartition(Array(request.keyCount).keys(), (i) =>
       buckets && bucketAt(buckets, request, i) ? atQuorum : this.strong!.partitionOf(request, i),
     )
@@ -175,7 +190,7 @@ export class Router {
 
   /** Returns the multi-master bucket of a key in database 0, or `undefined` if the key is in a strong bucket. */
   multiMasterOf(key: Uint8Array): MultiMasterBucket | undefined {
-    return this.partitions?.buckets?.multiMasterOf(key)
+    return this.localMember?.buckets?.multiMasterOf(key)
   }
 
   /**
@@ -201,9 +216,13 @@ export class Router {
    * key holds a collection. See `readWithMembers`.
    */
   async readMembers(key: Buffer): Promise<Entry | undefined> {
-    const { partitions } = this
-    if (partitions?.isClustered !== true) return readWithMembers(this.store, key)
-    const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMembersRead(key), false)
+    const { localMember } = this
+    if (localMember?.isClustered !== true) return readWithMembers(this.store, key)
+    const { reply } = await this.clusterParts!.partitions.execute(
+      localMember.partitionOf(key, 0, key.length),
+      encodeMembersRead(key),
+      false,
+    )
     return decodeEntries(reply)[0]
   }
 
@@ -213,13 +232,17 @@ export class Router {
    */
   async readMemberPage(read: MemberPageRead): Promise<MemberPage | undefined> {
     const { key } = read
-    const { partitions } = this
+    const { localMember } = this
     const refusal = this.refusal(new OperationsRequest([withoutValue('get', key)]))
     if (refusal !== undefined) throw refusal
-    if (partitions?.isClustered !== true) return memberPageIn(this.store, read)
+    if (localMember?.isClustered !== true) return memberPageIn(this.store, read)
     if (this.multiMasterOf(key) !== undefined) return undefined
-    requireGate(partitions, gates.memberPages, 'pages of members')
-    const { reply } = await partitions.execute(partitions.of(key, 0, key.length), encodeMemberPageRead(read), false)
+    requireGate(localMember, gates.memberPages, 'pages of members')
+    const { reply } = await this.clusterParts!.partitions.execute(
+      localMember.partitionOf(key, 0, key.length),
+      encodeMemberPageRead(read),
+      false,
+    )
     return decodeMemberPage(reply)
   }
 
@@ -251,7 +274,7 @@ export class Router {
     requester: Requester,
     isAtomic: boolean,
   ) {
-    if (r !== undefined) for (const key of keys) checkStrongQuorum(this.partitions, 'r', r, key)
+    if (r !== undefined) for (const key of keys) checkStrongQuorum(this.localMember, 'r', r, key)
     // Only a linearizable read is sure to see all that `r` replicas have.
     const level = r === undefined ? strongConsistencyByLevel[consistency] : 'strong'
     const found = await this.route.read(keys, level, requester, isAtomic)
@@ -261,7 +284,7 @@ export class Router {
 
   /** Rejects the options that a write to a strong bucket cannot honour. Without `key`, it may reach all partitions. */
   #checkStrong({ context, siblings }: Operation, { consistency, w }: Quorum, key: Uint8Array | undefined): void {
-    if (w !== undefined) checkStrongQuorum(this.partitions, 'w', w, key)
+    if (w !== undefined) checkStrongQuorum(this.localMember, 'w', w, key)
     else if (consistency === 'all') throw needsMultiMaster('a write with consistency=all')
     if (context !== undefined) throw needsMultiMaster('a context')
     if (siblings !== undefined) throw needsMultiMaster('a record with siblings')
@@ -339,38 +362,38 @@ export class Router {
   }
 
   /** Returns the next page of records, under their stored keys. A page may be empty even if more pages follow. */
-  list(range: ListedRange): Promise<EntryPage> {
-    return this.route.list(range)
+  list(range: ListedRange, deadline?: Deadline): Promise<EntryPage> {
+    return this.route.list(range, deadline)
   }
 
   /**
    * Calls `visit` for each record in the range, until it returns false. A standalone node ignores `range.partitions`.
    */
-  visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
-    return this.route.visit(range, visit)
+  visit(range: ListedRange, visit: (entry: Entry) => boolean, deadline?: Deadline): Promise<void> {
+    return this.route.visit(range, visit, deadline)
   }
 
   /** Counts the selected keys in all buckets. */
   async count(keys: CountedKeys, watcher: RangeWatcher = {}): Promise<number> {
-    const count = this.partitions?.listing.hasStrongKeys(keys) === false ? 0 : await this.route.count(keys, watcher)
-    return this.partitions?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
+    const count = this.clusterParts?.listing.hasStrongKeys(keys) === false ? 0 : await this.route.count(keys, watcher)
+    return this.localMember?.buckets === undefined ? count : count + (await this.multiMaster!.count(keys, watcher))
   }
 
   /** Deletes the keys of database 0 that have this prefix. `quorum` applies to keys in multi-master buckets. */
   async deletePrefix(prefix: Uint8Array, quorum: Quorum, watcher: RangeWatcher): Promise<void> {
-    const buckets = this.partitions?.listing.bucketsIn({ prefix }) ?? []
+    const buckets = this.clusterParts?.listing.bucketsIn({ prefix }) ?? []
     const deletion = withoutValue('delete', Buffer.from(prefix))
     if (buckets.length === 0) this.#checkStrong(deletion, quorum, undefined)
     for (const bucket of buckets) checkedWrites(deletion, bucket, quorum)
     const keys = { database: 0, prefix }
-    if (this.partitions?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
+    if (this.clusterParts?.listing.hasStrongKeys(keys) !== false) await this.route.deleteKeys(keys, watcher)
     this.garbage.wake()
     await this.multiMaster?.clear({ prefix }, quorum, watcher)
   }
 
   /** Deletes all records of one database, or of all databases if `database` is `undefined`. */
-  async clear(database: number | undefined): Promise<void> {
-    await this.route.clear(database)
+  async clear(database: number | undefined, deadline?: Deadline): Promise<void> {
+    await this.route.clear(database, deadline)
     this.garbage.wake()
     await this.multiMaster?.clear({ database }, {}, {})
   }

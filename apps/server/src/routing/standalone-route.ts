@@ -31,10 +31,11 @@ import {
 } from '../keyspace/operations.js'
 import { writeOrSplit } from './database/write-steps.js'
 import type { EntryPage } from './multi-master/bucket-listing.js'
+import type { KeyObserver } from './request/key-observer.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './request/key-selection.js'
 import { OperationsRequest } from './request/request.js'
 import { pageBytesMax, responseBytesMax } from './request/response-limits.js'
-import type { Consistency, KeyObserver, OperationsResult, Requester, Route } from './route.js'
+import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 
 /** Number of keys that `deleteKeys` deletes before it yields to the event loop. */

@@ -15,15 +15,18 @@ import { type FailedCondition, type RecordOperation, readRecords, withoutValue }
 import { RequestError } from '../keyspace/request-error.js'
 import { LeasedWork } from './database/ranges/leased-work.js'
 import type { RangeJobs } from './database/ranges/range-jobs.js'
+import type { LocalMember } from './member/local-member.js'
 import { relayedBytesMax } from './member/published-message-format.js'
-import type { EntryPage } from './multi-master/bucket-listing.js'
+import type { BucketListing, EntryPage } from './multi-master/bucket-listing.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './request/key-selection.js'
 import { throwPartialClear } from './request/partition-error.js'
 import { OperationsRequest, type Request, severalPartitions } from './request/request.js'
+import type { Deadline } from './request/request-timeouts.js'
 import { responseBytesMax } from './request/response-limits.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
-import type { ListedRange } from './strong/cluster-scans.js'
-import { type LeaderResponse, type Partitions, responseTo, transactionKeysMax } from './strong/partitions.js'
+import type { ClusterScans, ListedRange } from './strong/cluster-scans.js'
+import type { Partitions } from './strong/partitions.js'
+import { type LeaderResponse, responseTo, transactionKeysMax } from './strong/partitions.js'
 import { SessionToken } from './strong/session-token.js'
 
 /**
@@ -59,6 +62,16 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
   for (let i = entries.length; i < indexes.length; i++) read.missing.push(indexes[i]!)
 }
 
+interface StrongRouteDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged'
+  >
+  readonly partitions: Partitions
+  readonly scans: Pick<ClusterScans, 'list'>
+  readonly listing: Pick<BucketListing, 'page'>
+}
+
 /**
  * Executes requests for strong (leader-based) buckets in a cluster. `Router` calls it for HTTP requests, and Redis
  * connections call it directly.
@@ -79,23 +92,25 @@ export class StrongRoute implements Route {
    * lease, which the client must keep renewing by polling.
    */
   readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
-  readonly #partitions: Partitions
+  readonly #deps: StrongRouteDeps
+  readonly #localMember: StrongRouteDeps['localMember']
   readonly #jobs: RangeJobs
   #markKey: ReturnType<typeof markKeys> | undefined
 
-  constructor(partitions: Partitions, jobs: RangeJobs) {
+  constructor(deps: StrongRouteDeps, jobs: RangeJobs) {
     this.#jobs = jobs
-    this.clientClears = new LeasedWork(partitions.runtime)
-    this.#partitions = partitions
+    this.clientClears = new LeasedWork(deps.localMember.runtime)
+    this.#deps = deps
+    this.#localMember = deps.localMember
   }
 
   get epoch(): number | undefined {
-    const { strong, topology } = this.#partitions.node
+    const { strong, topology } = this.#localMember.node
     return strong && topology?.epoch
   }
 
   get localFraction(): number {
-    const { count, node } = this.#partitions
+    const { partitionCount: count, node } = this.#localMember
     let localCount = 0
     for (let partition = 0; partition < count; partition++)
       if (node.strong?.status(partition)?.partial === false) localCount++
@@ -104,11 +119,11 @@ export class StrongRoute implements Route {
 
   /** Whether a read has hit corruption in the local store, in which case another replica must run the command again. */
   get isHealing(): boolean {
-    return this.#partitions.node.strong?.isHealing === true
+    return this.#localMember.node.strong?.isHealing === true
   }
 
   partitionOf(keys: KeyList, index: number): number {
-    return this.#partitions.of(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
+    return this.#localMember.partitionOf(keys.keyBytes(index), keys.keyStart(index), keys.keyEnd(index))
   }
 
   /**
@@ -126,25 +141,35 @@ export class StrongRoute implements Route {
    * Submits an encoded command to its leader, or as a transaction. `asker` receives the reply together with
    * `replySlot`.
    */
-  submit(request: Request, destination: number, command: Uint8Array, asker: Asker, replySlot: number): void {
+  submit(
+    request: Request,
+    destination: number,
+    command: Uint8Array,
+    asker: Asker,
+    replySlot: number,
+    deadline?: Deadline,
+  ): void {
     const { writes, token } = request
     if (destination !== severalPartitions && token === undefined)
-      this.#partitions.submit(asker, replySlot, destination, command, writes)
+      this.#deps.partitions.submit(asker, replySlot, destination, command, writes, deadline)
     else
-      this.#partitions.submitTransaction({
-        asker,
-        place: replySlot,
-        keys: request.lockedKeys(),
-        hasOtherKeys: request.hasOtherKeys === true,
-        command,
-        writes,
-        ...(token && { token }),
-      })
+      this.#deps.partitions.submitTransaction(
+        {
+          asker,
+          place: replySlot,
+          keys: request.lockedKeys(),
+          hasOtherKeys: request.hasOtherKeys === true,
+          command,
+          writes,
+          ...(token && { token }),
+        },
+        deadline,
+      )
   }
 
   /** Runs a command that always needs a transaction, such as EXEC with watched keys. */
   transact(...parameters: Parameters<Partitions['transact']>): Promise<LeaderResponse> {
-    return this.#partitions.transact(...parameters)
+    return this.#deps.partitions.transact(...parameters)
   }
 
   /**
@@ -152,7 +177,7 @@ export class StrongRoute implements Route {
    * immediately. `now` must be read after the request has arrived.
    */
   storeAtLeader(keys: KeyList, partition: number, now: Now): PartitionStore | undefined {
-    return this.#partitions.node.strong?.readNow(partition, keys.keyBytes(0), keys.keyStart(0), keys.keyEnd(0), now)
+    return this.#localMember.node.strong?.readNow(partition, keys.keyBytes(0), keys.keyStart(0), keys.keyEnd(0), now)
   }
 
   /**
@@ -164,12 +189,12 @@ export class StrongRoute implements Route {
     since: number,
     read: (records: RecordView) => T,
   ): { result: T; version: number } | undefined {
-    const partitions = this.#partitions
-    const { strong, now } = partitions.node
+    const localMember = this.#localMember
+    const { strong, now } = localMember.node
     const records = strong?.readHere(partition, since, now)
     if (records === undefined) return undefined
     const version = strong!.status(partition)!.appliedTime
-    const result = partitions.unlessDamaged(() => read(records))
+    const result = localMember.unlessDamaged(() => read(records))
     return this.isHealing ? undefined : { result: result!, version }
   }
 
@@ -210,7 +235,7 @@ export class StrongRoute implements Route {
       const partitionKeys = indexes.map((index) => keys[index]!)
       const since = consistency === 'session' ? session.of(partition) : 0
       const local =
-        consistency === 'strong' || loadKeys(this.#partitions.node.records.loader, partitionKeys) !== undefined
+        consistency === 'strong' || loadKeys(this.#localMember.node.records.loader, partitionKeys) !== undefined
           ? undefined
           : this.readLocalReplica(partition, since, (records) => readRecords(records, partitionKeys, bytesMax))
       if (local === undefined) commands.set(partition, encodeReads(partitionKeys, bytesMax))
@@ -219,7 +244,7 @@ export class StrongRoute implements Route {
         addEntries(read, indexes, local.result)
       }
     }
-    return this.#partitions.executeEach(commands, false, (partition, reply, version) => {
+    return this.#deps.partitions.executeEach(commands, false, (partition, reply, version) => {
       session.observe(partition, version)
       addEntries(read, indexesByPartition.get(partition)!, decodeEntries(reply))
     })
@@ -249,7 +274,7 @@ export class StrongRoute implements Route {
       commands.set(partition, encodeOperations(indexes.map((index) => operations[index]!)))
     const failed: FailedCondition[] = []
     try {
-      await this.#partitions.executeEach(commands, true, (partition, reply, version) => {
+      await this.#deps.partitions.executeEach(commands, true, (partition, reply, version) => {
         session.observe(partition, version)
         for (const each of decodeOutcome(reply, commands.get(partition)!).failed)
           failed.push({ operation: indexesByPartition.get(partition)![each.operation]!, version: each.version })
@@ -258,7 +283,7 @@ export class StrongRoute implements Route {
       // Even if one partition fails, the session token must cover the writes to the others.
       requester.setSession(session.toString())
     }
-    if (commands.size > 0) await this.#partitions.node.records.backpressure()
+    if (commands.size > 0) await this.#localMember.node.records.backpressure()
     return { failed: failed.sort((a, b) => a.operation - b.operation), version: undefined, records: [] }
   }
 
@@ -274,7 +299,7 @@ export class StrongRoute implements Route {
       )
     const command = encodeOperations(operations, token !== undefined)
     const { reply, version } = await responseTo((asker) => this.submit(request, destination, command, asker, 0))
-    const pause = request.writes ? this.#partitions.node.records.backpressure() : undefined
+    const pause = request.writes ? this.#localMember.node.records.backpressure() : undefined
     if (pause !== undefined) await pause
     if (destination !== severalPartitions) session.observe(destination, version)
     else for (const { key } of operations) session.observe(this.#partitionOfKey(key), version)
@@ -289,10 +314,10 @@ export class StrongRoute implements Route {
    * that it was created and deleted again before EXEC. So for a missing key, the result also includes the version of a
    * virtual key (its mark), which changes when the key is written.
    */
-  async watch(keys: readonly Uint8Array[]): Promise<Map<string, number>> {
+  async watch(keys: readonly Uint8Array[], deadline?: Deadline): Promise<Map<string, number>> {
     const versions = new Map<string, number>()
     const fetchVersions = async (partition: number, requested: readonly Uint8Array[]) => {
-      const found = await this.#versions(partition, requested)
+      const found = await this.#versions(partition, requested, deadline)
       for (const [at, key] of requested.entries()) versions.set(keyName(key), found[at]!)
       return found
     }
@@ -306,48 +331,56 @@ export class StrongRoute implements Route {
         // between the two reads need not be detected, because WATCH has not replied yet.
         const missing = partitionKeys.filter((_, at) => found[at] === 0)
         if (missing.length === 0) return
-        this.#markKey ??= markKeys(this.#partitions.count)
+        this.#markKey ??= markKeys(this.#localMember.partitionCount)
         await fetchVersions(partition, [...missing, ...missing.map((key) => this.#markKey!(key, partition))])
       }),
     )
     return versions
   }
 
-  async #versions(partition: number, keys: readonly Uint8Array[]): Promise<number[]> {
-    return decodeVersions((await this.#partitions.execute(partition, encodeStoredVersionsRequest(keys), false)).reply)
+  async #versions(partition: number, keys: readonly Uint8Array[], deadline?: Deadline): Promise<number[]> {
+    return decodeVersions(
+      (await this.#deps.partitions.execute(partition, encodeStoredVersionsRequest(keys), false, deadline)).reply,
+    )
   }
 
   /** Whether this node is a replica of the key's partition, so that its store receives all writes to the key. */
   isReplicaOf(key: Uint8Array): boolean {
-    const { topology, member } = this.#partitions.node
+    const { topology, member } = this.#localMember.node
     return (topology?.rows[this.#partitionOfKey(key)] ?? []).every(({ owners }) => owners.includes(member))
   }
 
-  list(range: ListedRange): Promise<EntryPage> {
-    return this.#partitions.scans.page(range)
+  list(range: ListedRange, deadline?: Deadline): Promise<EntryPage> {
+    return this.#deps.listing.page(range, deadline)
   }
 
-  async visit(range: ListedRange, visit: (entry: Entry) => boolean): Promise<void> {
+  async visit(range: ListedRange, visit: (entry: Entry) => boolean, deadline?: Deadline): Promise<void> {
+    let pageDeadline = deadline
     for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined; ) {
-      const { entries, last }: EntryPage = await this.list({ ...range, after })
+      const { entries, last }: EntryPage = await this.list({ ...range, after }, pageDeadline)
+      pageDeadline = undefined
       if (!entries.every((entry) => visit(entry))) return
       after = last
     }
   }
 
-  count({ partitions, slot, ...keys }: CountedKeys, { isWanted, onProgress }: RangeWatcher): Promise<number> {
+  count({ partitions, slot, ...keys }: CountedKeys, { isWanted, onProgress, deadline }: RangeWatcher): Promise<number> {
     const ranges = selectedRanges(keys)
-    return this.#jobs.total('count', { action: { name: 'count', slot }, ranges, partitions, isWanted }, onProgress)
+    return this.#jobs.total(
+      'count',
+      { action: { name: 'count', slot }, ranges, partitions, isWanted, deadline },
+      onProgress,
+    )
   }
 
   /** Throws if a partition has no leader, so that a bulk deletion is refused before it has deleted anything. */
-  async checkLeaders(): Promise<void> {
+  async checkLeaders(deadline?: Deadline): Promise<void> {
     // List an empty range (no key sorts below a zero byte), only to contact every leader.
-    await this.#partitions.scans.list({ lt: Uint8Array.of(0) })
+    await this.#deps.scans.list({ lt: Uint8Array.of(0) }, deadline)
   }
 
-  async deleteKeys(keys: KeySelection, { isWanted, confirm, onProgress }: RangeWatcher): Promise<void> {
-    await this.checkLeaders()
+  async deleteKeys(keys: KeySelection, { isWanted, confirm, onProgress, deadline }: RangeWatcher): Promise<void> {
+    await this.checkLeaders(deadline)
     const ranges = selectedRanges(keys)
     await this.#jobs
       .total('clear', { action: { name: 'clear' }, ranges, isWanted, confirm }, onProgress)
@@ -358,8 +391,8 @@ export class StrongRoute implements Route {
    * Deletes the keys of one database, or of all. Clearing all databases also removes the B-tree pages of deleted
    * collections. Clearing one leaves the pages of large collections to the background garbage collector.
    */
-  async clear(database: number | undefined): Promise<void> {
-    await this.deleteKeys({ database }, {})
+  async clear(database: number | undefined, deadline?: Deadline): Promise<void> {
+    await this.deleteKeys({ database }, { deadline })
     if (database === undefined)
       await this.#jobs.total('clear', { action: { name: 'collect' }, ranges: [ownerKeys] }).catch(throwPartialClear)
   }
@@ -369,10 +402,10 @@ export class StrongRoute implements Route {
   }
 
   leaderOf(key: Uint8Array): 'self' | 'other' | 'none' {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     const partition = this.#partitionOfKey(key)
     if (node.strong?.status(partition)?.leads === true) return 'self'
-    return this.#partitions.livingOthers.includes(node.topology?.rows[partition]?.at(-1)?.leader ?? 0)
+    return this.#localMember.livingOthers.includes(node.topology?.rows[partition]?.at(-1)?.leader ?? 0)
       ? 'other'
       : 'none'
   }
@@ -389,6 +422,6 @@ export class StrongRoute implements Route {
   }
 
   #partitionOfKey(key: Uint8Array): number {
-    return this.#partitions.of(key, 0, key.length)
+    return this.#localMember.partitionOf(key, 0, key.length)
   }
 }

@@ -106,7 +106,7 @@ test('a silent partition holds messages back until it heals', async () => {
   cluster.partition(leader, { silent: true })
   const written = run(leader, 'SET a 1')
   await expect(Promise.race([written, cluster.ready(200)])).rejects.toThrow('not ready after 200 ms')
-  expect(leader.server.partitions!.livingOthers).toHaveLength(2)
+  expect(leader.server.clusterParts!.localMember.livingOthers).toHaveLength(2)
   cluster.heal()
   expect(await written).toBe('+OK')
 })

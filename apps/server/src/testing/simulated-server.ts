@@ -32,10 +32,10 @@ import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { ClientTracking } from '../redis/tracking/client-tracking.js'
 import { TrackingTable } from '../redis/tracking/tracking-table.js'
+import { type ClusterParts, wireCluster } from '../routing/cluster-parts.js'
 import { CommandStatistics } from '../routing/request/command-statistics.js'
 import { Router } from '../routing/router.js'
 import { KeySubscriptions } from '../routing/strong/key-subscriptions.js'
-import { Partitions } from '../routing/strong/partitions.js'
 import { type ProcessHost, SimulatedMember } from './simulated-member.js'
 
 export { RequestError } from '../keyspace/request-error.js'
@@ -73,7 +73,7 @@ export class SimulatedServer {
   readonly router: Router
   largeCommands = 0
   readonly #host: ProcessHost
-  readonly #partitions: Partitions
+  readonly #parts: ClusterParts
   readonly #node: RespNode
   /** Completion callbacks of the calls in flight, which `end` invokes without a result. */
   readonly #pendingCalls = new Set<(nothing?: undefined) => void>()
@@ -84,9 +84,10 @@ export class SimulatedServer {
     const member = new SimulatedMember(host, store, random)
     const { runtime, records } = member
     const clock = runtime.wallMs
-    const partitions = new Partitions(options.partitions, requestTimeoutMs, clock, runtime)
-    partitions.node = member as unknown as RunningNode
-    const router = new Router({ store: records, partitions, onWarning: (_, error) => this.#check(error) })
+    const parts = wireCluster({ partitionCount: options.partitions, requestTimeoutMs, clock, runtime })
+    const { localMember, partitions, leader } = parts
+    localMember.node = member as unknown as RunningNode
+    const router = new Router({ store: records, clusterParts: parts, onWarning: (_, error) => this.#check(error) })
     const historyStore = { records, derivedBytes: 0, removeRange: store.removeRange.bind(store) }
     member.history = new ClusterHistory(member, historyStore, router.env.tasks, (error) => this.#check(error))
     // Cluster-wide operations on a key range run as a series of subtasks. Keep the subtasks short, so that faults can
@@ -94,7 +95,7 @@ export class SimulatedServer {
     router.env.cluster!.jobs.limits = { ms: 100, keys: 60, batchKeys: 25, batchBytes: 2000 }
     this.member = member
     this.router = router
-    this.#partitions = partitions
+    this.#parts = parts
     const collections: CollectionDeps = {
       ...collectionDeps(random, router, options.cacheBytes),
       pageBytes,
@@ -105,7 +106,9 @@ export class SimulatedServer {
     // A partial `RespNode`, without connections, scripts, users or notifications.
     const node = {
       router,
+      localMember,
       partitions,
+      leader,
       commands,
       collections,
       clock,
@@ -127,10 +130,10 @@ export class SimulatedServer {
       notifications: { isOn: false },
       onEvent() {},
     } as unknown as RespNode
-    const waiters = new Waiters(() => node, new KeySubscriptions(partitions))
+    const waiters = new Waiters(() => node, new KeySubscriptions(localMember))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })
     const observer = { isOn: false, observe: unobserved, flushed() {} }
-    partitions.leader.serve({
+    leader.serve({
       ...leaderServices(node),
       readSharing: readSharing(node),
       observer,
@@ -171,7 +174,7 @@ export class SimulatedServer {
    */
   get strong() {
     const { history, progress } = this.member
-    const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#partitions.leader
+    const { runLocally: run, runInPlace, largeRunner, handlePeerRequest } = this.#parts.leader
     return {
       run,
       runInPlace,
@@ -185,7 +188,7 @@ export class SimulatedServer {
 
   adopt(topology: Topology): void {
     this.member.history!.adopt(topology)
-    this.#partitions.adopt(topology)
+    this.#parts.localMember.adopt(topology)
   }
 
   /**
@@ -253,7 +256,9 @@ export class SimulatedServer {
       new Map(),
       queued.map(({ args }) => encodeRedisCommand(2, 0, args)),
     )
-    return decodeReplies((await this.#partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply)
+    return decodeReplies(
+      (await this.#parts.partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply,
+    )
   }
 
   /**
@@ -299,7 +304,7 @@ export class SimulatedServer {
     if (timeoutMs === undefined) {
       const keys = lockedKeys([{ command, args, database: 0 }])
       const bytes = encodeRedisCommand(2, 0, args)
-      const { reply } = await this.#partitions.transact({ keys, command: bytes, writes: command.isWrite }, client)
+      const { reply } = await this.#parts.partitions.transact({ keys, command: bytes, writes: command.isWrite }, client)
       return keyName(reply)
     }
     const reply = await this.#node.waiters.wait(new Session(0, this.#node, noConnection), command, args, timeoutMs)

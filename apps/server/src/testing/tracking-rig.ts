@@ -6,8 +6,9 @@ import { findCommand, type QueuedCommand } from '../redis/command.js'
 import { CommandTable } from '../redis/commands/command-table.js'
 import { defaultLimits, type RespLimits } from '../redis/resp-limits.js'
 import type { TrackingHint, TrackingRequest, TrackingResponse } from '../redis/tracking/tracking-format.js'
+import type { LocalMember } from '../routing/member/local-member.js'
 import type { Router } from '../routing/router.js'
-import type { Partitions } from '../routing/strong/partitions.js'
+import type { LeaderExecutor } from '../routing/strong/leader-executor.js'
 
 export const commands: CommandTable = new CommandTable()
 
@@ -60,16 +61,19 @@ export class TrackingRig {
   readonly leases: boolean[] = [true, true]
   /** The calls of other members that have not ended. */
   readonly calls: Call[] = []
-  readonly partitions: Partitions = this.#partitions()
+  readonly localMember: LocalMember = this.#member()
+  readonly leader: Pick<LeaderExecutor, 'onExecuted'> = { onExecuted: undefined }
+  readonly bucketSettings = { storeChangeCount: 0 }
   readonly router: Router
   readonly #sent: string[] = []
 
   constructor({ isStandalone = false } = {}) {
-    const { store, runtime, partitions } = this
-    this.router = { store, runtime, partitions: isStandalone ? undefined : partitions } as unknown as Router
+    const { store, runtime, localMember, leader, bucketSettings } = this
+    const cluster = isStandalone ? {} : { localMember, clusterParts: { localMember, leader, bucketSettings } }
+    this.router = { store, runtime, ...cluster } as unknown as Router
   }
 
-  #partitions(): Partitions {
+  #member(): LocalMember {
     const rig = this
     const callMember = (member: number, request: Call['request'], timeoutMs?: number) =>
       new Promise((end) => {
@@ -88,13 +92,11 @@ export class TrackingRig {
         },
         strong: { leadsSince: (at: number) => this.terms[at], hasLease: (at: number) => this.leases[at] },
       },
-      of: (key: Uint8Array, start: number) => Number(key[start] !== 0x61),
+      partitionOf: (key: Uint8Array, start: number) => Number(key[start] !== 0x61),
       buckets: { multiMasterOf: (key: Uint8Array) => (key[0] === 0x6d ? {} : undefined) },
-      bucketSettings: { storeChangeCount: 0 },
-      deadline: { requestTimeoutMs: 2000, timeoutMsMin: 100 },
-      leader: { onExecuted: undefined },
+      timeouts: { requestTimeoutMs: 2000, timeoutMsMin: 100 },
       peers: { handlers: new Map(), callMember },
-    } as unknown as Partitions
+    } as unknown as LocalMember
   }
 
   get timerCount(): number {

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { Store } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import { expect, test, vi } from 'vitest'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { DiskUsage } from './disk-usage.js'
 
@@ -17,9 +17,9 @@ function nodeOf(member: number, directory: string, answer: Answer, protocol = 10
     return response === undefined ? undefined : Buffer.from(response)
   }
   const node = { member, topology: { protocol, members }, ask }
-  const partitions = { peers: { handlers: requestHandlers }, node, livingOthers: [3 - member], runtime: realRuntime }
+  const localMember = { peers: { handlers: requestHandlers }, node, livingOthers: [3 - member], runtime: realRuntime }
   const store = { liveBytes: 0 } as Store
-  const usage = new DiskUsage(directory, store, partitions as unknown as Partitions)
+  const usage = new DiskUsage(directory, store, localMember as unknown as LocalMember)
   return {
     usage,
     store,

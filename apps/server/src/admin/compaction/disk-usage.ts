@@ -3,7 +3,7 @@ import { gates } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { allocatedBytes } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { DiskUsageReport } from './compaction-schema.js'
 import { checkNodeNumber, nodeNumbers, ownNumber } from './node-numbers.js'
 
@@ -31,27 +31,27 @@ const pollMs = 10
 export class DiskUsage {
   readonly #directory: string
   readonly #store: Store
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   /** The ticket of the measurement that peers have requested last. */
   #ticket = 0
   /** The finished measurement with the highest ticket. It also answers lower tickets, which were issued before it. */
   #latest: DiskUsagePeerResponse = { ticket: 0 }
 
-  constructor(directory: string, store: Store, partitions: Partitions | undefined) {
+  constructor(directory: string, store: Store, localMember: LocalMember | undefined) {
     this.#directory = directory
     this.#store = store
-    this.#partitions = partitions
-    partitions?.peers.handlers.set('disk-usage', (request: DiskUsagePeerRequest) => this.#handleRequest(request))
+    this.#localMember = localMember
+    localMember?.peers.handlers.set('disk-usage', (request: DiskUsagePeerRequest) => this.#handleRequest(request))
   }
 
   /** Measures one node, or all. It fails if a node gives no figures, because a partial sum would look like the total. */
   async measure(only?: number): Promise<DiskUsageReport> {
-    const partitions = this.#partitions
-    if (only !== undefined) checkNodeNumber(partitions, only)
+    const localMember = this.#localMember
+    if (only !== undefined) checkNodeNumber(localMember, only)
     const nodes = await Promise.all(
-      (only === undefined ? nodeNumbers(partitions) : [only]).map(async (node) => ({
+      (only === undefined ? nodeNumbers(localMember) : [only]).map(async (node) => ({
         node,
-        ...(await (node === ownNumber(partitions) ? this.#measureHere() : this.#measurePeer(node))),
+        ...(await (node === ownNumber(localMember) ? this.#measureHere() : this.#measurePeer(node))),
       })),
     )
     const total = (name: keyof Usage): number => nodes.reduce((sum, each) => sum + each[name], 0)
@@ -59,21 +59,21 @@ export class DiskUsage {
   }
 
   async #measureHere(): Promise<Usage> {
-    const stores = this.#partitions?.node.files?.stores ?? [this.#store]
+    const stores = this.#localMember?.node.files?.stores ?? [this.#store]
     const liveBytes = Math.round(stores.reduce((sum, store) => sum + store.liveBytes, 0))
     const diskBytes = await allocatedBytes(this.#directory)
     return { diskBytes, liveBytes: Math.min(liveBytes, diskBytes) }
   }
 
   async #measurePeer(node: number): Promise<Usage> {
-    const partitions = this.#partitions!
-    for (let ticket: number | undefined; ; await partitions.runtime.sleep(pollMs)) {
+    const localMember = this.#localMember!
+    for (let ticket: number | undefined; ; await localMember.runtime.sleep(pollMs)) {
       const request: DiskUsagePeerRequest = { about: 'disk-usage', ticket }
-      const bytes = partitions.livingOthers.includes(node)
-        ? await partitions.node.ask(node, Buffer.from(JSON.stringify(request)), peerTimeoutMs)
+      const bytes = localMember.livingOthers.includes(node)
+        ? await localMember.node.ask(node, Buffer.from(JSON.stringify(request)), peerTimeoutMs)
         : undefined
       // A node sends an empty response to a request that it does not know.
-      if (bytes?.length === 0 && protocolOf(partitions.node.topology!) < gates.diskUsage.protocol)
+      if (bytes?.length === 0 && protocolOf(localMember.node.topology!) < gates.diskUsage.protocol)
         throw new RequestError(
           'CASKADE_UPGRADE_NEEDED',
           `node ${node} cannot report its disk usage: it is still starting, or runs release 0.4.0 or earlier`,

@@ -30,14 +30,14 @@ export class ManualCompaction {
 
   constructor(router: Router) {
     this.#router = router
-    router.partitions?.peers.handlers.set('compaction', (request: CompactionPeerRequest) =>
+    router.localMember?.peers.handlers.set('compaction', (request: CompactionPeerRequest) =>
       this.#handleRequest(request),
     )
   }
 
   /** The numbers of the nodes that can be named in `request`. */
   get nodes(): number[] {
-    return nodeNumbers(this.#router.partitions)
+    return nodeNumbers(this.#router.localMember)
   }
 
   /**
@@ -54,7 +54,7 @@ export class ManualCompaction {
   }
 
   async #callNode(node: number, request: CompactionPeerRequest): Promise<CompactionPeerResponse | undefined> {
-    const cluster = this.#router.partitions
+    const cluster = this.#router.localMember
     checkNodeNumber(cluster, node)
     if (node === ownNumber(cluster)) return this.#handleRequest(request)
     return cluster!.livingOthers.includes(node) ? cluster!.peers.callNode(node, request, peerTimeoutMs) : undefined
@@ -81,24 +81,24 @@ export class ManualCompaction {
     }
     // A failure of the first step must not prevent the compaction, which may be the way out of a full disk.
     await this.#applyDeletions(round.signal).catch(() => {})
-    const { partitions, store } = this.#router
-    const report = await compactStores(partitions?.node.files?.stores ?? [store], onProgress, round.signal)
+    const { localMember, store } = this.#router
+    const report = await compactStores(localMember?.node.files?.stores ?? [store], onProgress, round.signal)
     await this.#waitForJournal(round.signal)
     this.#report = report
   }
 
   /** Waits until the journal, which has copies of the dead records too, has been trimmed. Writes can prevent that. */
   async #waitForJournal(signal: AbortSignal): Promise<void> {
-    const { partitions, runtime } = this.#router
+    const { localMember, runtime } = this.#router
     const deadlineMs = runtime.nowMs() + trimMsMax
-    while (!signal.aborted && runtime.nowMs() < deadlineMs && (await partitions?.node.files?.canJournalShrink()))
+    while (!signal.aborted && runtime.nowMs() < deadlineMs && (await localMember?.node.files?.canJournalShrink()))
       await runtime.sleep(trimPollMs)
   }
 
   /** Brings recent deletions into the store, which a follower or a background task would otherwise apply too late. */
   async #applyDeletions(signal: AbortSignal): Promise<void> {
-    const { partitions, env, garbage } = this.#router
-    if (partitions?.isClustered !== true) await deleteOrphans(env, garbage, signal)
-    else if (!partitions.isCutOff) await waitForLocalReplicas(this.#router, catchUpMsMax, signal)
+    const { localMember, env, garbage } = this.#router
+    if (localMember?.isClustered !== true) await deleteOrphans(env, garbage, signal)
+    else if (!localMember.isCutOff) await waitForLocalReplicas(this.#router.clusterParts!, catchUpMsMax, signal)
   }
 }

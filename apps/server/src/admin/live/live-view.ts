@@ -5,8 +5,8 @@ import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
 import type { NodeEviction } from '../../routing/database/node-eviction.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { Traffic } from '../../routing/request/traffic.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
 import type { ClusterView } from '../cluster-view.js'
 import type { RespStats } from '../port-stats.js'
 import type { NodeSample, NodeSampler } from './node-sampler.js'
@@ -21,7 +21,7 @@ export interface LiveSources {
   config: NodeConfig
   store: Store
   env: DatabaseEnv
-  partitions: Partitions | undefined
+  localMember: LocalMember | undefined
   cluster: ClusterView
   resp: RespStats
   traffic: Traffic

@@ -59,7 +59,7 @@ export class NodeSampler {
   sample(): NodeSample {
     const before = this.#totals
     if (this.#latest !== undefined && this.#sources.env.runtime.nowMs() - before.atMs < sampleTtlMs) return this.#latest
-    const { traffic, partitions, warnings } = this.#sources
+    const { traffic, localMember, warnings } = this.#sources
     const now = totalsOf(this.#sources)
     this.#totals = now
     const seconds = (now.atMs - before.atMs) / 1000
@@ -69,7 +69,7 @@ export class NodeSampler {
     }))
     const keys = traffic.takeKeys()
     this.isBusy = now.idleMs - before.idleMs < (now.atMs - before.atMs) / 2
-    const { strong, topology } = partitions?.node ?? {}
+    const { strong, topology } = localMember?.node ?? {}
     this.#latest = {
       byKind,
       errorsPerSecond: Math.max(0, now.errors - before.errors) / seconds,
@@ -80,7 +80,7 @@ export class NodeSampler {
         this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > scanOpsPerSecondMax,
       ),
       warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
-      copied: partitions?.copying.copied,
+      copied: localMember?.copying.copied,
       applied: (topology?.rows ?? []).map((_, partition) => {
         const status = strong?.status(partition)
         return status === undefined || status.partial ? -1 : status.applied
@@ -115,8 +115,8 @@ function totalsOf({ env, resp, traffic }: LiveSources): Totals {
   }
 }
 
-function storageOf({ store, partitions, config }: LiveSources): Storage {
-  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = storeStats(store, partitions)
+function storageOf({ store, localMember, config }: LiveSources): Storage {
+  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = storeStats(store, localMember)
   return {
     keys,
     wasWritten: sequence > 0,

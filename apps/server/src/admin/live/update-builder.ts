@@ -29,12 +29,12 @@ export class UpdateBuilder {
 
   constructor(sources: LiveSources) {
     this.#sources = sources
-    this.#ring = { owners: Array.from({ length: sources.partitions?.count ?? 1 }, () => [1]), tokens: {} }
+    this.#ring = { owners: Array.from({ length: sources.localMember?.partitionCount ?? 1 }, () => [1]), tokens: {} }
   }
 
   async next(): Promise<Update> {
-    const { cluster, partitions, config } = this.#sources
-    const topology = partitions?.node.topology
+    const { cluster, localMember, config } = this.#sources
+    const topology = localMember?.node.topology
     const report = await cluster.report()
     const samples = await cluster.samples(report)
     if (topology !== undefined && topology.epoch !== this.#epoch) this.#ring = ringOf(topology)

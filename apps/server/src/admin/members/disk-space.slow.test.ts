@@ -148,7 +148,7 @@ test('a new node with too small a disk is refused, and a full node may be joined
 test('the disk of a node that ignores the request for its space is checked through its statistics', async () => {
   const [a, b] = await found(2, 1)
   await a!.write('key')
-  const requestHandlers = b!.node.partitions!.peers.handlers
+  const requestHandlers = b!.node.clusterParts!.localMember.peers.handlers
   requestHandlers.delete('space')
   const samples = [undefined, { storage: { disk: { freeBytes: headroomBytes, totalBytes: 2 ** 40 } } }]
   requestHandlers.set('sample', () => samples.shift())

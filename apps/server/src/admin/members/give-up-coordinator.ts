@@ -12,7 +12,7 @@ import {
 import { withMovesFinished } from '@caskade/cluster/internal'
 import { slotCount, wallMsOf } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { nodeNames } from '../node-names.js'
 import { giveUpSummary } from './give-up-summary.js'
 import type { GiveUpReport } from './member-schema.js'
@@ -47,13 +47,13 @@ const retryMs = 100
  * nodes. See docs/cluster/topology.md for the steps.
  */
 export class GiveUpCoordinator {
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #onGivenUp: (report: GiveUpReport) => void
 
-  constructor(partitions: Partitions, onGivenUp: (report: GiveUpReport) => void) {
-    this.#partitions = partitions
+  constructor(localMember: LocalMember, onGivenUp: (report: GiveUpReport) => void) {
+    this.#localMember = localMember
     this.#onGivenUp = onGivenUp
-    partitions.peers.handlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
+    localMember.peers.handlers.set('give-up', (request: GiveUpRequest) => this.#handleRequest(request))
   }
 
   /**
@@ -61,7 +61,7 @@ export class GiveUpCoordinator {
    * which data would be lost.
    */
   async run(lost: readonly number[], acceptsLoss: boolean): Promise<GiveUpReport> {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     // A node that has rejoined with an empty disk has kept its id, so that id must not be rejected. Its earlier
     // incarnation is rejected already.
     const isRejoined = (id: string) => !lost.includes(presentMembers(node.topology!).get(id)?.number ?? lost[0]!)
@@ -87,7 +87,7 @@ export class GiveUpCoordinator {
   }
 
   #idOf(number: number): string {
-    const { topology, strong } = this.#partitions.node
+    const { topology, strong } = this.#localMember.node
     const member = topology?.members.find((each) => each.number === number && each.state !== 'removed')
     if (member === undefined || strong === undefined)
       throw new RequestError('CASKADE_BAD_REQUEST', `there is no node ${number}: "caskade status" lists the nodes`)
@@ -100,9 +100,9 @@ export class GiveUpCoordinator {
    * newest topology that any of them has. Returns the topology change to make.
    */
   async #pollSurvivors(lost: readonly number[], ids?: readonly string[]): Promise<GiveUp> {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     const [isFirst, refuse] = [ids === undefined, ids ?? []]
-    const deadlineMs = this.#partitions.runtime.nowMs() + stepTimeoutMs
+    const deadlineMs = this.#localMember.runtime.nowMs() + stepTimeoutMs
     for (;;) {
       const survivors = survivorsOf(node.topology!, lost)
       const responses = await Promise.all(
@@ -118,21 +118,21 @@ export class GiveUpCoordinator {
       })
       if (pending.length === 0)
         return { type: 'giveUp', members: lost, copies: responses.flatMap((each) => each?.copies ?? []) }
-      if (this.#partitions.runtime.nowMs() > deadlineMs)
+      if (this.#localMember.runtime.nowMs() > deadlineMs)
         throw unfinishedError(`check the disk and the log of ${nodeNames(pending)}`)
-      await this.#partitions.runtime.sleep(retryMs)
+      await this.#localMember.runtime.sleep(retryMs)
     }
   }
 
   async #callNode(member: number, request: GiveUpRequest): Promise<SurvivorStatus | undefined> {
-    const partitions = this.#partitions
-    return member === partitions.node.strong?.self
+    const localMember = this.#localMember
+    return member === localMember.node.strong?.self
       ? this.#handleRequest(request)
-      : partitions.peers.callNode(member, request, stepTimeoutMs)
+      : localMember.peers.callNode(member, request, stepTimeoutMs)
   }
 
   #handleRequest({ refuse }: GiveUpRequest): SurvivorStatus {
-    const { topology, strong, givenUp } = this.#partitions.node
+    const { topology, strong, givenUp } = this.#localMember.node
     const refuses = refuse.length === 0 || givenUp!.add(refuse)
     return { epoch: topology!.epoch, living: strong!.livingOthers, refuses, copies: strong!.ownCopies }
   }

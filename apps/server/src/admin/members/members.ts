@@ -6,10 +6,11 @@ import { lazyImport, until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../../routing/member/deferrable-request.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { requireGate } from '../../routing/member/protocol-gate.js'
+import type { SpaceCheck } from '../../routing/member/space-check.js'
 import { shortageText, spaceRefusal } from '../../routing/member/space-check.js'
 import { becomingMemberError } from '../../routing/request/partition-error.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
 import { pairMessages } from '../cluster-summary.js'
 import { maintenanceMessage } from '../recopy-summary.js'
 import { spaceMessages } from '../space-summary.js'
@@ -45,6 +46,11 @@ interface SizeRequest extends DeferrableRequest {
   readonly about: 'size'
 }
 
+interface MembersDeps {
+  readonly localMember: LocalMember
+  readonly space: Pick<SpaceCheck, 'check'>
+}
+
 /**
  * Executes operators' membership requests: joining, draining and removing nodes, maintenance windows, and replication
  * factor changes. `memberRoutes` calls it.
@@ -54,29 +60,32 @@ interface SizeRequest extends DeferrableRequest {
  */
 export class Members {
   readonly upgrade: Upgrade
-  readonly #optionalPartitions: Partitions | undefined
+  readonly #optionalMember: LocalMember | undefined
+  readonly #space: MembersDeps['space'] | undefined
   readonly #location: { host: string; zone: string }
   readonly #configuredReplicas: number
 
   /**
-   * `partitions` is `undefined` if the node cannot be part of a cluster. `replicas` is the node's `--replicas` setting.
+   * `deps` is `undefined` if the node cannot be part of a cluster. `replicas` is the node's `--replicas` setting.
    */
-  constructor(partitions: Partitions | undefined, location: { host: string; zone: string }, replicas?: number) {
+  constructor(deps: MembersDeps | undefined, location: { host: string; zone: string }, replicas?: number) {
+    const localMember = deps?.localMember
+    this.#space = deps?.space
     this.#configuredReplicas = replicationFactorOf(replicas)
-    this.#optionalPartitions = partitions
+    this.#optionalMember = localMember
     this.#location = location
-    this.upgrade = new Upgrade(partitions)
-    partitions?.peers.handlers.set('copying', () => partitions.copying)
-    partitions?.peers.handlers.set('size', (request: SizeRequest) => estimatedBytes(partitions.node.records, request))
+    this.upgrade = new Upgrade(localMember)
+    localMember?.peers.handlers.set('copying', () => localMember.copying)
+    localMember?.peers.handlers.set('size', (request: SizeRequest) => estimatedBytes(localMember.node.records, request))
   }
 
-  get #partitions(): Partitions {
-    if (this.#optionalPartitions !== undefined) return this.#optionalPartitions
+  get #localMember(): LocalMember {
+    if (this.#optionalMember !== undefined) return this.#optionalMember
     throw refusal('this node cannot be in a cluster: it has no peer port, or its store is bitcask')
   }
 
   get #dead(): number[] {
-    return this.#partitions.node.strong?.dead ?? []
+    return this.#localMember.node.strong?.dead ?? []
   }
 
   /**
@@ -90,7 +99,7 @@ export class Members {
         '"join" and "replaces" are allowed only with "dryRun", to plan a change. ' +
           'To add a node, send POST /api/v1/cluster/join to the new node',
       )
-    const { node, count } = this.#partitions
+    const { node, partitionCount: count } = this.#localMember
     const topology = node.topology ?? loneTopology(this.#location, count, node.settings)
     const changes = changesOf(request, topology, this.#dead, node.strong?.self)
     const joins = joinsOf(
@@ -107,7 +116,7 @@ export class Members {
   }
 
   replicas(): ReplicasReport {
-    const node = this.#optionalPartitions?.node
+    const node = this.#optionalMember?.node
     if (node === undefined || node.isAlone) {
       const replicas = this.#configuredReplicas
       return { summary: [factorMessage(replicas), standaloneMessage], replicas, copies: 1 }
@@ -126,12 +135,12 @@ export class Members {
   }: ReplicasChange): Promise<ReplicasPlan> {
     const problem = replicationFactorRefusal(replicas)
     if (problem !== undefined) throw refusal(problem)
-    if (this.#optionalPartitions?.isClustered !== true)
+    if (this.#optionalMember?.isClustered !== true)
       throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
-    const { node, runtime, count } = this.#optionalPartitions
+    const { node, runtime, partitionCount: count } = this.#optionalMember
     const before = this.replicas().replicas
     if (replicas !== before)
-      requireGate(this.#optionalPartitions, gates.replicationFactor, 'changes of the replication factor')
+      requireGate(this.#optionalMember, gates.replicationFactor, 'changes of the replication factor')
     const change: TopologyChange = { type: 'setSettings', settings: { replicas }, raisesBuckets: raiseBuckets }
     const topology = node.topology!
     const { plan, next } = await this.#plan(topology, [change])
@@ -162,7 +171,7 @@ export class Members {
     if (plan.status === 'refused') throw refusal(plan.message)
     const copies = sum(plan.members.map(({ gets }) => gets))
     const [space, bytesPerPartition] = await Promise.all([
-      this.#partitions.space.check(topology, changes, newDisks),
+      this.#space!.check(topology, changes, newDisks),
       this.#bytesPerPartition(),
     ])
     // The sampled records tell the size before compression, but may be smaller than the others.
@@ -181,19 +190,19 @@ export class Members {
   }
 
   async maintenance({ nodes, forMs }: MaintenanceRequest): Promise<MaintenanceReport> {
-    if (this.#partitions.node.isAlone)
+    if (this.#localMember.node.isAlone)
       throw refusal('maintenance postpones re-replication, so it has no effect on a standalone node')
     if (nodes.length === 0) throw refusal('at least one node must be given')
     if (forMs > maintenanceMaxMs)
       throw refusal('maintenance may last at most 30 days: for a longer absence, drain the node')
-    const until = forMs === 0 ? 0 : Math.floor(this.#partitions.clock()) + forMs
+    const until = forMs === 0 ? 0 : Math.floor(this.#localMember.clock()) + forMs
     await this.#commitChange({ type: 'maintenance', members: nodes, untilMs: until })
     return { summary: [maintenanceMessage(nodes, until)], until }
   }
 
   /** Returns an epoch that has the change. */
   async #commitChange(change: TopologyChange): Promise<number> {
-    const result = await this.#partitions.node.change(change, changeTimeoutMs)
+    const result = await this.#localMember.node.change(change, changeTimeoutMs)
     if (result.status === 'ok') return result.epoch
     const { code, message } = result
     const mayWorkLater = code === 'CASKADE_UNCERTAIN' || code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_OVERLOADED'
@@ -201,31 +210,31 @@ export class Members {
   }
 
   async #bytesPerPartition(): Promise<number> {
-    const { node, count } = this.#partitions
+    const { node, partitionCount: count } = this.#localMember
     const bytes = await this.#bytesOfAllNodes()
     const living = node.overview?.members.filter(({ deadForMs }) => deadForMs === undefined) ?? []
     return bytes / (sum(living.map(({ holds }) => holds)) || count)
   }
 
   async #bytesOfAllNodes(): Promise<number> {
-    const partitions = this.#partitions
-    return retryUntilSorted(partitions.runtime, async (canWait) => {
+    const localMember = this.#localMember
+    return retryUntilSorted(localMember.runtime, async (canWait) => {
       const request: SizeRequest = { about: 'size', canWait }
-      const others = await partitions.peers.callOthers<number | null>(request)
-      const all = [estimatedBytes(partitions.node.records, request), ...others]
+      const others = await localMember.peers.callOthers<number | null>(request)
+      const all = [estimatedBytes(localMember.node.records, request), ...others]
       return all.every((bytes) => bytes !== null) ? sum(all) : null
     })
   }
 
   async moves(): Promise<MovesReport> {
-    const partitions = this.#optionalPartitions
-    if (partitions?.node.topology === undefined)
-      return { done: partitions?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
+    const localMember = this.#optionalMember
+    if (localMember?.node.topology === undefined)
+      return { done: localMember?.isClustered !== true, copiesLeft: 0, waitsFor: [], sentBytes: 0 }
     const { bucketMovesLeft, copiesLeft, hasWantedOwners, moveBlockers } = await loadChanges()
-    const leaders = [partitions.copying, ...(await partitions.peers.callOthers<Copying>({ about: 'copying' }))]
-    const { topology } = partitions.node
+    const leaders = [localMember.copying, ...(await localMember.peers.callOthers<Copying>({ about: 'copying' }))]
+    const { topology } = localMember.node
     const left = copiesLeft(topology, leaders)
-    const pausedCopies = partitions.node.overview?.pausedCopies
+    const pausedCopies = localMember.node.overview?.pausedCopies
     const surplusCopies = sum(
       topology.rows.map((configs) => Math.max(0, configs.at(-1)!.owners.length - topology.settings.replicas)),
     )
@@ -244,7 +253,7 @@ export class Members {
   }
 
   async join({ members, replaces, isPlanned = false }: JoinRequest): Promise<{ node: number }> {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     const addresses = members.flatMap((text) => addressFrom(text) ?? [])
     if (addresses.length === 0 || addresses.length < members.length)
       throw refusal('"members" must be a list of HOST:PORT')
@@ -252,16 +261,16 @@ export class Members {
     await node.join(addresses, replaces, checkSpace).catch((error: unknown) => {
       throw error instanceof RangeError ? refusal(error.message) : error
     })
-    this.#partitions.onJoining?.()
-    const deadlineMs = this.#partitions.runtime.nowMs() + changeTimeoutMs
+    this.#localMember.onJoining?.()
+    const deadlineMs = this.#localMember.runtime.nowMs() + changeTimeoutMs
     while (node.strong === undefined) {
       if (node.joinRefusal !== undefined) throw refusal(`${node.joinRefusal}, and with --join`)
-      if (this.#partitions.runtime.nowMs() > deadlineMs)
+      if (this.#localMember.runtime.nowMs() > deadlineMs)
         throw new RequestError(
           'CASKADE_UNCERTAIN',
           `the new node has not joined yet, and keeps trying. Can the other nodes reach it at ${node.address}?`,
         )
-      await this.#partitions.runtime.sleep(20)
+      await this.#localMember.runtime.sleep(20)
     }
     return { node: node.strong.self }
   }

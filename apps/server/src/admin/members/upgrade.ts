@@ -7,7 +7,7 @@ import {
   waitingMends,
 } from '@caskade/cluster'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { UpgradeReport } from './member-schema.js'
 import { blockerMessages, standaloneUpgradeMessage, upgradeMessages } from './upgrade-summary.js'
 
@@ -50,18 +50,18 @@ interface ProtocolStatus {
  * 3. The topology is changed to the new protocol, unless a node has joined since step 1.
  */
 export class Upgrade {
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   #raised: Pick<ProtocolStatus, 'isRaised' | 'failure'> | undefined
 
-  /** `partitions` is `undefined` if the node cannot be part of a cluster. */
-  constructor(partitions: Partitions | undefined) {
-    this.#partitions = partitions
-    partitions?.peers.handlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
+  /** `localMember` is `undefined` if the node cannot be part of a cluster. */
+  constructor(localMember: LocalMember | undefined) {
+    this.#localMember = localMember
+    localMember?.peers.handlers.set('protocol', (request: ProtocolRequest) => this.#handleRequest(request))
   }
 
   async status(): Promise<UpgradeReport> {
     const highest = highestProtocol
-    if (this.#partitions?.isClustered !== true)
+    if (this.#localMember?.isClustered !== true)
       return { summary: [standaloneUpgradeMessage], highest, done: true, nodes: [], waiting: [] }
     const nodes = await Promise.all(
       [...presentMembers(this.#topology).values()].map(async ({ number, address }) => {
@@ -86,7 +86,7 @@ export class Upgrade {
     const failures = (await Promise.all(ready.map((node) => this.#raiseStoresOf(node)))).flat()
     if (failures.length > 0) throw unfinishedError('CASKADE_UPGRADE_NEEDED', failures.join('; '))
 
-    const result = await this.#partitions!.node.change(
+    const result = await this.#localMember!.node.change(
       { type: 'raiseProtocol', protocol: highestProtocol, ready },
       changeTimeoutMs,
     )
@@ -110,7 +110,7 @@ export class Upgrade {
   }
 
   get #topology(): Topology {
-    const { topology } = this.#partitions!.node
+    const { topology } = this.#localMember!.node
     if (topology !== undefined) return topology
     throw new RequestError(
       'CASKADE_UNAVAILABLE',
@@ -120,14 +120,14 @@ export class Upgrade {
 
   /** Returns the highest protocol that a node supports, or `undefined` if the node does not respond. */
   async #highestOf(node: number): Promise<number | undefined> {
-    const partitions = this.#partitions!
-    if (node === partitions.node.member) return highestProtocol
+    const localMember = this.#localMember!
+    if (node === localMember.node.member) return highestProtocol
     const request = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolRequest))
     for (let tries = 0; tries < requestAttempts; tries++) {
       // A node sends an empty response to the protocol request if it runs an old release, but also if it is still
       // starting. So first confirm that it has started, with a request that all releases know.
-      if ((await partitions.peers.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
-      const response = await partitions.node.ask(node, request, requestTimeoutMs)
+      if ((await localMember.peers.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
+      const response = await localMember.node.ask(node, request, requestTimeoutMs)
       if (response?.length === 0) return lowestProtocol
       if (response !== undefined) return (JSON.parse(Buffer.from(response).toString()) as ProtocolStatus).highest
     }
@@ -156,21 +156,21 @@ export class Upgrade {
     timeoutMs: number,
     isAwaited: (status: ProtocolStatus) => boolean,
   ): Promise<ProtocolStatus | undefined> {
-    const partitions = this.#partitions!
+    const localMember = this.#localMember!
     const request: ProtocolRequest = { about: 'protocol', ...fields }
-    const { runtime } = this.#partitions!
+    const { runtime } = this.#localMember!
     for (const untilMs = runtime.nowMs() + timeoutMs; runtime.nowMs() < untilMs; await runtime.sleep(pollMs)) {
-      const isSelf = node === partitions.node.member
+      const isSelf = node === localMember.node.member
       const status = isSelf
         ? this.#handleRequest(request)
-        : await partitions.peers.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
+        : await localMember.peers.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
       if (status !== undefined && isAwaited(status)) return status
     }
     return undefined
   }
 
   #handleRequest({ raise }: ProtocolRequest): ProtocolStatus {
-    const { node } = this.#partitions!
+    const { node } = this.#localMember!
     const status = { highest: highestProtocol, uses: node.topology && protocolOf(node.topology) }
     if (raise !== true) return status
     if (this.#raised === undefined) {

@@ -5,7 +5,7 @@ import { openStore, type Store } from '@caskade/engine'
 import { realRuntime, Tasks } from '@caskade/engine/internal'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { ReplacedRecords } from './replaced-records.js'
 import { ScrubHandlers } from './scrub-handlers.js'
 
@@ -25,8 +25,8 @@ test('a node whose clock was ahead says up to which time its records may have ex
   nowMs -= 3_600_000
 
   const strong = { store: { records, partitionOf: () => 0 }, appliedEntry: () => ({ number: 1, time: 0 }) }
-  const partitions = { clock, node: { strong }, unlessDamaged: (read: () => unknown) => read() }
-  const handlers = new ScrubHandlers(records, partitions as unknown as Partitions, new Tasks(realRuntime))
+  const localMember = { clock, node: { strong }, unlessDamaged: (read: () => unknown) => read() }
+  const handlers = new ScrubHandlers(records, localMember as unknown as LocalMember, new Tasks(realRuntime))
   const marks = handlers.marks({ range: { after: '', livesUntilMs: nowMs }, canWait: false, partitions: [0] })
   const [, reading] = marks!.answer!.readings[0]!
   expect(reading.marks).toEqual([])

@@ -9,7 +9,7 @@ import {
 } from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import type { Cancel, Tasks } from '@caskade/engine/internal'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { FileCheck, type FileProgress, filesOf } from './file-check.js'
 import { ReplacedRecords, type SaveProgress } from './replaced-records.js'
 
@@ -94,24 +94,24 @@ type Handlers = { [Topic in ScrubTopic]: (request: ScrubCalls[Topic][0]) => Scru
  */
 export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   readonly #store: Store
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   readonly #checks = new Map<string, { check: FileCheck; stopping: AbortController; cancelTimer?: Cancel }>()
   readonly #tasks: Tasks
   readonly #encryption: EncryptionOptions | undefined
   readonly #replacedRecords = new Map<number, { records: ReplacedRecords; cancelTimer: Cancel }>()
 
-  constructor(store: Store, partitions: Partitions | undefined, tasks: Tasks, encryption?: EncryptionOptions) {
+  constructor(store: Store, localMember: LocalMember | undefined, tasks: Tasks, encryption?: EncryptionOptions) {
     this.#encryption = encryption
     this.#tasks = tasks
     this.#store = store
-    this.#partitions = partitions
+    this.#localMember = localMember
   }
 
   files({ id, isPaced }: ScrubCalls['files'][0]): FileProgress {
     let entry = this.#checks.get(id)
     if (entry === undefined) {
       const stopping = new AbortController()
-      const files = this.#partitions?.node.files ?? filesOf(this.#store)
+      const files = this.#localMember?.node.files ?? filesOf(this.#store)
       entry = { check: new FileCheck(files, this.#tasks, isPaced ? 'slow' : 'full', stopping.signal), stopping }
       this.#checks.set(id, entry)
     }
@@ -121,18 +121,18 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   }
 
   health(): HealingStatus {
-    const damage = this.#partitions?.node.files?.damage
+    const damage = this.#localMember?.node.files?.damage
     return {
       healing: damage?.partitions ?? 0,
       hasLastingDamage: damage?.lasting !== undefined,
       hasLosses: (damage?.partitionsWithLosses ?? 0) > 0,
-      hasBuckets: (this.#partitions?.node.topology?.buckets.length ?? 0) > 0,
+      hasBuckets: (this.#localMember?.node.topology?.buckets.length ?? 0) > 0,
       records: this.#store.stats().keysEstimate,
     }
   }
 
   digests({ range, canWait, recordsMax }: ScrubCalls['digests'][0]): ScrubCalls['digests'][1] | undefined {
-    return this.#read(canWait, (strong, { count }) => ({
+    return this.#read(canWait, (strong, { partitionCount: count }) => ({
       ...digestRange(strong.store, range, recordsMax),
       unreadable: [...Array(count).keys()].filter((partition) => strong.appliedEntry(partition) === undefined),
     }))
@@ -154,7 +154,7 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   }
 
   buckets({ id }: ScrubCalls['buckets'][0]): ReplicaScrubProgress | undefined {
-    return this.#partitions?.node.files?.compareBuckets(id)
+    return this.#localMember?.node.files?.compareBuckets(id)
   }
 
   keep({ beganAt, step, keys }: ScrubCalls['keep'][0]): SaveProgress {
@@ -173,19 +173,19 @@ export class ScrubHandlers implements Omit<Handlers, 'ended'> {
   }
 
   distrust({ partitions, areKept }: ScrubCalls['distrust'][0]): boolean {
-    return areKept === true && this.#partitions?.node.files?.distrust(partitions) === true
+    return areKept === true && this.#localMember?.node.files?.distrust(partitions) === true
   }
 
   #read<Result>(
     canWait: boolean,
-    read: (strong: NonNullable<Partitions['node']['strong']>, partitions: Partitions) => Result,
+    read: (strong: NonNullable<LocalMember['node']['strong']>, localMember: LocalMember) => Result,
   ): TimedResponse<Result> | undefined {
-    const partitions = this.#partitions
-    const strong = partitions?.node.strong
-    if (partitions === undefined || strong === undefined) return undefined
+    const localMember = this.#localMember
+    const strong = localMember?.node.strong
+    if (localMember === undefined || strong === undefined) return undefined
     const beganMs = this.#tasks.runtime.nowMs()
     if (canWait && !this.#store.prepareScan()) return { ms: this.#tasks.runtime.nowMs() - beganMs }
-    const answer = partitions.unlessDamaged(() => read(strong, partitions))
+    const answer = localMember.unlessDamaged(() => read(strong, localMember))
     return answer && { answer, ms: this.#tasks.runtime.nowMs() - beganMs }
   }
 

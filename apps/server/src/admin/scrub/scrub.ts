@@ -2,7 +2,7 @@ import type { Topology } from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import { type Cancel, every, type TaskHandle, type Tasks } from '@caskade/engine/internal'
 import type { Logger } from '../../log.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { type CallNode, type ScrubCalls, ScrubHandlers, type ScrubTopic } from './scrub-handlers.js'
 import { ScrubRun, type ScrubRunOptions } from './scrub-run.js'
 import { ScrubSchedule, scrubNotesPath } from './scrub-schedule.js'
@@ -17,7 +17,7 @@ export interface ScrubOptions {
   readonly encryption: EncryptionOptions | undefined
   readonly store: Store
   readonly tasks: Tasks
-  readonly partitions: Partitions | undefined
+  readonly localMember: LocalMember | undefined
   /** Time from the end of one background scrub to the start of the next. 0 disables background scrubs. */
   readonly intervalMs: number
   readonly clock: () => number
@@ -50,11 +50,11 @@ export class Scrub {
   #persisting: Promise<void> = Promise.resolve()
 
   constructor(options: ScrubOptions) {
-    const { store, partitions, tasks, intervalMs } = options
+    const { store, localMember, tasks, intervalMs } = options
     this.#options = options
-    this.#handlers = new ScrubHandlers(store, partitions, tasks, options.encryption)
+    this.#handlers = new ScrubHandlers(store, localMember, tasks, options.encryption)
     this.#schedule = new ScrubSchedule(scrubNotesPath(store.directory), intervalMs, options.encryption === undefined)
-    partitions?.peers.handlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
+    localMember?.peers.handlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
       this.#handleRequest(topic, params),
     )
     const onCompared = (upTo: string) => this.#schedule.markCompared(upTo)
@@ -87,9 +87,9 @@ export class Scrub {
     return this.#requested!.report
   }
 
-  get #cluster(): Partitions | undefined {
-    const { partitions } = this.#options
-    return partitions?.isClustered === true ? partitions : undefined
+  get #cluster(): LocalMember | undefined {
+    const { localMember } = this.#options
+    return localMember?.isClustered === true ? localMember : undefined
   }
 
   get #isDue(): boolean {

@@ -2,9 +2,10 @@ import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { BucketResponse, BucketSettings } from '../../routing/buckets/bucket-schema.js'
+import type { BucketSettingsWriter } from '../../routing/buckets/bucket-settings.js'
 import { noSuchBucket } from '../../routing/buckets/bucket-settings.js'
 import { checkPrefix, describeBucket } from '../../routing/buckets/settings-rules.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { Type } from '../../schema-type.js'
 import { readJsonBody } from '../input/json-body.js'
 import { jsonType } from '../kv-context.js'
@@ -26,14 +27,20 @@ const hiddenKeysRule =
   'Searching a multi-master bucket for such keys needs all nodes, and can take minutes.'
 const notFound = 'The bucket does not exist.'
 
+interface BucketRoutesDeps {
+  readonly localMember: Pick<LocalMember, 'buckets'>
+  readonly bucketSettings: Pick<BucketSettingsWriter, 'put' | 'delete'>
+}
+
 const prefixOf = (segment: string): string => checkPrefix(decodePathKey(segment))
 
 /**
- * Registers the routes under `/api/v1/buckets`. `partitions` is `undefined` if the node cannot be part of a cluster.
+ * Registers the routes under `/api/v1/buckets`. `deps` is `undefined` if the node cannot be part of a cluster.
  */
-export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginAsyncTypebox {
+export function bucketRoutes(deps: BucketRoutesDeps | undefined): FastifyPluginAsyncTypebox {
+  const localMember = deps?.localMember
   function changes() {
-    if (partitions !== undefined) return partitions.bucketSettings
+    if (deps !== undefined) return deps.bucketSettings
     throw new RequestError(
       'CASKADE_BAD_REQUEST',
       'buckets need cluster support, which this node lacks: ' +
@@ -56,7 +63,7 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
         },
       },
       async (_request, reply) =>
-        reply.type(jsonType).send(JSON.stringify({ buckets: partitions?.buckets?.all.map(describeBucket) ?? [] })),
+        reply.type(jsonType).send(JSON.stringify({ buckets: localMember?.buckets?.all.map(describeBucket) ?? [] })),
     )
 
     app.get(
@@ -73,7 +80,7 @@ export function bucketRoutes(partitions: Partitions | undefined): FastifyPluginA
       },
       async (request, reply) => {
         const prefix = prefixOf(request.params.prefix)
-        const bucket = partitions?.buckets?.named(prefix)
+        const bucket = localMember?.buckets?.named(prefix)
         if (bucket === undefined) throw noSuchBucket(prefix)
         return reply.type(jsonType).send(JSON.stringify(describeBucket(bucket)))
       },

@@ -280,9 +280,11 @@ async function* snapshotRecords(
   let after: Uint8Array | undefined
   do {
     const page = { ...range, ...(after && { after }) }
-    const { partitions } = router
-    const skipsBuckets = !multiMaster && partitions?.buckets !== undefined
-    const { entries, last }: EntryPage = await (skipsBuckets ? partitions.scans.strongPage(page) : router.list(page))
+    const { localMember } = router
+    const skipsBuckets = !multiMaster && localMember?.buckets !== undefined
+    const { entries, last }: EntryPage = await (skipsBuckets
+      ? router.clusterParts!.scans.page(page)
+      : router.list(page))
     yield entries.map(listedRecordOf)
     after = last
   } while (after !== undefined)

@@ -19,7 +19,7 @@ function partitionsIn(slots: string, router: Router): Set<number> {
   const [first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(slots)?.slice(1).map(Number) ?? []
   if (first === undefined || last === undefined || first > last || last >= slotCount)
     throw refuse(`"slots" must be a range FIRST-LAST within 0 to ${slotCount - 1}, got ${describeValue(slots)}`)
-  const { count, hasBucketJobs } = router.partitions!
+  const { partitionCount: count, hasBucketJobs } = router.localMember!
   if (!hasBucketJobs)
     throw refuse('"slots" is not available until all nodes are upgraded and "caskade upgrade finish" has run')
   const width = slotCount / count
@@ -33,11 +33,11 @@ function partitionsIn(slots: string, router: Router): Set<number> {
  * others with the prefix.
  */
 function onlyBucketOf(
-  { partitions }: Router,
+  { localMember }: Router,
   prefix: Uint8Array,
   { nested, databases }: { nested?: boolean; databases?: boolean },
 ): MultiMasterBucket | undefined {
-  const table = partitions?.buckets?.stored
+  const table = localMember?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   if (table === undefined || bucket === undefined)
     throw refuse('"slots" works only for multi-master buckets: set "prefix" to a key prefix inside one')
@@ -100,7 +100,7 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         let bytes = 0
         let more = false
         await router.visit(range, (entry) => {
-          if (only !== undefined && router.partitions!.buckets?.stored.of(entry.key)?.prefix !== only.prefix)
+          if (only !== undefined && router.localMember!.buckets?.stored.of(entry.key)?.prefix !== only.prefix)
             return false
           more = entries.length === limit || bytes >= pageBytesMax
           if (more) return false

@@ -152,8 +152,8 @@ export function checkDeadline(headers: IncomingHttpHeaders, router: Router): voi
       'CASKADE_BAD_REQUEST',
       `caskade-deadline must be in whole milliseconds since the epoch, got ${JSON.stringify(deadline)}`,
     )
-  const { partitions, runtime } = router
-  if ((partitions === undefined ? runtime.wallMs() : requestTimeOf(partitions.node.now)) > Number(deadline))
+  const { localMember, runtime } = router
+  if ((localMember === undefined ? runtime.wallMs() : requestTimeOf(localMember.node.now)) > Number(deadline))
     throw new RequestError('CASKADE_TIMEOUT', 'the request arrived after its caskade-deadline: nothing was written')
 }
 

@@ -79,7 +79,7 @@ export class LeaderBudget {
 
   get mayOffload(): boolean {
     return (
-      protocolOf(this.#router.partitions?.node.topology ?? {}) >= gates.largeCommands.protocol &&
+      protocolOf(this.#router.localMember?.node.topology ?? {}) >= gates.largeCommands.protocol &&
       this.needsLeader?.() !== true
     )
   }

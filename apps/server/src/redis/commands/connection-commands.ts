@@ -170,7 +170,7 @@ function clientList(session: Session, args: CommandArguments, out: ReplyWriter, 
 function clientListInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const type = args.count === 4 && args.is(2, 'type') ? args.text(3).toLowerCase() : undefined
   if (session.isClusterClient || (args.count > 2 && type === undefined)) return void clientList(session, args, out)
-  const responses = session.node.partitions!.peers.callOthers<string>({ about: 'clients', ...{ type } })
+  const responses = session.node.localMember!.peers.callOthers<string>({ about: 'clients', ...{ type } })
   return responses.then((lines) => (later) => clientList(session, args, later, lines.join('')))
 }
 

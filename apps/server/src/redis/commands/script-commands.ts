@@ -100,7 +100,7 @@ function exists({ node }: Session, args: CommandArguments): SubcommandResult {
 function flush({ node }: Session, args: CommandArguments): SubcommandResult {
   if (args.count > 3 || (args.count === 3 && !args.is(2, 'sync') && !args.is(2, 'async')))
     throw new RangeError('SCRIPT FLUSH only support SYNC|ASYNC option')
-  if (node.partitions?.isStartingMember) throw becomingMemberError()
+  if (node.localMember?.isStartingMember) throw becomingMemberError()
   node.scripts.flush()
   const reply: Reply = (out) => out.ok()
   return { reply, clusterReply: broadcastRequest(node, { to: 'flush' }).then(() => reply) }

@@ -93,6 +93,7 @@ function watchInCluster(session: Session, args: CommandArguments, out: ReplyWrit
 async function watchAtLeaders(session: Session, args: CommandArguments, indexes: readonly number[]): Promise<Reply> {
   const versions = await session.node.router.strong!.watch(
     indexes.map((i) => storedKey(session.database, args.view(i))),
+    session.deadline,
   )
   return (out) => {
     for (const [key, version] of versions) if (!session.watched.has(key)) recordWatched(session, key, version)
@@ -264,6 +265,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     const { reply } = await node.router.strong!.transact(
       { keys, hasOtherKeys: forwarded.some(mayUseOtherKeys), command: encoded, writes },
       session.tracking?.noLoop === true ? session.id : undefined,
+      session.deadline,
     )
     replies = decodeReplies(reply)
     if (replies === undefined) session.tracking?.discardReads()

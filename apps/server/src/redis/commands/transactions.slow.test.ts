@@ -1,12 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { partitionOfSlot } from '@caskade/cluster'
+import { partitionOfSlot, type RunningNode } from '@caskade/cluster'
 import { MemoryStore, slotOfKey } from '@caskade/engine'
+import { realRuntime } from '@caskade/engine/internal'
 import { encodeCommand, RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { RespServer } from '../../resp/resp-server.js'
+import { wireCluster } from '../../routing/cluster-parts.js'
 import { partitionError } from '../../routing/request/partition-error.js'
 import { Router } from '../../routing/router.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
 import { createTestCluster, type TestCluster, testPartitions } from '../../testing/test-cluster.js'
 import { testNode } from '../../testing/test-node.js'
 
@@ -17,17 +18,12 @@ let standalonePort: number
 
 function serverWith(partitions: object): RespServer {
   const store = new MemoryStore()
-  const router = new Router({
-    store,
-    partitions: {
-      node: {},
-      catalogListeners: [],
-      leader: { serve() {} },
-      peers: { handlers: new Map() },
-      deadline: { queuedMs: () => 0, beginSubmitting() {}, endSubmitting() {} },
-      ...partitions,
-    } as unknown as Partitions,
-  })
+  const runtime = realRuntime
+  const parts = wireCluster({ partitionCount: 1, requestTimeoutMs: 30_000, clock: Date.now, runtime })
+  const now = { monotonicMs: runtime.nowMs(), wallMs: runtime.wallMs() }
+  parts.localMember.node = { isAlone: false, heldUpMs: () => 0, now } as unknown as RunningNode
+  Object.assign(parts.partitions, partitions)
+  const router = new Router({ store, clusterParts: parts })
   return new RespServer({ store, router })
 }
 
@@ -261,8 +257,6 @@ describe('in a cluster', () => {
   test('the memory of a transaction counts until its reply is sent', async () => {
     let answer = () => {}
     const partitions = {
-      isClustered: true,
-      of: () => 0,
       transact: () =>
         new Promise((resolve) => {
           answer = () => resolve({ reply: Buffer.from([0, 1, 5, 0, 0, 0, ...Buffer.from('+OK\r\n')]), version: 1 })
@@ -290,8 +284,6 @@ describe('in a cluster', () => {
     'if the outcome of EXEC is "%s", the client hears it, and the transaction has ended',
     async (outcome, reply) => {
       const partitions = {
-        isClustered: true,
-        of: () => 0,
         ask: () => Promise.resolve({ reply: Buffer.from([0, 7]), version: 1 }),
         transact: () => Promise.reject(partitionError(outcome)),
       }

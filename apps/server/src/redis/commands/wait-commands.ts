@@ -42,7 +42,7 @@ function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | unde
  * acknowledged only once a majority of replicas has it. Returns 0 for WAITAOF.
  */
 const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) =>
-  onDisk ? 0 : (node.partitions?.guaranteedFollowers ?? 0)
+  onDisk ? 0 : (node.localMember?.guaranteedFollowers ?? 0)
 
 const replyOf =
   (session: Session, request: WaitRequest, numLocal = 0, numReplicas = 0): Reply =>
@@ -90,7 +90,7 @@ async function waitForReplicas(session: Session, request: WaitRequest): Promise<
   const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
   // If this connection has no writes to wait for, the reply must still give a number of replicas. Any partition will do
   // for that, so use partition 0.
-  const acks = new ReplicationTracker(node.partitions!, written.length > 0 ? written : [0], request.onDisk)
+  const acks = new ReplicationTracker(node.localMember!, written.length > 0 ? written : [0], request.onDisk)
   const isEnough = ([numLocal, numReplicas]: [number, number]) =>
     numLocal >= request.numLocal && numReplicas >= request.numReplicas
   const poll = async () => {

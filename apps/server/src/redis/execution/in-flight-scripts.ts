@@ -1,7 +1,10 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
 import { encodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { severalPartitions } from '../../routing/request/request.js'
+import type { Deadline } from '../../routing/request/request-timeouts.js'
 import type { Partitions } from '../../routing/strong/partitions.js'
+import type { ReplyLanes } from '../../routing/strong/reply-lanes.js'
 import { laneState } from '../../routing/strong/reply-lanes.js'
 
 /*
@@ -32,6 +35,12 @@ interface InFlightScript {
 
 const noBytes = new Uint8Array()
 
+interface InFlightScriptsDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'isClosed'>
+  readonly partitions: Pick<Partitions, 'submit'>
+  readonly lanes: Pick<ReplyLanes, 'acquire' | 'release'>
+}
+
 /**
  * Tracks a connection's in-flight scripts that may write, so that they survive a leader failure.
  *
@@ -41,7 +50,8 @@ const noBytes = new Uint8Array()
  */
 export class InFlightScripts implements Asker {
   readonly client: number
-  readonly #partitions: Partitions
+  readonly #deps: InFlightScriptsDeps
+  readonly #localMember: InFlightScriptsDeps['localMember']
   readonly #scripts: InFlightScript[] = []
   /**
    * Number of unanswered requests, by partition. Each partition is counted and recovered separately, because the
@@ -56,28 +66,34 @@ export class InFlightScripts implements Asker {
    */
   readonly #interrupted = new Set<number>()
 
-  constructor(client: number, partitions: Partitions) {
+  constructor(client: number, deps: InFlightScriptsDeps) {
     this.client = client
-    this.#partitions = partitions
+    this.#deps = deps
+    this.#localMember = deps.localMember
   }
 
   /** Like `Partitions.submit`, but adds an idempotency token and recovers the reply after a failover. */
-  submit(asker: Asker, slot: number, partition: number, command: Uint8Array): void {
-    const partitions = this.#partitions
-    const token = partitions.lanes.acquire(partition)
-    const deadlineMs = this.#partitions.runtime.nowMs() + partitions.deadline.timeoutMs
+  submit(asker: Asker, slot: number, partition: number, command: Uint8Array, deadline: Deadline): void {
+    const token = this.#deps.lanes.acquire(partition)
     const script: InFlightScript = {
       asker,
       slot,
       partition,
       command,
-      deadlineMs,
+      deadlineMs: deadline.atMs,
       token,
       state: 'sent',
       isOvertaken: false,
     }
     this.#pendingCounts.set(partition, (this.#pendingCounts.get(partition) ?? 0) + 1)
-    partitions.submit(this, this.#scripts.push(script) - 1, partition, encodeLaneCommand(token, command), true)
+    this.#deps.partitions.submit(
+      this,
+      this.#scripts.push(script) - 1,
+      partition,
+      encodeLaneCommand(token, command),
+      true,
+      deadline,
+    )
   }
 
   /**
@@ -114,8 +130,8 @@ export class InFlightScripts implements Asker {
   #resume(partition: number): void {
     if (this.#pendingCounts.get(partition)! > 0) return
     const scripts = this.#scripts.filter((script) => script.partition === partition)
-    const nowMs = this.#partitions.runtime.nowMs()
-    const hasTime = ({ deadlineMs }: InFlightScript) => deadlineMs > nowMs && !this.#partitions.isClosed
+    const nowMs = this.#localMember.runtime.nowMs()
+    const hasTime = ({ deadlineMs }: InFlightScript) => deadlineMs > nowMs && !this.#localMember.isClosed
     for (const script of scripts) if (script.state === 'uncertain' && !hasTime(script)) this.#end(script, 'uncertain')
     let next = scripts.filter(({ state }) => state === 'uncertain')
     for (const script of next) script.state = 'asked'
@@ -126,8 +142,8 @@ export class InFlightScripts implements Asker {
         else if (script.isOvertaken || !maySend || !hasTime(script)) this.#end(script, 'unavailable')
       next = scripts.filter(({ state }) => state !== 'over')
       for (const script of next) {
-        this.#partitions.lanes.release(script.partition, script.token)
-        script.token = this.#partitions.lanes.acquire(script.partition)
+        this.#deps.lanes.release(script.partition, script.token)
+        script.token = this.#deps.lanes.acquire(script.partition)
         script.state = 'sent'
       }
     }
@@ -135,7 +151,7 @@ export class InFlightScripts implements Asker {
     for (const script of next) {
       const { token, state, command, deadlineMs } = script
       const bytes = encodeLaneCommand(token, state === 'sent' ? command : noBytes)
-      this.#partitions.node.submit(
+      this.#localMember.node.submit(
         this,
         this.#scripts.indexOf(script),
         partition,
@@ -148,7 +164,7 @@ export class InFlightScripts implements Asker {
 
   #end(script: InFlightScript, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
     script.state = 'over'
-    this.#partitions.lanes.release(script.partition, script.token)
+    this.#deps.lanes.release(script.partition, script.token)
     script.asker.answered(script.slot, outcome, reply, version)
   }
 }

@@ -84,7 +84,7 @@ test('EVALSHA carries no source, and a leader that lacks it gets it without a ch
   const pass = vi.spyOn(follower.partitions!, 'forward')
   const added = vi.spyOn(Scripts.prototype, 'add')
   onTestFinished(() => void vi.restoreAllMocks())
-  await follower.partitions!.peers.callNode(
+  await follower.clusterParts!.localMember.peers.callNode(
     leader.partitions!.node.member,
     { about: 'scripts', ...{ to: 'flush' } },
     30_000,

@@ -8,6 +8,7 @@ import type { FetchedKey } from '../../routing/multi-master/fetched-store.js'
 import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import type { QuorumAccess, QuorumOptions, QuorumRequest } from '../../routing/multi-master/quorum-run.js'
 import { bucketAt } from '../../routing/request/request-refusal.js'
+import type { Deadline } from '../../routing/request/request-timeouts.js'
 import { type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureReply } from '../commands/client/failure-reply.js'
@@ -34,7 +35,7 @@ const okReply = Buffer.from('+OK\r\n')
 /**
  * Prepares the quorum request for a command whose keys are all in multi-master buckets. `encoded` comes from
  * `encodeArguments` or `encodeRedisCommand`, and the reply goes to `slot`. Returns `undefined` if the command was
- * rejected and the slot is already filled. For `nowMs`, see `MultiMasterRoute.prepare`.
+ * rejected and the slot is already filled.
  */
 export function prepareAtQuorum(
   session: Session,
@@ -42,14 +43,14 @@ export function prepareAtQuorum(
   encoded: EncodedCommand | Uint8Array,
   replies: Replies,
   slot: number,
-  nowMs?: number,
+  deadline?: Deadline,
 ): OrderedRun | undefined {
   const { node } = session
   const range = encoded instanceof Uint8Array ? { bytes: encoded, start: 0, end: encoded.length } : encoded
   readRedisCommand(range.bytes, args, range.start)
   request.reset(session, command, args)
   const body = new QuorumCommand(node, command, range, replies, slot).plan()
-  return body && node.router.multiMaster!.prepare(request, body, nowMs)
+  return body && node.router.multiMaster!.prepare(request, body, deadline)
 }
 
 /** Runs an encoded command on records that a quorum read has fetched, and returns its reply. */
@@ -124,7 +125,7 @@ class QuorumCommand implements ExpiryRequest {
 
   #planRecordCommand(): QuorumRequest | ConditionalRequest | undefined {
     const { recordSpec, arity } = this.#command
-    const buckets = this.#node.partitions!.buckets!
+    const buckets = this.#node.localMember!.buckets!
     let bucket = bucketAt(buckets, request, 0)
     for (let i = 1; bucket === undefined; i++) bucket = bucketAt(buckets, request, i)
     try {

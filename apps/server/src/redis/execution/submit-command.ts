@@ -4,6 +4,7 @@ import { encodeArguments, encodeRedisCommand } from '../../keyspace/forwarded-co
 import { keyHash } from '../../keyspace/keys.js'
 import { messageBytes } from '../../routing/member/published-message-format.js'
 import { atQuorum, severalPartitions } from '../../routing/request/request.js'
+import type { Deadline } from '../../routing/request/request-timeouts.js'
 import { transactionKeysMax } from '../../routing/strong/partitions.js'
 import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'
@@ -62,9 +63,9 @@ export function submitCommand(
   const request = scratchRequest.reset(session, command, args)
   const destination = node.router.locate(request)
   if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
-  if (destination === atQuorum) return submitToQuorum(session, request, replies, now)
+  if (destination === atQuorum) return submitToQuorum(session, request, replies)
   if (isScriptMissing(node, command, args)) return false
-  const isInLane = command.script !== undefined && request.writes && node.partitions!.hasLanes
+  const isInLane = command.script !== undefined && request.writes && node.localMember!.hasLanes
   if (!isInLane) replies.scripts?.overtake(destination)
   if (destination === severalPartitions || hasOtherKeys(node, command, args))
     return submitMultiPartition(session, request, replies)
@@ -90,6 +91,7 @@ export function submitCommand(
       destination,
       encoded,
       request.writes,
+      session.deadline!,
     )
     return true
   }
@@ -103,9 +105,9 @@ export function submitCommand(
     command.script === undefined ? asker : withTransactionFallback(session, request, destination, bytes, replies)
   const slot = replies.add(bytes.length, isSilent)
   if (isInLane) {
-    replies.scripts ??= new InFlightScripts(replies.client, node.partitions!)
-    replies.scripts.submit(finalAsker, slot, destination, bytes)
-  } else node.router.strong!.submit(request, destination, bytes, finalAsker, slot)
+    replies.scripts ??= new InFlightScripts(replies.client, node.router.clusterParts!)
+    replies.scripts.submit(finalAsker, slot, destination, bytes, session.deadline!)
+  } else node.router.strong!.submit(request, destination, bytes, finalAsker, slot, session.deadline)
   return true
 }
 
@@ -183,7 +185,7 @@ function readAtLeader(
  * command must be submitted instead.
  */
 function runAtLeader(
-  { node, protocol }: Session,
+  { node, protocol, deadline }: Session,
   { command, args, database, writes }: CommandRequest,
   partition: number,
   replies: PartitionReplies,
@@ -191,17 +193,17 @@ function runAtLeader(
   now: Now,
 ): boolean {
   const partitions = node.partitions!
-  const store = partitions.beginHere(partition, now)
+  const store = partitions.beginHere(partition, now, deadline!)
   if (store === undefined) return false
   const start = out.length
   try {
     node.leaderContext.enter(store, partition)
     runLoaded(node, command, database, args, out, node.lastMonotonicMs)
   } finally {
-    partitions.leader.leaveCommand(store)
+    node.leader!.leaveCommand(store)
   }
   const encoded = encodeArguments(protocol, database, args)
-  const outcome = partitions.endHere(replies, replies.nextSlot, encoded, writes)
+  const outcome = partitions.endHere(replies, replies.nextSlot, encoded, writes, deadline!)
   if (outcome !== 'ran') out.length = start
   if (outcome === 'submit') return false
   const slot = replies.add(encoded.end - encoded.start, false, start)
@@ -253,7 +255,7 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
     return false
   const isSilent = session.beginSubmitted(command, args)
   if (runsInParts) {
-    submitParts(session, request, replies, isSilent)
+    submitParts(session, request, replies, isSilent, session.deadline)
     return true
   }
   if (request.writes)
@@ -266,8 +268,9 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
       ? askerOf(request, replies)
       : splitIfTooLong(session, new CommandRequest().reset(session, command, args.clone()), replies, isSilent)
   const slot = replies.add(bytes.length, isSilent)
-  if (command.script === undefined) router.strong!.submit(request, severalPartitions, bytes, asker, slot)
-  else submitAsTransaction(session, request, bytes, asker, slot)
+  if (command.script === undefined)
+    router.strong!.submit(request, severalPartitions, bytes, asker, slot, session.deadline)
+  else submitAsTransaction(session, request, bytes, asker, slot, session.deadline)
   if (isExclusive) replies.hasBarrier = true
   return true
 }
@@ -289,7 +292,7 @@ const splitIfTooLong = (
     if (outcome !== 'too long') return replies.answered(slot, outcome, reply)
     queueMicrotask(() => {
       if (session.closed) return
-      submitParts(session, request, replies, isSilent, slot)
+      submitParts(session, request, replies, isSilent, undefined, slot)
       replies.answered(slot, 'ok', new Uint8Array())
     })
   },
@@ -304,6 +307,7 @@ function submitParts(
   request: CommandRequest,
   replies: PartitionReplies,
   isSilent: boolean,
+  deadline: Deadline | undefined,
   replaced?: number,
 ): void {
   const { router } = session.node
@@ -318,10 +322,11 @@ function submitParts(
     return { site: destination, bytes, slot: replies.add(bytes.length, isSilent) }
   })
   for (const { site: destination, bytes, slot } of encoded) {
-    if (destination === atQuorum) prepareAtQuorum(session, command, bytes, replies, slot)?.startAfter(undefined)
+    if (destination === atQuorum)
+      prepareAtQuorum(session, command, bytes, replies, slot, deadline)?.startAfter(undefined)
     else {
       if (writes) session.writeStates[destination] = writeState.acknowledged
-      router.strong!.submit(request, destination, bytes, replies, slot)
+      router.strong!.submit(request, destination, bytes, replies, slot, deadline)
     }
   }
 }
@@ -330,7 +335,7 @@ function submitParts(
  * Submits a command with keys in multi-master buckets. No leader orders such commands, so the connection does: a
  * single-key command waits for the previous command on the same key, and a multi-key command runs alone.
  */
-function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies, now: Now): boolean {
+function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { command, args, keyCount, database } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
   session.usesMultiMaster = true
@@ -339,12 +344,12 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it into one
   // command per destination.
   if (keyCount > 1 && command.merge !== undefined) {
-    submitParts(session, request, replies, isSilent)
+    submitParts(session, request, replies, isSilent, session.deadline)
     return true
   }
   const encoded = encodeArguments(session.protocol, database, args)
   const slot = replies.add(encoded.end - encoded.start, isSilent)
-  const run = prepareAtQuorum(session, command, encoded, replies, slot, now.monotonicMs)
+  const run = prepareAtQuorum(session, command, encoded, replies, slot, session.deadline)
   if (run === undefined) return true
   // A collision only makes commands on different keys wait for each other.
   const hash = keyHash(args.bytes, args.start(command.firstKey), args.end(command.firstKey))

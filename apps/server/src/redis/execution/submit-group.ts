@@ -53,7 +53,7 @@ export function submitGroup(
   if (partition < 0 || partitionOf(session, pipeline.args[first + 1]!) !== partition) return undefined
   const partitions = node.partitions!
   replies.scripts?.overtake(partition)
-  const store = partitions.beginHere(partition, now)
+  const store = partitions.beginHere(partition, now, session.deadline!)
   if (store === undefined) return undefined
   const start = out.length
   let bytes = 0
@@ -63,11 +63,11 @@ export function submitGroup(
   }
   if (!group.run(session, node.leaderContext.enter(store, partition), pipeline, first, countMax, out, accepts))
     store.postpone()
-  partitions.leader.leaveCommand(store)
+  node.leader!.leaveCommand(store)
   const { count, ends } = group
   const encoded = encodeCommands(session.protocol, session.database, pipeline.args, first, count)
   const asker = fanOutReplies(node, replies, group.commands.slice(0, count))
-  if (partitions.endHere(asker, replies.nextSlot, encoded, true) !== 'ran') {
+  if (partitions.endHere(asker, replies.nextSlot, encoded, true, session.deadline!) !== 'ran') {
     out.length = start
     pipeline.hasFailedGroup = true
     return undefined

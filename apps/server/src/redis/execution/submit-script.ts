@@ -4,6 +4,7 @@ import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { outcomeOf } from '../../routing/request/partition-error.js'
 import { severalPartitions } from '../../routing/request/request.js'
+import type { Deadline } from '../../routing/request/request-timeouts.js'
 import { runOnce } from '../../routing/strong/run-once.js'
 import { CommandRequest } from '../command-request.js'
 import { mayUseOtherPartitions, needsTransactionReply, scriptIn } from '../scripts/undeclared-keys.js'
@@ -37,22 +38,23 @@ export function submitAsTransaction(
   bytes: Uint8Array,
   asker: Asker,
   slot: number,
+  deadline: Deadline = session.node.localMember!.timeouts.deadline(),
 ): void {
-  const partitions = session.node.partitions!
-  if (!request.writes || !partitions.hasLanes) {
-    session.node.router.strong!.submit(request, severalPartitions, bytes, asker, slot)
+  const localMember = session.node.localMember!
+  if (!request.writes || !localMember.hasLanes) {
+    session.node.router.strong!.submit(request, severalPartitions, bytes, asker, slot, deadline)
     return
   }
-  const { runtime } = partitions
-  const { timeoutMs } = partitions.deadline
+  const { runtime } = localMember
   let deadlineMs: number | undefined
   // Start the timeout for recovering the reply at the first call, which happens only after a failure. If it started at
   // submission, a long script in a worker thread could have used it up before the failure.
   const shouldGiveUp = (): boolean => {
-    deadlineMs ??= runtime.nowMs() + timeoutMs
+    deadlineMs ??= runtime.nowMs() + deadline.timeoutMs
     return session.closed || runtime.nowMs() >= deadlineMs
   }
-  runOnce(partitions, request.lockedKeys(), bytes, shouldGiveUp, true).then(
+  const once = { keys: request.lockedKeys(), command: bytes, isScript: true, shouldGiveUp }
+  runOnce(session.node.router.clusterParts!, once, deadline).then(
     (reply) => asker.answered(slot, 'ok', reply, 0),
     (error: unknown) => asker.answered(slot, outcomeOf(error), new Uint8Array(), 0),
   )
@@ -75,7 +77,7 @@ export function withTransactionFallback(
 ): Asker {
   const { node } = session
   if (node.partitionCount === 1) return replies
-  const member = node.partitions!.node
+  const member = node.localMember!.node
   const script = scriptIn(node, command, args)
   const keepsOrder = mayUseOtherPartitions(node, script, command, args)
   if (keepsOrder) {

@@ -1,9 +1,10 @@
 import type { Topology } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { CommandStatistics } from '../../routing/request/command-statistics.js'
 import type { Traffic } from '../../routing/request/traffic.js'
 import type { Router } from '../../routing/router.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LeaderExecutor } from '../../routing/strong/leader-executor.js'
 import type { Command, Commands } from '../command.js'
 import type { CommandContext, KeylessContext, KeylessNode, LeaderContext, ScriptRunner } from '../command-context.js'
 import type { EventLog } from '../error-replies.js'
@@ -30,12 +31,12 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
     readonly runtime: Pick<Router['runtime'], 'soon'>
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
-  readonly partitions:
-    | (Pick<Partitions, 'count' | 'of' | 'isStartingMember'> & {
-        readonly leader: Pick<Partitions['leader'], 'runningStore'>
+  readonly localMember:
+    | (Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember'> & {
         readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
       })
     | undefined
+  readonly leader: Pick<LeaderExecutor, 'runningStore'> | undefined
   /** The blocked clients of a standalone node, which must be notified of each write. */
   readonly waiters?: {
     readonly standaloneCount: number

@@ -44,7 +44,7 @@ export function listAtLeader(
   out: ReplyWriter,
 ): void {
   const { capabilities } = node.store
-  const store = { capabilities, scan: scanWithPendingWrites(node, node.partitions!.leader.runningStore!) }
+  const store = { capabilities, scan: scanWithPendingWrites(node, node.leader!.runningStore!) }
   runKeyless(node, command, { node: { ...node, store }, database, inExecOrScript: true }, args, out)
 }
 

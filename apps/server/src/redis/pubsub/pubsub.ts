@@ -1,5 +1,5 @@
+import type { LocalMember } from '../../routing/member/local-member.js'
 import { deliverBatch, type PublishedMessage } from '../../routing/member/published-message-format.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
 import { Channels } from './channels.js'
 import { MessageRelay } from './message-relay.js'
 
@@ -14,12 +14,12 @@ export class PubSub {
   readonly channels = new Channels()
   /** Number of times that a published message was forwarded to another node, and that node did not acknowledge it. */
   unconfirmed = 0
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   /** The relay to each peer, by node number. */
   readonly #relays = new Map<number, MessageRelay>()
 
-  constructor(partitions: Partitions | undefined) {
-    this.#partitions = partitions
+  constructor(localMember: LocalMember | undefined) {
+    this.#localMember = localMember
   }
 
   /** Delivers a batch of messages published on another node, and returns the encoded receiver counts. */
@@ -37,7 +37,7 @@ export class PubSub {
    */
   publish(message: PublishedMessage, done?: (receivers: number) => void): number {
     const localCount = this.channels.deliver(message)
-    const aliveNodes = this.#partitions?.livingOthers ?? []
+    const aliveNodes = this.#localMember?.livingOthers ?? []
     let receivers = localCount
     let missing = aliveNodes.length
     const countUnconfirmed = (remoteCount: number | undefined) => {
@@ -50,7 +50,7 @@ export class PubSub {
     }
     if (missing === 0) done?.(receivers)
     // A node that is considered dead may only be slow. Send it the message too, but do not wait for its confirmation.
-    for (const node of this.#partitions?.node.strong?.others ?? [])
+    for (const node of this.#localMember?.node.strong?.others ?? [])
       this.#relayTo(node).send(message, aliveNodes.includes(node) ? confirm : countUnconfirmed)
     return localCount
   }
@@ -58,8 +58,8 @@ export class PubSub {
   #relayTo(node: number): MessageRelay {
     let relay = this.#relays.get(node)
     if (relay === undefined) {
-      const partitions = this.#partitions!
-      relay = new MessageRelay((batch) => partitions.node.ask(node, batch, partitions.deadline.requestTimeoutMs))
+      const localMember = this.#localMember!
+      relay = new MessageRelay((batch) => localMember.node.ask(node, batch, localMember.timeouts.requestTimeoutMs))
       this.#relays.set(node, relay)
     }
     return relay

@@ -2,8 +2,8 @@ import { protocolOf } from '@caskade/cluster'
 import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand, hasUserFlag } from '../../keyspace/forwarded-command-format.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { Router } from '../../routing/router.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
 import { type Command, type QueuedCommand, scriptKeyCount } from '../command.js'
 import type { User } from '../users/user.js'
 import { type Script, scriptOf, shaLength } from './script-cache.js'
@@ -18,7 +18,7 @@ import type { Scripts } from './scripts.js'
 
 interface ScriptNode {
   readonly scripts: Scripts
-  readonly partitions: Partitions | undefined
+  readonly localMember: LocalMember | undefined
   readonly router: Pick<Router, 'runtime'>
 }
 
@@ -49,9 +49,9 @@ export function handleScriptRequest(scripts: Scripts, request: ScriptPeerRequest
 }
 
 export const broadcastRequest = async <Result>(
-  { partitions }: ScriptNode,
+  { localMember }: ScriptNode,
   request: ScriptPeerRequest,
-): Promise<Result[]> => (await partitions?.peers.callOthers<Result>({ about: 'scripts', ...request })) ?? []
+): Promise<Result[]> => (await localMember?.peers.callOthers<Result>({ about: 'scripts', ...request })) ?? []
 
 export const shareScript = (node: ScriptNode, script: Script, isLoaded: boolean): Promise<unknown> =>
   broadcastRequest(node, { to: 'add', source: base64Of(script), isLoaded })
@@ -104,7 +104,7 @@ export class ScriptFetches {
     // respond may be the only one that has the script.
     const responses =
       source === undefined ? await broadcastRequest<string[]>(node, { to: 'find', shas: [sha] }) : undefined
-    if (responses?.length !== node.partitions!.livingOthers.length || responses.flat().length > 0)
+    if (responses?.length !== node.localMember!.livingOthers.length || responses.flat().length > 0)
       return void this.#states.delete(sha)
     this.#states.set(sha, 'unknown')
     this.#node.router.runtime.after(unknownMs, () => this.#states.delete(sha))
@@ -131,7 +131,7 @@ export function encodeForLeader(
   sentInExec?: Set<string>,
 ): Buffer {
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
-  const { topology } = node.partitions!.node
+  const { topology } = node.localMember!.node
   // Inside an EXEC, send a script's source instead of its SHA the first time that it is called. Otherwise a concurrent
   // SCRIPT FLUSH could make the script fail with NOSCRIPT while the transaction's other commands take effect.
   const sendsSha =

@@ -178,8 +178,8 @@ export class ScriptClient {
       const orOne = command.isWrite ? '' : ', or use a cluster with --partitions 1'
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes: send it by itself${orOne}`
     }
-    const { count, node } = this.node.partitions!
-    if (count === 1) return undefined
+    const { partitionCount, node } = this.node.localMember!
+    if (partitionCount === 1) return undefined
     // While the cluster still runs protocol version 5, a script cannot fetch undeclared keys from other partitions.
     const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
     if (fetchesKeys && (baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
@@ -205,7 +205,10 @@ export class ScriptClient {
   #hasKey(command: Command, called: CommandArguments, index: number): boolean {
     const { context, args, keyCount } = this.#request
     if (keyCount === 0) return false
-    if (this.node.partitions!.of(called.bytes, called.start(index), called.end(index)) === this.#context.partition)
+    if (
+      this.node.localMember!.partitionOf(called.bytes, called.start(index), called.end(index)) ===
+      this.#context.partition
+    )
       return true
     // The key is in another partition. Before the script started, only its declared keys were fetched from other
     // partitions, and only those in the database that the client has selected.

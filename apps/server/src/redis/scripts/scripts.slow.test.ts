@@ -204,7 +204,7 @@ describe('in a cluster', () => {
     const sha = sha1Of('return 7')
     await last.call('SCRIPT', 'LOAD', 'return 7')
     const forgetAtLeaders = () =>
-      cluster.nodes[2]!.partitions!.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
+      cluster.nodes[2]!.clusterParts!.localMember.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
     await forgetAtLeaders()
     expect(await first.call('SCRIPT', 'EXISTS', sha, sha1Of(''))).toBe('*2\r\n:1\r\n:0\r\n')
     expect(await first.call('EVALSHA', sha, '0')).toBe(':7\r\n')
@@ -221,7 +221,7 @@ describe('in a cluster', () => {
     // Avoid partition 0, which WAITAOF queries when the connection has no writes.
     const key = ['{a}waited', '{b}waited'].find((each) => partitionOf(each) !== 0)!
     await other.call('SCRIPT', 'LOAD', source)
-    await cluster.nodes[2]!.partitions!.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
+    await cluster.nodes[2]!.clusterParts!.localMember.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
     expect(await client.call('EVALSHA', sha1Of(source), '1', key)).toBe(':1\r\n')
     await client.call('WAITAOF', '1', '1', '0')
     expect(spies.flatMap(({ mock }) => mock.calls)).toContainEqual([partitionOf(key), 0])

@@ -72,9 +72,8 @@ export class Scripts implements ScriptRunner {
       firstAttemptMs: () => node().limits.scriptAttemptMs,
       limitMs: () => Math.min(node().limits.scriptTimeoutMs, node().router.route.runMsMax),
       offload() {
-        const { limits, router, partitions, collections } = node()
-        const hasMoreTime =
-          partitions?.leader.runningStore !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
+        const { limits, router, leader, collections } = node()
+        const hasMoreTime = leader?.runningStore !== undefined && limits.scriptTimeoutMs > router.route.runMsMax
         return hasMoreTime && collections.budget!.mayOffload ? collections.budget!.offload() : undefined
       },
     })

@@ -130,7 +130,7 @@ test('WAIT counts the copies of undeclared keys too', async () => {
   // Load a script on another node and flush it from all the rest, so that node 1 has to fetch it.
   const other = cluster.node(dead === 2 ? 3 : 2).server
   const sha = await (await redisClient(other)).last("SCRIPT LOAD return(redis.call('decr',ARGV[1]))")
-  await other.partitions!.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
+  await other.clusterParts!.localMember.peers.callOthers({ about: 'scripts', ...{ to: 'flush' } })
   expect(await replies(`EVALSHA ${sha} 1 ${withThree} ${withTwo}`, 'WAIT 2 300')).toEqual([':3', ':1'])
 
   const declared = `EVAL return(redis.call('incr',KEYS[1])) 1 ${withThree}`

@@ -74,7 +74,7 @@ export interface ClientListRequest {
  */
 const idsPerNode = 1e10
 
-export function handleClientListRequest({ sessions, partitions }: RespNode, { type }: ClientListRequest): string {
+export function handleClientListRequest({ sessions, localMember }: RespNode, { type }: ClientListRequest): string {
   const listed = [...sessions.values()].filter((each) => typeOf(each) === (type ?? typeOf(each)))
-  return listed.map((each) => `${clientLine(each, partitions!.node.member * idsPerNode + each.id)}\n`).join('')
+  return listed.map((each) => `${clientLine(each, localMember!.node.member * idsPerNode + each.id)}\n`).join('')
 }

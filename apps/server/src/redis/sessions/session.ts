@@ -2,9 +2,12 @@ import type { Asker } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../../backup/backups.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { SlotMap } from '../../routing/member/slot-map.js'
+import type { Deadline } from '../../routing/request/request-timeouts.js'
 import type { Traffic } from '../../routing/request/traffic.js'
 import type { Router } from '../../routing/router.js'
+import type { LeaderExecutor } from '../../routing/strong/leader-executor.js'
 import type { Partitions } from '../../routing/strong/partitions.js'
 import type { AclCheck } from '../acl-checks.js'
 import type { Command, Commands, QueuedCommand, Reply } from '../command.js'
@@ -33,7 +36,9 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly router: Router
   /** The local store. Whole-keyspace commands use it directly only on a standalone node. */
   readonly store: Store
+  readonly localMember: LocalMember | undefined
   readonly partitions: Partitions | undefined
+  readonly leader: LeaderExecutor | undefined
   readonly backups: Backups
   readonly disks: DiskAdmin | undefined
   readonly pubsub: PubSub
@@ -243,6 +248,11 @@ export class Session {
   tracking: ClientTracking | undefined
   /** Decides when to reply MOVED. Set only for connections to the port for Redis Cluster clients. */
   redirects: Redirector | undefined
+  /**
+   * In a cluster, the deadline of the commands that the connection is starting. A command passes it to the router with
+   * its first request, so that a pipeline does not take one timeout for each command.
+   */
+  deadline: Deadline | undefined
   readonly #beganStandalone: boolean
   #writeStates: Uint8Array | undefined
 
@@ -290,7 +300,7 @@ export class Session {
    * then start in the least durable state, `acknowledged`.
    */
   get writeStates(): Uint8Array {
-    this.#writeStates ??= new Uint8Array(this.node.partitions!.count).fill(
+    this.#writeStates ??= new Uint8Array(this.node.localMember!.partitionCount).fill(
       this.#beganStandalone ? writeState.acknowledged : writeState.synced,
     )
     return this.#writeStates
@@ -298,7 +308,8 @@ export class Session {
 
   /** Records for WAIT that a transaction may write these keys. */
   trackWrites(keys: readonly { readonly key: Uint8Array }[]): void {
-    for (const { key } of keys) this.writeStates[this.node.partitions!.of(key, 0, key.length)] = writeState.acknowledged
+    for (const { key } of keys)
+      this.writeStates[this.node.localMember!.partitionOf(key, 0, key.length)] = writeState.acknowledged
   }
 
   /**

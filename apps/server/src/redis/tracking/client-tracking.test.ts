@@ -52,7 +52,7 @@ function start(rig: TrackingRig) {
   }
   /** Has member 2 report the keys as changed. */
   async function change(...keys: string[]): Promise<void> {
-    rig.partitions.peers.handlers.get('tracking-hint')!({ leader: 2 } as never)
+    rig.localMember.peers.handlers.get('tracking-hint')!({ leader: 2 } as never)
     await rig.respond(2, keys)
   }
   return { rig, table, connect, subscribe, change, ...connect() }

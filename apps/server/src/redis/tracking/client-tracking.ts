@@ -30,7 +30,7 @@ export interface TrackingSession {
   readonly subscriber: { append(message: Uint8Array): void } | undefined
   readonly node: ScriptLookup & {
     readonly tracking: TrackingTable<ClientTracking>
-    readonly router: Pick<Router, 'runtime' | 'partitions'>
+    readonly router: Pick<Router, 'runtime' | 'localMember'>
   }
 }
 
@@ -195,12 +195,12 @@ export class ClientTracking implements Reader {
     }
     if (this.#willSend) return
     this.#willSend = true
-    const { runtime, partitions } = this.#session.node.router
+    const { runtime, localMember } = this.#session.node.router
     runtime.soon(() => {
       this.#willSend = false
       this.#send()
       if (this.#hasPending)
-        this.#cancelHeldTimer ??= runtime.after(partitions?.deadline.timeoutMsMin ?? heldMsMax, () => this.#sendHeld())
+        this.#cancelHeldTimer ??= runtime.after(localMember?.timeouts.timeoutMsMin ?? heldMsMax, () => this.#sendHeld())
     })
   }
 

@@ -8,7 +8,7 @@ import { batchBytes, listedKeyBytes, type TrackingRequest } from './tracking-for
 function start() {
   const rig = new TrackingRig()
   const watch = new KeyWatch(rig.store, rig.runtime, rig.limits)
-  const subscribers = new LeaderSubscribers(rig.partitions, watch)
+  const subscribers = new LeaderSubscribers(rig, watch)
   const respond = (node: number, id: string, sequence: number, keys: Partial<TrackingRequest> = {}) =>
     subscribers.respond({ about: 'tracking', node, id, sequence, forget: [], watch: [], ...keys })
   /** Begins a subscription. The function sends its next request, and describes the response. */
@@ -26,7 +26,7 @@ function start() {
   /** Executes and commits a command that `client` of node `from` has sent. */
   function write(from: number, client: number, key: string): void {
     const fields = Object.getOwnPropertyDescriptors({ from, client, hasWritten: true, writtenKeys: () => [key] })
-    const onCommit = rig.partitions.leader.onExecuted!(Object.create(CommandView.prototype, fields))
+    const onCommit = rig.leader.onExecuted!(Object.create(CommandView.prototype, fields))
     rig.put(key)
     onCommit?.()
   }
@@ -148,7 +148,7 @@ describe('leadership', () => {
   test('a node whose strong partitions have stopped reports every key', () => {
     const { rig, subscribe } = start()
     const ask = subscribe(2, 'a1')
-    Object.assign(rig.partitions.node, { strong: undefined })
+    Object.assign(rig.localMember.node, { strong: undefined })
     expect(ask({ watch: ['b1'] })).toEqual(['a1', 'b1'])
   })
 
@@ -256,13 +256,9 @@ describe('nodes that stop asking', () => {
     const { rig, subscribe } = start()
     for (let round = 0; round < 2; round++) {
       const asks = [subscribe(2, 'a1'), subscribe(2, 'a2'), subscribe(3, 'a1')]
-      expect(rig.partitions.leader.onExecuted).toBeDefined()
+      expect(rig.leader.onExecuted).toBeDefined()
       await rig.runtime.advance(12_501)
-      expect([rig.timerCount, rig.partitions.leader.onExecuted, rig.store.writeListener]).toEqual([
-        0,
-        undefined,
-        undefined,
-      ])
+      expect([rig.timerCount, rig.leader.onExecuted, rig.store.writeListener]).toEqual([0, undefined, undefined])
       expect(asks.map((ask) => ask())).toEqual([undefined, undefined, undefined])
     }
   })

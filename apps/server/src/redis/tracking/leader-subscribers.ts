@@ -2,7 +2,8 @@ import type { PartitionStore } from '@caskade/cluster'
 import { executedWrite } from '@caskade/cluster/internal'
 import { type Cancel, every } from '@caskade/engine/internal'
 import { baseStoreOf } from '../../keyspace/key-view.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
+import type { LeaderExecutor } from '../../routing/strong/leader-executor.js'
 import { sweepKeys } from './key-sweep.js'
 import type { KeyWatch, Watcher } from './key-watch.js'
 import {
@@ -70,6 +71,11 @@ class Subscriber implements Watcher {
   }
 }
 
+interface LeaderSubscribersDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'peers'>
+  readonly leader: Pick<LeaderExecutor, 'onExecuted'>
+}
+
 /**
  * The leader's side of client tracking in a cluster: it watches keys for other nodes, and for its own. `Subscription`
  * is the other side.
@@ -79,14 +85,16 @@ class Subscriber implements Watcher {
  * as changed.
  */
 export class LeaderSubscribers {
-  readonly #partitions: Partitions
+  readonly #deps: LeaderSubscribersDeps
+  readonly #localMember: LeaderSubscribersDeps['localMember']
   readonly #watch: KeyWatch
   /** The subscription of each node, by member number. */
   readonly #subscribers = new Map<number, Subscriber>()
   #stopTimer: Cancel | undefined
 
-  constructor(partitions: Partitions, watch: KeyWatch) {
-    this.#partitions = partitions
+  constructor(deps: LeaderSubscribersDeps, watch: KeyWatch) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
     this.#watch = watch
   }
 
@@ -96,7 +104,7 @@ export class LeaderSubscribers {
     const subscriber = this.#subscribers.get(node)
     if (subscriber?.id !== id || subscriber.nextSequence !== sequence) return undefined
     subscriber.nextSequence++
-    subscriber.requestedAtMs = this.#partitions.runtime.nowMs()
+    subscriber.requestedAtMs = this.#localMember.runtime.nowMs()
     subscriber.needsHint = false
     this.#watch.report()
     this.#dropLostPartitions(subscriber)
@@ -106,7 +114,7 @@ export class LeaderSubscribers {
   }
 
   #stillLeads(partition: number, leadership: Leadership): boolean {
-    const { node, runtime } = this.#partitions
+    const { node, runtime } = this.#localMember
     if (node.strong?.leadsSince(partition) !== leadership.term) return false
     if (node.strong.hasLease(partition)) leadership.leaseMissedAtMs = undefined
     else leadership.leaseMissedAtMs ??= runtime.nowMs()
@@ -114,8 +122,8 @@ export class LeaderSubscribers {
   }
 
   #add(subscriber: Subscriber, key: string): void {
-    const partition = this.#partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
-    const term = this.#partitions.node.strong?.leadsSince(partition) ?? 0
+    const partition = this.#localMember.partitionOf(Buffer.from(key, 'latin1'), 0, key.length)
+    const term = this.#localMember.node.strong?.leadsSince(partition) ?? 0
     if (term === 0) return void subscriber.changed(key, 0)
     // The node asks only for keys that it does not track, so an unsent change is of no use to it.
     subscriber.changes.delete(key)
@@ -137,36 +145,36 @@ export class LeaderSubscribers {
     if (leaderships.size === size) return
     const lost: string[] = []
     for (const [key, partition] of keys) if (!leaderships.has(partition)) lost.push(key)
-    sweepKeys(this.#partitions.runtime, lost, (key) => {
+    sweepKeys(this.#localMember.runtime, lost, (key) => {
       this.#watch.remove(subscriber, key)
       subscriber.changed(key, 0)
     })
   }
 
   #subscribe(node: number, id: string): void {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     this.#unsubscribe(node)
     if (this.#subscribers.size === 0) {
-      partitions.leader.onExecuted = this.#onExecuted
-      this.#stopTimer = every(partitions.runtime, subscriptionTtlMs / 4, () => this.#expire())
+      this.#deps.leader.onExecuted = this.#onExecuted
+      this.#stopTimer = every(localMember.runtime, subscriptionTtlMs / 4, () => this.#expire())
     }
-    const hint: TrackingHint = { about: 'tracking-hint', leader: partitions.node.member }
-    const sendHint = () => void partitions.peers.callMember(node, hint)
+    const hint: TrackingHint = { about: 'tracking-hint', leader: localMember.node.member }
+    const sendHint = () => void localMember.peers.callMember(node, hint)
     this.#subscribers.set(node, new Subscriber(id, sendHint))
   }
 
   #unsubscribe(node: number): void {
     const subscriber = this.#subscribers.get(node)
     if (subscriber === undefined) return
-    sweepKeys(this.#partitions.runtime, subscriber.keys.keys(), (key) => this.#watch.remove(subscriber, key))
+    sweepKeys(this.#localMember.runtime, subscriber.keys.keys(), (key) => this.#watch.remove(subscriber, key))
     this.#subscribers.delete(node)
     if (this.#subscribers.size > 0) return
-    this.#partitions.leader.onExecuted = undefined
+    this.#deps.leader.onExecuted = undefined
     this.#stopTimer!()
   }
 
   #expire(): void {
-    const nowMs = this.#partitions.runtime.nowMs()
+    const nowMs = this.#localMember.runtime.nowMs()
     for (const [node, { requestedAtMs }] of this.#subscribers)
       if (nowMs - requestedAtMs > subscriptionTtlMs) this.#unsubscribe(node)
   }

@@ -5,7 +5,7 @@ import { batchBytes, listedKeyBytes } from './tracking-format.js'
 
 function start(rig = new TrackingRig(), leader = 2) {
   const events: string[] = []
-  const subscription = new Subscription(rig.partitions, leader, {
+  const subscription = new Subscription(rig.localMember, leader, {
     changed: (key, writer) => events.push(`${key} by ${writer}`),
     failed: () => events.push('failed'),
   })

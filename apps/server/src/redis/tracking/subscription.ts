@@ -1,4 +1,4 @@
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { Watcher } from './key-watch.js'
 import { batchBytes, listedKeyBytes, type TrackingRequest, type TrackingResponse } from './tracking-format.js'
 
@@ -28,7 +28,7 @@ export interface SubscriptionOwner extends Watcher {
  * unnoticed: if any response is missing, the subscription fails, and its owner invalidates all its keys.
  */
 export class Subscription {
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #leader: number
   readonly #owner: SubscriptionOwner
   readonly #id: string
@@ -36,11 +36,11 @@ export class Subscription {
   #sequence = 0
   #isSending = false
 
-  constructor(partitions: Partitions, leader: number, owner: SubscriptionOwner) {
-    this.#partitions = partitions
+  constructor(localMember: LocalMember, leader: number, owner: SubscriptionOwner) {
+    this.#localMember = localMember
     this.#leader = leader
     this.#owner = owner
-    this.#id = partitions.runtime.uniqueName()
+    this.#id = localMember.runtime.uniqueName()
   }
 
   get isIdle(): boolean {
@@ -72,15 +72,15 @@ export class Subscription {
   }
 
   async #sendAll(): Promise<void> {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     // A read may wait for this request, and must then still have most of its time.
-    const timeoutMs = partitions.deadline.requestTimeoutMs / 4
+    const timeoutMs = localMember.timeouts.requestTimeoutMs / 4
     while (this.#unsent.length > 0) {
       const batch = this.#unsent.shift()!
       const { forget, watch } = batch
-      const ids = { node: partitions.node.member, id: this.#id, sequence: this.#sequence++ }
+      const ids = { node: localMember.node.member, id: this.#id, sequence: this.#sequence++ }
       const request: TrackingRequest = { about: 'tracking', ...ids, forget, watch }
-      const response = await partitions.peers.callMember<TrackingResponse>(this.#leader, request, timeoutMs)
+      const response = await localMember.peers.callMember<TrackingResponse>(this.#leader, request, timeoutMs)
       if (response === undefined) {
         this.#owner.failed()
         for (const each of [batch, ...this.#unsent.splice(0)]) each.end()
@@ -93,7 +93,7 @@ export class Subscription {
       forget.length = watch.length = 0
       batch.end()
       // A request to this node itself does not yield to the event loop.
-      if (this.#unsent.length > 0) await partitions.runtime.nextTurn()
+      if (this.#unsent.length > 0) await localMember.runtime.nextTurn()
     }
     this.#isSending = false
   }

@@ -25,7 +25,7 @@ function start(rig: TrackingRig) {
   const after = (ms: number) => rig.runtime.advance(ms).then(taken)
   const counts = () => ({ keys: table.keyCount, reads: table.readCount })
   const handle = (request: { about: string; [field: string]: unknown }) =>
-    rig.partitions.peers.handlers.get(request.about)!(request as never)
+    rig.localMember.peers.handlers.get(request.about)!(request as never)
   return { rig, table, connect, track, read, taken, after, counts, handle }
 }
 
@@ -328,7 +328,7 @@ describe('in a cluster', () => {
     const one = connect(1)
     await read(one, 2, 'a1')
     await read(one, 3, 'b1')
-    rig.partitions.bucketSettings.storeChangeCount += 2
+    rig.bucketSettings.storeChangeCount += 2
     connect(2)
     expect(await after(250)).toEqual(['1: a1', '1: b1'])
     for (const leader of [2, 3]) await rig.respond(leader)

@@ -68,13 +68,13 @@ export class TrackingTable<Client extends Reader = Reader> {
   #stopTimer: Cancel | undefined
 
   constructor(router: Router, limits: RespLimits) {
-    const { store, runtime, partitions } = router
+    const { store, runtime, localMember } = router
     this.#router = router
     this.#limits = limits
     this.watch = new KeyWatch(store, runtime, limits)
-    if (partitions === undefined) return
-    const subscribers = new LeaderSubscribers(partitions, this.watch)
-    partitions.peers.handlers
+    if (localMember === undefined) return
+    const subscribers = new LeaderSubscribers(router.clusterParts!, this.watch)
+    localMember.peers.handlers
       .set('tracking', (request: TrackingRequest) => subscribers.respond(request))
       .set('tracking-hint', ({ leader }: TrackingHint) => this.#leaders.get(leader)?.subscription.poll())
   }
@@ -85,7 +85,7 @@ export class TrackingTable<Client extends Reader = Reader> {
 
   addClient(client: Client): void {
     if (this.#stopTimer === undefined) {
-      this.#layout = writeLayoutOf(this.#router.partitions)
+      this.#layout = writeLayoutOf(this.#router.clusterParts)
       this.#stopTimer = every(this.#router.runtime, pollMs, () => this.#poll())
     }
     this.clients.add(client)
@@ -112,12 +112,12 @@ export class TrackingTable<Client extends Reader = Reader> {
   needsSubscription(key: string): boolean {
     const tracked = this.#keys.get(key)
     if (tracked !== undefined) return tracked.batch?.isConfirmed === false
-    return typeof writeSiteOf(this.#router.partitions, key) === 'number'
+    return typeof writeSiteOf(this.#router.localMember, key) === 'number'
   }
 
   /** Asks the key's leader to watch it. The promise resolves when the leader has responded, or has failed to. */
   subscribe(key: string): Promise<void> | undefined {
-    const leader = this.#keys.has(key) ? undefined : writeSiteOf(this.#router.partitions, key)
+    const leader = this.#keys.has(key) ? undefined : writeSiteOf(this.#router.localMember, key)
     if (typeof leader === 'number') {
       const source = this.#sourceAt(leader)
       this.#add(key, source, source.subscription.watch(key))
@@ -127,7 +127,7 @@ export class TrackingTable<Client extends Reader = Reader> {
 
   /** Tracks a key that the client is about to read. If the key is not watched, it is invalidated instead. */
   track(reader: Reader, key: string): void {
-    if (writeSiteOf(this.#router.partitions, key) === 'standalone') {
+    if (writeSiteOf(this.#router.localMember, key) === 'standalone') {
       this.watch.report()
       if (!this.#keys.has(key)) this.#add(key, this.#local, undefined)
       if (this.#keys.has(key)) this.watch.add(this.#local, key)
@@ -224,7 +224,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   #sourceAt(leader: number): Required<Source> {
     const known = this.#leaders.get(leader)
     if (known !== undefined) return known
-    const subscription = new Subscription(this.#router.partitions!, leader, {
+    const subscription = new Subscription(this.#router.localMember!, leader, {
       changed: (key, writer) => this.#changed(source, key, writer),
       failed: () => {
         this.#leaders.delete(leader)
@@ -237,7 +237,7 @@ export class TrackingTable<Client extends Reader = Reader> {
   }
 
   #poll(): void {
-    const layout = writeLayoutOf(this.#router.partitions)
+    const layout = writeLayoutOf(this.#router.clusterParts)
     if (layout !== this.#layout) this.#invalidateEach()
     this.#layout = layout
     this.#trim()

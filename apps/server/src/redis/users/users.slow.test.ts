@@ -291,8 +291,8 @@ describe('in a cluster', () => {
     await (await redisClient(first)).last('ACL SETUSER default resetkeys %R~*')
     const client = await redisClient(added)
     let replies: Promise<string[]> | undefined
-    const { onJoining } = added.partitions!
-    added.partitions!.onJoining = () => {
+    const { onJoining } = added.clusterParts!.localMember
+    added.clusterParts!.localMember.onJoining = () => {
       onJoining!()
       replies = client.all('SET a 1')
     }

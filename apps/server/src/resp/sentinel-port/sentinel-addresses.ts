@@ -1,5 +1,5 @@
 import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 
 /** The HOST:PORT addresses of a node's Sentinel ports. */
 export interface SentinelAddresses {
@@ -26,16 +26,16 @@ const refreshMs = 10_000
  * for a peer. Nodes without a Sentinel port, and nodes of earlier releases, send an empty response.
  */
 export class SentinelAddressExchange {
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #own: SentinelAddresses
   readonly #known = new Map<number, SentinelAddresses>()
   readonly #requestedAtMs = new Map<number, number>()
   readonly stop: Cancel
 
-  constructor(partitions: Partitions, runtime: Runtime, own: SentinelAddresses) {
-    this.#partitions = partitions
+  constructor(localMember: LocalMember, runtime: Runtime, own: SentinelAddresses) {
+    this.#localMember = localMember
     this.#own = own
-    partitions.peers.handlers.set(topic, ({ from, addresses }: AddressRequest) => {
+    localMember.peers.handlers.set(topic, ({ from, addresses }: AddressRequest) => {
       this.#known.set(from, addresses)
       return own
     })
@@ -48,7 +48,7 @@ export class SentinelAddressExchange {
   }
 
   #refresh(nowMs: number): void {
-    for (const node of this.#partitions.livingOthers) {
+    for (const node of this.#localMember.livingOthers) {
       if (nowMs - (this.#requestedAtMs.get(node) ?? -Infinity) < refreshMs) continue
       this.#requestedAtMs.set(node, nowMs)
       void this.#request(node)
@@ -56,13 +56,13 @@ export class SentinelAddressExchange {
   }
 
   async #request(node: number): Promise<void> {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     const before = this.#known.get(node)
-    const request: AddressRequest = { about: topic, from: partitions.node.member, addresses: this.#own }
-    const response = await partitions.peers.callNode<SentinelAddresses>(node, request)
+    const request: AddressRequest = { about: topic, from: localMember.node.member, addresses: this.#own }
+    const response = await localMember.peers.callNode<SentinelAddresses>(node, request)
     if (response !== undefined) this.#known.set(node, response)
     // A live peer that returns no addresses has no Sentinel port, so forget its addresses, unless a request from that
     // peer has just updated them. Dead peers stay listed.
-    else if (partitions.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
+    else if (localMember.livingOthers.includes(node) && this.#known.get(node) === before) this.#known.delete(node)
   }
 }

@@ -10,7 +10,7 @@ import type { ConnectionBudget } from '../../connections/connection-budget.js'
 import type { limitRepeats } from '../../log.js'
 import { defaultLimits } from '../../redis/resp-limits.js'
 import type { Sentinel } from '../../redis/sentinel/sentinel.js'
-import type { Partitions } from '../../routing/strong/partitions.js'
+import type { LocalMember } from '../../routing/member/local-member.js'
 import type { NodeCertificate } from '../../tls/node-certificate.js'
 import { SentinelAddressExchange, type SentinelAddresses } from './sentinel-addresses.js'
 import { SentinelConnection } from './sentinel-connection.js'
@@ -61,7 +61,7 @@ export class SentinelPort {
   async open(
     advertised: ClientAddresses,
     certificate: NodeCertificate | undefined,
-    partitions: Partitions | undefined,
+    localMember: LocalMember | undefined,
   ): Promise<void> {
     const config = this.#config
     const own: SentinelAddresses = {}
@@ -75,7 +75,7 @@ export class SentinelPort {
         advertiseSentinel ? peerAddress(advertiseSentinel, 'advertise-sentinel', port) : { host, port },
       )
     }
-    this.#others = partitions && new SentinelAddressExchange(partitions, config.runtime, own)
+    this.#others = localMember && new SentinelAddressExchange(localMember, config.runtime, own)
   }
 
   async close(): Promise<void> {

@@ -68,18 +68,18 @@ test('a change waits for a node that does not know it yet, and still takes write
   await using cluster = await start(3)
   const leader = cluster.leaderOf('x:1')
   const [late, other] = [bucketClient(leader), bucketClient(cluster.nodes.find((each) => each !== leader)!)]
-  const partitions = late.node.partitions!
+  const { localMember } = late.node.clusterParts!
   for (const act of [() => other.create('x:'), () => other.drop('x:')]) {
-    const { topology } = partitions.node
-    const adopt = vi.spyOn(partitions, 'adopt').mockReturnValue()
-    const known = vi.spyOn(partitions.node, 'topology', 'get').mockReturnValue(topology)
+    const { topology } = localMember.node
+    const adopt = vi.spyOn(localMember, 'adopt').mockReturnValue()
+    const known = vi.spyOn(localMember.node, 'topology', 'get').mockReturnValue(topology)
     const changing = act()
     // Wait until the bucket change has repeatedly polled the node that still has the old topology.
     await expect.poll(() => known.mock.calls.length, pollOptions).toBeGreaterThan(20)
     expect((await late.set('x:1', 'kept')).status).toBe(200)
     adopt.mockRestore()
     known.mockRestore()
-    partitions.adopt(partitions.node.topology!)
+    localMember.adopt(localMember.node.topology!)
     expect((await changing).status).toBe(409)
     await other.del('x:1')
     expect((await act()).status).toBe(200)
@@ -91,7 +91,7 @@ test('no acknowledged write is hidden while a bucket is created and deleted agai
   const clients = cluster.nodes.map(bucketClient)
   for (let round = 0; round < 16; round++) {
     const [a, b] = [clients[round % 3]!, clients[(round + 1) % 3]!]
-    const exists = a.node.partitions!.buckets !== undefined
+    const exists = a.node.clusterParts!.localMember.buckets !== undefined
     const changing = exists ? a.drop('x:') : a.create('x:')
     for (let i = 0; i < round % 8; i++) await b.get('other')
     const { status } = await b.set(`x:${round}`, round)

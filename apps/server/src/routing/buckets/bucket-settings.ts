@@ -10,11 +10,13 @@ import {
 } from '../../keyspace/bucket-table.js'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
 import { requireGate } from '../member/protocol-gate.js'
+import type { SpaceCheck } from '../member/space-check.js'
 import type { Partitions } from '../strong/partitions.js'
 import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './settings-rules.js'
-import { StoreChange } from './store-change.js'
+import { StoreChange, type StoreChangeDeps } from './store-change.js'
 
 const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
@@ -39,9 +41,17 @@ const retryMs = 20
 /** Time after which any node resumes an unfinished bucket change, unless another node is working on it. */
 const abandonedMs = 2000
 
+interface BucketSettingsWriterDeps extends StoreChangeDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'runtime' | 'partitionCount' | 'buckets' | 'isClustered' | 'livingOthers' | 'peers' | 'timeouts'
+  >
+  readonly partitions: Pick<Partitions, 'execute'>
+  readonly space: Pick<SpaceCheck, 'check'>
+}
+
 /**
- * Creates, alters and deletes buckets by changing the topology. `Partitions` owns it, and bucket administration
- * requests and restores call it.
+ * Creates, alters and deletes buckets by changing the topology. Bucket administration requests and restores call it.
  *
  * Each multi-master bucket has a store of its own, so a prefix may enter or leave one only while it has no keys. Such
  * a change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
@@ -51,7 +61,8 @@ export class BucketSettingsWriter {
   /** How often a new topology has assigned keys to another store. */
   storeChangeCount = 0
   #storeLayout = storeLayoutOf(undefined)
-  readonly #partitions: Partitions
+  readonly #deps: BucketSettingsWriterDeps
+  readonly #localMember: BucketSettingsWriterDeps['localMember']
   /**
    * The bucket creations and deletions that this node is currently completing, keyed by the topology epoch in which
    * each one began (`since`).
@@ -65,10 +76,11 @@ export class BucketSettingsWriter {
   #adoptedLsn = 0
   #isClosed = false
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
-    partitions.peers.handlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
-    partitions.peers.handlers.set('bucket-finishing', ({ since }: FinishingRequest) => this.#finishing.has(since))
+  constructor(deps: BucketSettingsWriterDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
+    deps.localMember.peers.handlers.set('bucket-known', (request: AdoptionRequest) => this.#hasAdopted(request))
+    deps.localMember.peers.handlers.set('bucket-finishing', ({ since }: FinishingRequest) => this.#finishing.has(since))
   }
 
   /** Creates the bucket, or alters it if it exists. */
@@ -103,14 +115,14 @@ export class BucketSettingsWriter {
   /** Called with each new topology. Starts a timer to finish bucket changes that may have been abandoned. */
   onTopology(): void {
     // `node` is still unset for the first topology, which is loaded from disk while the node opens.
-    this.#adoptedLsn = this.#partitions.node?.replicaStore?.ticket ?? 0
-    const { buckets } = this.#partitions
+    this.#adoptedLsn = this.#localMember.node?.replicaStore?.ticket ?? 0
+    const { buckets } = this.#localMember
     const layout = storeLayoutOf(buckets)
     if (layout !== this.#storeLayout) this.storeChangeCount++
     this.#storeLayout = layout
     const pending = buckets?.all.filter(({ state }) => state !== 'active') ?? []
     if (pending.length === 0 || this.#isClosed) return
-    this.#cancelTimer ??= this.#partitions.runtime.after(abandonedMs, async () => {
+    this.#cancelTimer ??= this.#localMember.runtime.after(abandonedMs, async () => {
       await Promise.allSettled(pending.map((bucket) => this.#resume(bucket)))
       this.#cancelTimer = undefined
       this.onTopology()
@@ -120,7 +132,7 @@ export class BucketSettingsWriter {
   /** Searching a large bucket takes minutes, and would take longer if every node did it. */
   async #resume({ prefix, since }: KeyBucket): Promise<void> {
     const request: FinishingRequest = { about: 'bucket-finishing', since }
-    if (!(await this.#partitions.peers.callOthers<boolean>(request)).includes(true))
+    if (!(await this.#localMember.peers.callOthers<boolean>(request)).includes(true))
       await this.#finishPendingChange(prefix)
   }
 
@@ -130,36 +142,34 @@ export class BucketSettingsWriter {
   }
 
   #bucketWithPrefix(prefix: string): KeyBucket | undefined {
-    return this.#partitions.buckets?.named(prefix)
+    return this.#localMember.buckets?.named(prefix)
   }
 
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
     const options = this.#replicationOf(settings)
-    if (this.#partitions.isClustered && wouldNest(this.#partitions.buckets?.all ?? [], prefix))
-      requireGate(this.#partitions, gates.nestedBuckets, 'nested buckets and the default bucket')
-    await new StoreChange(this.#partitions, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(
-      true,
-    )
-    const { aloneReason } = this.#partitions.node
+    if (this.#localMember.isClustered && wouldNest(this.#localMember.buckets?.all ?? [], prefix))
+      requireGate(this.#localMember, gates.nestedBuckets, 'nested buckets and the default bucket')
+    await new StoreChange(this.#deps, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(true)
+    const { aloneReason } = this.#localMember.node
     if (aloneReason !== undefined)
       throw new RequestError(
         'CASKADE_BAD_REQUEST',
         `buckets need this node to run as a one-node cluster, but ${aloneReason}`,
       )
-    await this.#partitions.node.beginCluster()
+    await this.#localMember.node.beginCluster()
     await this.#step({ step: 'create', prefix, ttlMs: ttlMsOf(settings), options })
     await this.#finishPendingChange(prefix)
   }
 
   #replicationOf(settings: BucketSettings): BucketOptions | undefined {
-    const options = replicationOf(settings, this.#partitions.node.settings.replicas)
-    if (options !== undefined && areSmall(options) && this.#partitions.isClustered)
-      requireGate(this.#partitions, gates.smallQuorums, 'buckets whose r + w is not more than n')
+    const options = replicationOf(settings, this.#localMember.node.settings.replicas)
+    if (options !== undefined && areSmall(options) && this.#localMember.isClustered)
+      requireGate(this.#localMember, gates.smallQuorums, 'buckets whose r + w is not more than n')
     return options
   }
 
   #storeChange(bucket: KeyBucket, state: 'creating' | 'deleting'): StoreChange {
-    return new StoreChange(this.#partitions, { prefix: bucket.prefix, state, isMultiMaster: isMultiMaster(bucket) })
+    return new StoreChange(this.#deps, { prefix: bucket.prefix, state, isMultiMaster: isMultiMaster(bucket) })
   }
 
   async #alter(bucket: KeyBucket, requested: BucketSettings): Promise<void> {
@@ -178,17 +188,17 @@ export class BucketSettingsWriter {
   /** Changes a bucket's `n`, `r` or `w`, unless dead nodes or full disks would keep the change from finishing. */
   async #changeQuorums(change: TopologyChange, raisesN: boolean): Promise<void> {
     const { planChanges } = await loadChanges()
-    const { topology, strong } = this.#partitions.node
+    const { topology, strong } = this.#localMember.node
     const plan = planChanges(topology!, [change], strong?.dead ?? [])
     if (plan.status === 'refused') throw new RequestError('CASKADE_BAD_REQUEST', plan.message)
     // Taking back a lowering raises `n` too, but ends the change and copies nothing.
-    if (raisesN && plan.next.moves.length > 0) await this.#partitions.space.check(topology!, [change])
+    if (raisesN && plan.next.moves.length > 0) await this.#deps.space.check(topology!, [change])
     await this.#change(change)
   }
 
   /** Like `#finishPendingChange`, but first finishes those of enclosing and nested buckets, which block this one. */
   async #finishChangesAround(prefix: string): Promise<KeyBucket | undefined> {
-    for (const other of this.#partitions.buckets?.all ?? [])
+    for (const other of this.#localMember.buckets?.all ?? [])
       if (other.prefix !== prefix && prefixesOverlap(other.prefix, prefix))
         await this.#finishPendingChange(other.prefix).catch(() => {})
     return this.#finishPendingChange(prefix)
@@ -231,12 +241,12 @@ export class BucketSettingsWriter {
    * accepted earlier.
    */
   fenceLeaders(epoch: number): Promise<void> {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     const command = encodeFence(epoch)
-    const missing = new Set(Array(partitions.count).keys())
+    const missing = new Set(Array(localMember.partitionCount).keys())
     return this.#waitUntil('not all partitions have a leader', async () => {
       const fence = async (partition: number) => {
-        if ((await partitions.execute(partition, command, true)).reply[0] === 1) missing.delete(partition)
+        if ((await this.#deps.partitions.execute(partition, command, true)).reply[0] === 1) missing.delete(partition)
       }
       await Promise.allSettled(Array.from(missing, fence))
       return missing.size === 0
@@ -249,7 +259,7 @@ export class BucketSettingsWriter {
    */
   #fenceMembers({ since: epoch, prefix }: KeyBucket, { multiMaster: bucket }: KeyBucket): Promise<void> {
     return this.#waitUntil('not all nodes are responding', async () => {
-      const others = this.#partitions.node.strong?.others
+      const others = this.#localMember.node.strong?.others
       return others !== undefined && this.#haveAllAdopted(others, { about: 'bucket-known', epoch, bucket, prefix })
     })
   }
@@ -259,17 +269,19 @@ export class BucketSettingsWriter {
    * timeout is ignored, because an unresponsive node gets the topology later.
    */
   async #awaitPropagation(): Promise<void> {
-    const request: AdoptionRequest = { about: 'bucket-known', epoch: this.#partitions.node.topology!.epoch }
-    await this.#waitUntil('', () => this.#haveAllAdopted(this.#partitions.livingOthers, request)).catch(() => {})
+    const request: AdoptionRequest = { about: 'bucket-known', epoch: this.#localMember.node.topology!.epoch }
+    await this.#waitUntil('', () => this.#haveAllAdopted(this.#localMember.livingOthers, request)).catch(() => {})
   }
 
   async #haveAllAdopted(others: readonly number[], request: AdoptionRequest): Promise<boolean> {
-    const responses = await Promise.all(others.map((other) => this.#partitions.peers.callNode<boolean>(other, request)))
+    const responses = await Promise.all(
+      others.map((other) => this.#localMember.peers.callNode<boolean>(other, request)),
+    )
     return this.#hasAdopted(request) && responses.every((response) => response === true)
   }
 
   #hasAdopted({ epoch, bucket, prefix = '' }: AdoptionRequest): boolean {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     if ((node.topology?.epoch ?? 0) < epoch) return false
     // Confirm a fence only once the topology that forbids the writes is durable on this node.
     // Otherwise a restart could bring back the earlier topology, which allows those writes.
@@ -284,8 +296,8 @@ export class BucketSettingsWriter {
   }
 
   async #change(change: TopologyChange): Promise<void> {
-    const { node } = this.#partitions
-    const { requestTimeoutMs } = this.#partitions.deadline
+    const { node } = this.#localMember
+    const { requestTimeoutMs } = this.#localMember.timeouts
     const result = await node.change(change, requestTimeoutMs)
     if (result.status === 'ok')
       return this.#waitUntil('this node has not received the topology yet', () => node.topology!.epoch >= result.epoch)
@@ -293,9 +305,9 @@ export class BucketSettingsWriter {
   }
 
   async #waitUntil(problem: string, predicate: () => boolean | Promise<boolean>): Promise<void> {
-    const { deadlineMs } = this.#partitions.multiMaster
-    for (; !(await predicate()); await this.#partitions.runtime.sleep(retryMs))
-      if (this.#isClosed || this.#partitions.runtime.nowMs() >= deadlineMs)
+    const deadlineMs = this.#localMember.timeouts.deadline().atMs
+    for (; !(await predicate()); await this.#localMember.runtime.sleep(retryMs))
+      if (this.#isClosed || this.#localMember.runtime.nowMs() >= deadlineMs)
         throw new RequestError('CASKADE_UNAVAILABLE', `${problem}: try again`)
   }
 }

@@ -248,9 +248,9 @@ test('listings have each key once, and FLUSHALL deletes all', async () => {
     expect((await b.keys(`prefix=${prefix}`)).sort()).toEqual(keys.filter((key) => key.startsWith(prefix)))
   expect((await last('KEYS *')).split(' ').slice(1).sort()).toEqual(keys)
   const range = { gte: Buffer.from('s:3'), lt: Buffer.from('s:6') }
-  const { entries } = await b.node.partitions!.scans.page(range)
+  const { entries } = await b.node.clusterParts!.listing.page(range)
   expect(entries.map(({ key }) => Buffer.from(key).toString()).sort()).toEqual(['s:3', 's:4', 's:5'])
-  await expect(b.node.partitions!.scans.page({ ...range, reverse: true })).rejects.toThrow(
+  await expect(b.node.clusterParts!.listing.page({ ...range, reverse: true })).rejects.toThrow(
     'cannot be listed in reverse',
   )
   const scanned: string[] = []

@@ -4,13 +4,23 @@ import { firstIn, inTurns } from '@caskade/engine/internal'
 import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { BucketKeys } from '../multi-master/bucket-keys.js'
+import type { MultiMaster } from '../multi-master/multi-master.js'
+import type { ClusterScans } from '../strong/cluster-scans.js'
 
 /** A bucket that is about to be created or deleted. */
 export interface BucketIntent {
   readonly prefix: string
   readonly state: 'creating' | 'deleting'
   readonly isMultiMaster: boolean
+}
+
+export interface StoreChangeDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'buckets' | 'isClustered' | 'livingOthers'>
+  readonly scans: Pick<ClusterScans, 'list'>
+  readonly multiMaster: Pick<MultiMaster, 'read'>
+  readonly bucketKeys: Pick<BucketKeys, 'find'>
 }
 
 /**
@@ -21,20 +31,22 @@ export interface BucketIntent {
 export class StoreChange {
   /** The bucket that stores the keys before the change, or `undefined` if the strong partitions do. */
   readonly source: MultiMasterBucket | undefined
-  readonly #partitions: Partitions
+  readonly #deps: StoreChangeDeps
+  readonly #localMember: StoreChangeDeps['localMember']
   readonly #intent: BucketIntent
   readonly #prefix: Buffer
   readonly #endsMultiMaster: boolean
   /** The keys with the prefix, except those of nested buckets. */
   readonly #ranges: readonly KeyRange[]
 
-  constructor(partitions: Partitions, intent: BucketIntent) {
+  constructor(deps: StoreChangeDeps, intent: BucketIntent) {
     const { prefix, state } = intent
-    const table = partitions.buckets ?? new BucketTable({ buckets: [] })
+    const table = deps.localMember.buckets ?? new BucketTable({ buckets: [] })
     const parent = parentOf(table.all, prefix)
     const source = state === 'creating' ? parent : table.named(prefix)
     this.source = isMultiMaster(source) ? source : undefined
-    this.#partitions = partitions
+    this.#deps = deps
+    this.#localMember = deps.localMember
     this.#intent = intent
     this.#prefix = Buffer.from(prefix)
     this.#endsMultiMaster = state === 'creating' ? intent.isMultiMaster : isMultiMaster(parent)
@@ -56,7 +68,7 @@ export class StoreChange {
   }
 
   #refuseIndexed(): void {
-    const { topology, records } = this.#partitions.node
+    const { topology, records } = this.#localMember.node
     const index = (topology ?? records).catalog?.value?.indexes?.find(({ prefix }) =>
       this.#ranges.some((range) => hasKeys(intersection(range, rangeUnder(Buffer.from(prefix))))),
     )
@@ -69,16 +81,16 @@ export class StoreChange {
   }
 
   async #findStrongKey(): Promise<Uint8Array | undefined> {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     for (const { gte, lt } of this.#ranges) {
       const range = { prefix: this.#prefix, gte, lt, limit: 1, keysOnly: true }
-      if (!partitions.isClustered) {
-        const found = await inTurns(partitions.runtime, firstIn(partitions.node.records, range))
+      if (!localMember.isClustered) {
+        const found = await inTurns(localMember.runtime, firstIn(localMember.node.records, range))
         if (found !== undefined) return found.key
         continue
       }
       for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
-        const page = await partitions.scans.list({ ...range, after })
+        const page = await this.#deps.scans.list({ ...range, after })
         const cursor = new WriteCursor().begin(page.records)
         if (cursor.next()) return page.records.subarray(cursor.keyStart, cursor.keyEnd)
         after = page.last
@@ -88,7 +100,8 @@ export class StoreChange {
   }
 
   #findMultiMasterKey(source: MultiMasterBucket, repairs: boolean): Promise<Uint8Array | undefined> {
-    const { bucketKeys, multiMaster, livingOthers, node } = this.#partitions
+    const { bucketKeys, multiMaster } = this.#deps
+    const { livingOthers, node } = this.#localMember
     const unreachable = node.strong?.others.find((other) => !livingOthers.includes(other))
     if (unreachable !== undefined)
       throw new RequestError(

@@ -301,7 +301,7 @@ describe('multi-master keys', () => {
   test('a snapshot reads a majority, although the bucket reads one replica', async () => {
     const { cluster, http } = await start({}, { r: 1, w: 3 })
     await http.set('cart:1', 'tea')
-    const scans = vi.spyOn(cluster.node(1).server.partitions!.bucketPages, 'next')
+    const scans = vi.spyOn(cluster.node(1).server.clusterParts!.bucketPages, 'next')
     expect(await read(cluster.url, 'prefix=cart:&since=snapshot', 1)).toMatchObject([{ key: 'cart:1' }])
     expect(scans.mock.calls[0]![1].atMajority).toBe(true)
   })

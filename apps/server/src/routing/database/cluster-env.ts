@@ -14,16 +14,23 @@ import type {
 import { decodeVersions, encodeStoredVersionsRequest, entryAt } from '../../keyspace/forwarded-command-format.js'
 import { encodeGarbageStep } from '../../keyspace/garbage-step.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { BucketSettingsWriter } from '../buckets/bucket-settings.js'
+import type { LocalMember } from '../member/local-member.js'
 import { selectedRanges } from '../request/key-selection.js'
 import { becomingMemberError } from '../request/partition-error.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { Deadline } from '../request/request-timeouts.js'
 import { ReplicationTracker, registerReplicationHandlers } from '../strong/replication-tracker.js'
 import { workOnIndexIn } from './ranges/partition-writes.js'
-import { RangeJobs, type RangeProgress } from './ranges/range-jobs.js'
+import { RangeJobs, type RangeJobsDeps, type RangeProgress } from './ranges/range-jobs.js'
 
 /** Default number of keys that a background task lists in one batch, across all partitions. */
 const keysPerStep = 4000
 const syncMs = 30_000
+
+export interface ClusterEnvDeps extends RangeJobsDeps {
+  readonly localMember: LocalMember
+  readonly bucketSettings: Pick<BucketSettingsWriter, 'fenceLeaders'>
+}
 
 /**
  * Implements `DatabaseEnv` for a cluster member, so that engine features such as indexes, the change history and the
@@ -37,32 +44,34 @@ export class ClusterEnv implements DatabaseEnv {
   readonly tasks: Tasks
   readonly store: Store
   readonly jobs: RangeJobs
-  readonly #partitions: Partitions
+  readonly #deps: ClusterEnvDeps
+  readonly #localMember: ClusterEnvDeps['localMember']
 
-  constructor(store: Store, partitions: Partitions, tasks: Tasks) {
+  constructor(store: Store, deps: ClusterEnvDeps, tasks: Tasks) {
     this.store = store
-    this.#partitions = partitions
-    this.runtime = partitions.runtime
+    this.#deps = deps
+    this.#localMember = deps.localMember
+    this.runtime = deps.localMember.runtime
     this.tasks = tasks
-    this.jobs = new RangeJobs(partitions, tasks)
-    registerReplicationHandlers(partitions)
+    this.jobs = new RangeJobs(deps, tasks)
+    registerReplicationHandlers(deps.localMember)
   }
 
   get history(): ClusterHistory {
     this.admit()
-    return this.#partitions.node.history!
+    return this.#localMember.node.history!
   }
 
   leads(key: Uint8Array): boolean {
-    return this.#partitions.node.strong?.status(this.#partitionOf(key))?.leads === true
+    return this.#localMember.node.strong?.status(this.#partitionOf(key))?.leads === true
   }
 
   admit(): void {
-    if (this.#partitions.node.strong === undefined) throw becomingMemberError()
+    if (this.#localMember.node.strong === undefined) throw becomingMemberError()
   }
 
   get catalog(): Catalog | undefined {
-    return this.#partitions.node.topology?.catalog?.value
+    return this.#localMember.node.topology?.catalog?.value
   }
 
   async change(edit: CatalogEdit): Promise<void> {
@@ -74,11 +83,11 @@ export class ClusterEnv implements DatabaseEnv {
    * catalog has not changed.
    */
   onChange(listener: (catalog: Catalog | undefined) => void): void {
-    this.#partitions.catalogListeners.push(listener)
+    this.#localMember.catalogListeners.push(listener)
   }
 
   announce(): Promise<void> {
-    return this.#partitions.bucketSettings.fenceLeaders(this.#partitions.node.topology!.epoch)
+    return this.#deps.bucketSettings.fenceLeaders(this.#localMember.node.topology!.epoch)
   }
 
   /**
@@ -86,23 +95,17 @@ export class ClusterEnv implements DatabaseEnv {
    * because nodes that join later get the catalog then.
    */
   async spread(): Promise<void> {
-    await this.#partitions.node.history?.sharedCatalog.spread()
+    await this.#localMember.node.history?.sharedCatalog.spread()
   }
 
   async catchUp(): Promise<void> {
     await this.history.sharedCatalog.catchUp()
   }
 
-  async list({
-    gte,
-    lt,
-    after,
-    reverse = false,
-    limit = keysPerStep,
-    withRecords,
-    withValues,
-    isInOneSlot,
-  }: PageRange): Promise<Page> {
+  async list(
+    { gte, lt, after, reverse = false, limit = keysPerStep, withRecords, withValues, isInOneSlot }: PageRange,
+    deadline?: Deadline,
+  ): Promise<Page> {
     const range = {
       ...(gte.length > 0 && { gte }),
       lt,
@@ -112,21 +115,25 @@ export class ClusterEnv implements DatabaseEnv {
       limit,
       keysOnly: withRecords !== true && withValues !== true,
     }
-    const { records, last } = await this.#partitions.scans.list(range)
+    const { records, last } = await this.#deps.scans.list(range, deadline)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
     return { entries, last }
   }
 
   async has(key: Uint8Array): Promise<boolean> {
-    const { reply } = await this.#partitions.execute(this.#partitionOf(key), encodeStoredVersionsRequest([key]), false)
+    const { reply } = await this.#deps.partitions.execute(
+      this.#partitionOf(key),
+      encodeStoredVersionsRequest([key]),
+      false,
+    )
     return decodeVersions(reply)[0] !== 0
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {
     const keysByPartition = sortedByPartition(work.keys, (key) => this.#partitionOf(key))
     const found = keysByPartition.map(([partition, keys]) =>
-      workOnIndexIn(this.#partitions, partition, { ...work, keys }),
+      workOnIndexIn(this.#deps.partitions, partition, { ...work, keys }),
     )
     return (await Promise.all(found)).flat()
   }
@@ -136,7 +143,11 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   async collect(step: GarbageStep): Promise<number> {
-    const { reply } = await this.#partitions.execute(this.#partitionOf(step.ownerKey), encodeGarbageStep(step), true)
+    const { reply } = await this.#deps.partitions.execute(
+      this.#partitionOf(step.ownerKey),
+      encodeGarbageStep(step),
+      true,
+    )
     return decodeVersions(reply)[0]!
   }
 
@@ -154,14 +165,14 @@ export class ClusterEnv implements DatabaseEnv {
    * work whose writes were lost.
    */
   async sync(): Promise<void> {
-    const partitions = this.#partitions
-    const tracker = new ReplicationTracker(partitions, Array(partitions.count).keys(), true)
+    const localMember = this.#localMember
+    const tracker = new ReplicationTracker(localMember, Array(localMember.partitionCount).keys(), true)
     const cancelTimer = this.runtime.after(syncMs, () => (tracker.isEnded = true))
     try {
-      for (; !tracker.isEnded && !partitions.isClosed; await this.runtime.sleep(20)) {
+      for (; !tracker.isEnded && !localMember.isClosed; await this.runtime.sleep(20)) {
         await tracker.update()
         const [leaders, others] = tracker.counts
-        if (leaders === 1 && others >= partitions.guaranteedFollowers) return
+        if (leaders === 1 && others >= localMember.guaranteedFollowers) return
       }
     } finally {
       cancelTimer()
@@ -173,6 +184,6 @@ export class ClusterEnv implements DatabaseEnv {
   }
 
   #partitionOf(key: Uint8Array): number {
-    return this.#partitions.of(key, 0, key.length)
+    return this.#localMember.partitionOf(key, 0, key.length)
   }
 }

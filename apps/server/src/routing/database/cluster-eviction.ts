@@ -16,9 +16,11 @@ import {
   withoutReadTracking,
 } from '@caskade/engine/internal'
 import { decodeEvictionStep, encodeEvictionStep } from '../../keyspace/eviction-step.js'
-import { decodeVersions, encodeFailure, encodeVersions } from '../../keyspace/forwarded-command-format.js'
+import { commandKind, decodeVersions, encodeFailure, encodeVersions } from '../../keyspace/forwarded-command-format.js'
 import { loadKeys } from '../../keyspace/key-loading.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { LeaderExecutor } from '../strong/leader-executor.js'
 import type { Partitions } from '../strong/partitions.js'
 import { WriteSteps } from './write-steps.js'
 
@@ -64,6 +66,15 @@ const pollMsMax = 100
 const unresponsiveMsMax = 5000
 const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE', message)
 
+export interface ClusterEvictionDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'peers'
+  >
+  readonly partitions: Pick<Partitions, 'execute'>
+  readonly leader: Pick<LeaderExecutor, 'commandHandlers'>
+}
+
 /**
  * Implements `maxmemory` eviction across a cluster. `NodeEviction` creates one instance per member, but only one member
  * runs the `Evictor`. The evictor asks each leader to scan its own keys for eviction (a "walk"), and polls for the
@@ -74,7 +85,8 @@ const unavailable = (message: string) => new RequestError('CASKADE_UNAVAILABLE',
  */
 export class ClusterEviction implements EvictionTarget {
   readonly #env: DatabaseEnv
-  readonly #partitions: Partitions
+  readonly #deps: ClusterEvictionDeps
+  readonly #localMember: ClusterEvictionDeps['localMember']
   readonly #node: EvictingNode
   readonly #steps: WriteSteps
   readonly #writtenByMember = new Map<number, number>()
@@ -82,13 +94,14 @@ export class ClusterEviction implements EvictionTarget {
   /** The latest eviction walk (key scan) that each member has requested from this node. */
   readonly #walks = new Map<number, { id: string; response: WalkResponse; controller: AbortController }>()
 
-  constructor(env: DatabaseEnv, partitions: Partitions, node: EvictingNode) {
+  constructor(env: DatabaseEnv, deps: ClusterEvictionDeps, node: EvictingNode) {
     this.#env = env
-    this.#partitions = partitions
+    this.#deps = deps
+    this.#localMember = deps.localMember
     this.#node = node
     this.#steps = new WriteSteps(env.runtime)
-    partitions.leader.runEvictionStep = (store, command) => this.#runStep(store, command)
-    partitions.peers.handlers
+    deps.leader.commandHandlers.set(commandKind.evictionStep, (store, command) => this.#runStep(store, command))
+    deps.localMember.peers.handlers
       .set('eviction-walk', (request: RemoteWalkRequest) => this.#handleWalkRequest(request))
       .set('eviction-writes', ({ bytes }: WritesRequest) => {
         node.bytes = bytes
@@ -102,7 +115,7 @@ export class ClusterEviction implements EvictionTarget {
    * that rank below the same cut-off twice removes the same keys.
    */
   get runsEvictor(): boolean {
-    const { count, node } = this.#partitions
+    const { partitionCount: count, node } = this.#localMember
     for (let partition = 0; partition < count; partition++)
       if (node.strong?.works(partition) === true) return this.#leads(partition)
     return false
@@ -112,15 +125,15 @@ export class ClusterEviction implements EvictionTarget {
   // asking the leaders to scan their keys
 
   get hasOnlyLru(): boolean {
-    return protocolOf(this.#partitions.node.topology!) < gates.evictionRankings.protocol
+    return protocolOf(this.#localMember.node.topology!) < gates.evictionRankings.protocol
   }
 
   async writtenBytes(): Promise<number> {
-    const { node, livingOthers } = this.#partitions
+    const { node, livingOthers } = this.#localMember
     const replicaCount = node.topology!.rows[0]!.at(-1)!.owners.length
     const add = async (member: number) => {
       const request: WritesRequest = { about: 'eviction-writes', bytes: this.#node.bytes }
-      const total = await this.#partitions.peers.callMember<number>(member, request)
+      const total = await this.#localMember.peers.callMember<number>(member, request)
       if (total === undefined) return
       // `total` counts the bytes that the member has written since its startup, so a decrease means that it has
       // restarted. How much it wrote between the previous poll and the restart is unknown, so conservatively count
@@ -134,15 +147,15 @@ export class ClusterEviction implements EvictionTarget {
   }
 
   async walk(order: WalkRequest, round: TaskRound): Promise<(Census | Error)[]> {
-    const { node, runtime } = this.#partitions
+    const { node, runtime } = this.#localMember
     const { rows } = node.topology!
     const id = runtime.uniqueName()
     const beganMs = runtime.nowMs()
     const walkAt = async ([leader, partitions]: [number, number[]]): Promise<(Census | Error)[]> => {
       const request: RemoteWalkRequest = { about: 'eviction-walk', asker: node.member, id, order, partitions }
-      const isAlive = () => leader === node.member || this.#partitions.livingOthers.includes(leader)
+      const isAlive = () => leader === node.member || this.#localMember.livingOthers.includes(leader)
       for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax; ) {
-        const response = await this.#partitions.peers.callMember<WalkResponse>(leader, request)
+        const response = await this.#localMember.peers.callMember<WalkResponse>(leader, request)
         if (response !== undefined) respondedAtMs = runtime.nowMs()
         const { census, error } = response ?? {}
         const results = [census ?? [], error === undefined ? [] : unavailable(`node ${leader}: ${error}`)].flat()
@@ -187,17 +200,19 @@ export class ClusterEviction implements EvictionTarget {
   }
 
   async #walkLocally({ order, partitions: requested }: RemoteWalkRequest, round: TaskRound): Promise<WalkResponse> {
-    const partitions = this.#partitions
+    const localMember = this.#localMember
     // Yield first, because commands must not be submitted while the node is handling a peer message.
     await round.pause(0)
     // Scan only the partitions that this node leads. A follower's replica may lag, and still have deleted keys.
     const ledPartitions = new Set(requested.filter((partition) => this.#leads(partition)))
     let error = ledPartitions.size < requested.length ? 'some partitions are changing their leader' : undefined
-    const partitionOf = (key: Uint8Array) => partitions.of(key, 0, key.length)
+    const partitionOf = (key: Uint8Array) => localMember.partitionOf(key, 0, key.length)
     const evictIn = async (partition: number, victims: readonly Victim[]) => {
       if (!ledPartitions.has(partition)) return
       try {
-        decodeVersions((await partitions.execute(partition, encodeEvictionStep({ ...order, victims }), true)).reply)
+        decodeVersions(
+          (await this.#deps.partitions.execute(partition, encodeEvictionStep({ ...order, victims }), true)).reply,
+        )
       } catch (failure) {
         if ((failure as RequestError).code === 'CASKADE_TOO_LARGE') throw failure
         // Skip this partition from now on, and continue with the others.
@@ -253,6 +268,6 @@ export class ClusterEviction implements EvictionTarget {
   }
 
   #leads(partition: number): boolean {
-    return this.#partitions.node.strong?.status(partition)?.leads === true
+    return this.#localMember.node.strong?.status(partition)?.leads === true
   }
 }

@@ -1,8 +1,9 @@
 import { CaskadeError, type Catalog, historyOf, type Store, type StoreHistory } from '@caskade/engine'
 import { type DatabaseEnv, envOf, type Runtime, type Tasks } from '@caskade/engine/internal'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
-import type { Partitions } from '../strong/partitions.js'
-import { ClusterEnv } from './cluster-env.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { Deadline } from '../request/request-timeouts.js'
+import { ClusterEnv, type ClusterEnvDeps } from './cluster-env.js'
 
 /**
  * Engine error codes that are passed to the client as request errors, because they do not indicate a failure of the
@@ -47,19 +48,19 @@ export class NodeEnv implements DatabaseEnv {
   /** The cluster environment, or `undefined` if this node cannot be part of a cluster. */
   readonly cluster: ClusterEnv | undefined
   readonly #standalone: DatabaseEnv
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: Pick<LocalMember, 'isClustered' | 'node'> | undefined
 
-  constructor(store: Store, partitions: Partitions | undefined, runtime: Runtime) {
+  constructor(store: Store, deps: ClusterEnvDeps | undefined, runtime: Runtime) {
     this.store = store
     this.runtime = runtime
-    this.#partitions = partitions
+    this.#localMember = deps?.localMember
     this.#standalone = envOf(store, runtime)
     this.tasks = this.#standalone.tasks
-    this.cluster = partitions && new ClusterEnv(store, partitions, this.tasks)
+    this.cluster = deps && new ClusterEnv(store, deps, this.tasks)
   }
 
   get #current(): DatabaseEnv {
-    return this.#partitions?.isClustered === true ? this.cluster! : this.#standalone
+    return this.#localMember?.isClustered === true ? this.cluster! : this.#standalone
   }
 
   /**
@@ -67,7 +68,7 @@ export class NodeEnv implements DatabaseEnv {
    * store. When the node becomes a cluster, they are copied into the topology, and are read from there.
    */
   get catalog(): Catalog | undefined {
-    return (this.#partitions?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
+    return (this.#localMember?.node.topology === undefined ? this.#standalone : this.cluster!).catalog
   }
 
   get history(): StoreHistory {
@@ -93,6 +94,21 @@ export class NodeEnv implements DatabaseEnv {
   readonly list: DatabaseEnv['list'] = (range) => this.#retryAfterSwitch((env) => env.list(range))
   readonly work: DatabaseEnv['work'] = (work) => this.#retryAfterSwitch((env) => env.work(work))
   readonly remove: DatabaseEnv['remove'] = (range, round) => this.#retryAfterSwitch((env) => env.remove(range, round))
+
+  /** Returns the environment for one request in a cluster, whose listings get the timeout of `deadline`. */
+  within(deadline: Deadline): DatabaseEnv {
+    const env = this
+    return {
+      ...env,
+      get catalog(): Catalog | undefined {
+        return env.catalog
+      },
+      get history(): StoreHistory {
+        return env.history
+      },
+      list: (range) => env.cluster!.list(range, deadline),
+    }
+  }
 
   /**
    * Runs an asynchronous `call` in the current environment. If a standalone node becomes a cluster member during the

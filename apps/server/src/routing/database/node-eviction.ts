@@ -15,10 +15,10 @@ import {
   type TaskHandle,
 } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { KeyObserver } from '../request/key-observer.js'
 import { becomingMemberError } from '../request/partition-error.js'
-import type { KeyObserver } from '../route.js'
-import type { Partitions } from '../strong/partitions.js'
-import { ClusterEviction, type EvictingNode } from './cluster-eviction.js'
+import { ClusterEviction, type ClusterEvictionDeps, type EvictingNode } from './cluster-eviction.js'
 import { asRequestError } from './node-env.js'
 
 export interface EvictionStats extends EvictionSettings {
@@ -27,6 +27,8 @@ export interface EvictionStats extends EvictionSettings {
 }
 
 type StoredSettings = NonNullable<Catalog['eviction']>
+
+type EvictionDeps = ClusterEvictionDeps & { readonly localMember: Pick<LocalMember, 'clock' | 'isClustered'> }
 
 export interface EvictionHooks {
   observer(): KeyObserver
@@ -50,7 +52,7 @@ export class NodeEviction implements EvictingNode {
   readonly reads: RecentReads
   readonly onGarbage: () => void
   readonly #env: DatabaseEnv
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: EvictionDeps['localMember'] | undefined
   readonly #hooks: EvictionHooks
   readonly #cluster: ClusterEviction | undefined
   #evictors: Evictor[] = []
@@ -60,24 +62,24 @@ export class NodeEviction implements EvictingNode {
    */
   #storingFlags: TaskHandle | undefined
 
-  constructor(env: DatabaseEnv, partitions: Partitions | undefined, hooks: EvictionHooks) {
+  constructor(env: DatabaseEnv, deps: EvictionDeps | undefined, hooks: EvictionHooks) {
     const { store } = env
     this.#env = env
-    this.#partitions = partitions
+    this.#localMember = deps?.localMember
     this.#hooks = hooks
     this.onGarbage = hooks.onGarbage
     // This callback timestamps reads for LRU. In a cluster it uses the next millisecond, so that a read ranks as more
     // recent than every write in the current millisecond.
     this.reads = new RecentReads(store, () =>
-      this.#isClustered ? hybridTimeOf(partitions!.clock() + 1) : store.logged!.sequence,
+      this.#isClustered ? hybridTimeOf(deps!.localMember.clock() + 1) : store.logged!.sequence,
     )
-    this.#cluster = partitions && new ClusterEviction(env, partitions, this)
+    this.#cluster = deps && new ClusterEviction(env, deps, this)
     env.onChange((catalog) => this.#adopt(catalog))
     this.#adopt(env.catalog)
   }
 
   get #isClustered(): boolean {
-    return this.#partitions?.isClustered === true
+    return this.#localMember?.isClustered === true
   }
 
   /** The eviction settings and database size, or `undefined` if `maxmemory` is not set. */
@@ -134,7 +136,7 @@ export class NodeEviction implements EvictingNode {
 
   async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
     const env = this.#env
-    const topology = this.#partitions?.node.topology
+    const topology = this.#localMember?.node.topology
     const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
     if (!needsUpgrade) await env.catchUp()
     const stored = env.catalog?.eviction ?? noEviction

@@ -10,8 +10,8 @@ import {
 import { type MultiMasterBucket, needsStrongMessage } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
 import { requireGate } from '../member/protocol-gate.js'
-import type { Partitions } from '../strong/partitions.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 
 interface HistoryFigures {
@@ -30,8 +30,11 @@ export interface NodeHistoryStats extends HistorySettings, HistoryFigures {
 }
 
 /** Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. */
-export function enclosingBucket(partitions: Partitions | undefined, prefix: Uint8Array): MultiMasterBucket | undefined {
-  const table = partitions?.buckets?.stored
+export function enclosingBucket(
+  localMember: LocalMember | undefined,
+  prefix: Uint8Array,
+): MultiMasterBucket | undefined {
+  const table = localMember?.buckets?.stored
   const bucket = table?.multiMasterOf(prefix)
   return bucket === undefined || table!.hasStrongKeysIn(rangeUnder(prefix)) ? undefined : bucket
 }
@@ -42,11 +45,11 @@ export function enclosingBucket(partitions: Partitions | undefined, prefix: Uint
  */
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
 
-  constructor(env: NodeEnv, partitions: Partitions | undefined) {
+  constructor(env: NodeEnv, localMember: LocalMember | undefined) {
     this.#env = env
-    this.#partitions = partitions
+    this.#localMember = localMember
   }
 
   /**
@@ -56,7 +59,7 @@ export class NodeHistory implements StoreHistory {
   stats(nowMs: number): NodeHistoryStats | undefined {
     const history = this.#env.catalog?.history
     if (!history?.since) return undefined
-    const { bytes, readers, unpublishedMs, published }: HistoryFigures = (this.#partitions?.node.history ??
+    const { bytes, readers, unpublishedMs, published }: HistoryFigures = (this.#localMember?.node.history ??
       this.#env.store.catalog)!.figures
     const { keepMs, bytesMax, since } = history
     return { keepMs, bytesMax, keptMs: Math.max(0, nowMs - wallMsOf(since)), bytes, readers, unpublishedMs, published }
@@ -80,11 +83,11 @@ export class NodeHistory implements StoreHistory {
 
   /** Whether no strong key of database 0 can have the prefix. */
   hasOnlyMultiMaster(prefix: Uint8Array): boolean {
-    return enclosingBucket(this.#partitions, prefix) !== undefined
+    return enclosingBucket(this.#localMember, prefix) !== undefined
   }
 
   #bucketsUnder(prefix: Uint8Array): MultiMasterBucket[] {
-    return this.#partitions?.buckets?.stored.multiMasterIn(rangeUnder(prefix)) ?? []
+    return this.#localMember?.buckets?.stored.multiMasterIn(rangeUnder(prefix)) ?? []
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
@@ -97,10 +100,10 @@ export class NodeHistory implements StoreHistory {
   #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
     if (multiMaster) {
       if (this.#bucketsUnder(prefix).length > 0)
-        requireGate(this.#partitions!, gates.publication, 'change streams over multi-master buckets')
+        requireGate(this.#localMember!, gates.publication, 'change streams over multi-master buckets')
       return
     }
-    const bucket = enclosingBucket(this.#partitions, prefix)
+    const bucket = enclosingBucket(this.#localMember, prefix)
     if (bucket !== undefined)
       throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
   }

@@ -13,7 +13,8 @@ import { buildProblem } from '@caskade/engine/internal'
 import { bucketChangingError, bucketLabel, isMultiMaster, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { Deadline } from '../request/request-timeouts.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 
 /**
@@ -27,23 +28,25 @@ const saveProgressEveryMs = 5000
  * index builder. It converts errors to `RequestError`, and rejects indexes over multi-master buckets.
  */
 export class NodeIndexes implements StoreIndexes {
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
+  readonly #env: NodeEnv
   readonly #indexes: StoreIndexes
 
-  constructor(env: NodeEnv, partitions: Partitions | undefined, onError: (error: Error) => void) {
-    this.#partitions = partitions
-    this.#indexes = partitions ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
-    if (partitions === undefined) return
+  constructor(env: NodeEnv, localMember: LocalMember | undefined, onError: (error: Error) => void) {
+    this.#localMember = localMember
+    this.#env = env
+    this.#indexes = localMember ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
+    if (localMember === undefined) return
     // On a standalone node, the store builds its own indexes. In a cluster, the leader of partition 0 coordinates the
     // build across all leaders.
-    const isWanted = () => partitions.node.topology?.rows[0]?.at(-1)?.leader === partitions.node.member
+    const isWanted = () => localMember.node.topology?.rows[0]?.at(-1)?.leader === localMember.node.member
     const builder = new IndexBuilder(env.cluster!, { isWanted, onError, noteEveryMs: saveProgressEveryMs })
     env.onChange(() => queueMicrotask(() => builder.wake()))
     builder.wake()
   }
 
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
-    for (const { bucket } of this.#partitions?.buckets?.spansIn(rangeUnder(Buffer.from(definition.prefix ?? ''))) ??
+    for (const { bucket } of this.#localMember?.buckets?.spansIn(rangeUnder(Buffer.from(definition.prefix ?? ''))) ??
       []) {
       if (bucket !== undefined && bucket.state !== 'active') throw bucketChangingError(bucket)
       if (isMultiMaster(bucket))
@@ -64,11 +67,16 @@ export class NodeIndexes implements StoreIndexes {
     return this.#indexes.list().catch(asRequestError)
   }
 
-  query(name: string, query?: IndexQuery): Promise<IndexPage> {
-    return this.#indexes.query(name, query).catch(asRequestError)
+  query(name: string, query?: IndexQuery, deadline?: Deadline): Promise<IndexPage> {
+    return this.#within(deadline).query(name, query).catch(asRequestError)
   }
 
-  check(name: string, cursor?: string): Promise<IndexCheck> {
-    return this.#indexes.check(name, cursor).catch(asRequestError)
+  check(name: string, cursor?: string, deadline?: Deadline): Promise<IndexCheck> {
+    return this.#within(deadline).check(name, cursor).catch(asRequestError)
+  }
+
+  #within(deadline: Deadline | undefined): StoreIndexes {
+    const env = this.#env
+    return deadline === undefined ? this.#indexes : new Indexes(env.within(deadline), () => buildProblem(env.tasks))
   }
 }

@@ -1,7 +1,7 @@
 import type { Catalog, CatalogUser } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Router } from '../router.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { NodeEnv } from './node-env.js'
 import { asRequestError } from './node-env.js'
 
 const usersMax = 1000
@@ -25,12 +25,17 @@ const defaultUserWhileJoining: CatalogUser = {
 
 export type UsersEdit = (users: readonly CatalogUser[]) => readonly CatalogUser[]
 
+interface UserCatalogDeps {
+  readonly env: NodeEnv
+  readonly localMember: LocalMember | undefined
+}
+
 /**
  * Reads and changes the ACL users in the catalog (the database-wide settings), on behalf of `Users`. It enforces the
  * limits on their number and size, and refuses to add users to a cluster that has no separate cluster secret.
  */
 export class UserCatalog {
-  readonly #router: Router
+  readonly #deps: UserCatalogDeps
   readonly #hasOwnSecret: boolean
   readonly #onChange: (users: readonly CatalogUser[]) => void
 
@@ -38,16 +43,16 @@ export class UserCatalog {
    * `hasOwnSecret` says that nodes authenticate with a separate cluster secret, so that the client password is not
    * enough to join. `onChange` may be called even if the users have not changed.
    */
-  constructor(router: Router, hasOwnSecret: boolean, onChange: (users: readonly CatalogUser[]) => void) {
-    this.#router = router
+  constructor(deps: UserCatalogDeps, hasOwnSecret: boolean, onChange: (users: readonly CatalogUser[]) => void) {
+    this.#deps = deps
     this.#hasOwnSecret = hasOwnSecret
     this.#onChange = onChange
-    const { env, partitions } = router
+    const { env, localMember } = deps
     env.onChange((catalog) => onChange(catalog?.users ?? []))
     // While a node joins a cluster, it does not know the cluster's ACL users yet, so it restricts the default user.
     // That is needed only with a separate cluster secret, because a cluster without such a secret cannot have ACL
     // users.
-    if (partitions !== undefined && hasOwnSecret) partitions.onJoining = () => void this.#join(partitions)
+    if (localMember !== undefined && hasOwnSecret) localMember.onJoining = () => void this.#join(localMember)
   }
 
   /**
@@ -55,19 +60,19 @@ export class UserCatalog {
    * users. Otherwise a command would pass the ACL check, wait for the join, and then run although the cluster's ACL may
    * forbid it.
    */
-  async #join(partitions: Partitions): Promise<void> {
+  async #join(localMember: LocalMember): Promise<void> {
     this.#onChange([defaultUserWhileJoining])
-    while (partitions.isClustered && partitions.node.topology === undefined && !partitions.isClosed)
-      await partitions.runtime.sleep(100)
-    if (!partitions.isClustered) this.#onChange(this.users)
+    while (localMember.isClustered && localMember.node.topology === undefined && !localMember.isClosed)
+      await localMember.runtime.sleep(100)
+    if (!localMember.isClustered) this.#onChange(this.users)
   }
 
   get users(): readonly CatalogUser[] {
-    return this.#router.env.catalog?.users ?? []
+    return this.#deps.env.catalog?.users ?? []
   }
 
   get #admitsClientsAsNodes(): boolean {
-    return this.#router.partitions?.isClustered === true && !this.#hasOwnSecret
+    return this.#deps.localMember?.isClustered === true && !this.#hasOwnSecret
   }
 
   /**
@@ -83,8 +88,8 @@ export class UserCatalog {
    * once.
    */
   async change(edit: UsersEdit): Promise<void> {
-    const { env, partitions } = this.#router
-    const isClustered = partitions?.isClustered === true
+    const { env, localMember } = this.#deps
+    const isClustered = localMember?.isClustered === true
     // Do a dry run of the edit first. A real change creates the catalog (the persisted database-wide settings) if there
     // is none yet, and older releases cannot read a catalog. An invalid or empty change should not cause that.
     const preview = this.#checked(edit, this.users)

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { ClientAddresses, Topology } from '@caskade/cluster'
 import { slotCount } from '@caskade/engine'
-import type { Partitions } from '../strong/partitions.js'
 import { portsFor } from './client-ports.js'
+import type { LocalMember } from './local-member.js'
 
 export interface SlotNode {
   readonly number: number
@@ -36,18 +36,18 @@ export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
  * addresses, for a client that can use only one kind.
  */
 export function currentSlotMap(
-  partitions: Partitions | undefined,
+  localMember: LocalMember | undefined,
   localAddresses: ClientAddresses,
   isTls?: boolean,
 ): SlotMap {
   const usable = (all: ClientAddresses) => (isTls === undefined ? all : portsFor(all, isTls))
   const addresses = usable(localAddresses) ?? localAddresses
-  const topology = partitions?.node.topology
+  const topology = localMember?.node.topology
   if (topology !== undefined)
-    return slotMapOf(topology, partitions!.node.member, addresses, partitions!.livingOthers, usable)
-  const peers = partitions?.node.address ?? ''
+    return slotMapOf(topology, localMember!.node.member, addresses, localMember!.livingOthers, usable)
+  const peers = localMember?.node.address ?? ''
   const self: SlotNode = { number: 1, addresses, peers, isAlive: true, slots: [[0, slotCount - 1]] }
-  return { epoch: 0, self, nodes: [self], byPartition: new Array(partitions?.count ?? 1).fill(self) }
+  return { epoch: 0, self, nodes: [self], byPartition: new Array(localMember?.partitionCount ?? 1).fill(self) }
 }
 
 /**

@@ -4,8 +4,8 @@ import type { DiskSpace } from '@caskade/cluster/internal'
 import { lazyImport } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText } from '../../number-text.js'
-import type { Partitions } from '../strong/partitions.js'
 import { type DeferrableRequest, retryUntilSorted } from './deferrable-request.js'
+import type { LocalMember } from './local-member.js'
 
 const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
 
@@ -22,16 +22,18 @@ interface DiskSample {
 const [sampleWaitMs, sampleRetryMs] = [2000, 100]
 
 /**
- * Refuses topology changes whose copies do not fit on the disks. `Partitions` owns it, and every request that changes
+ * Refuses topology changes whose copies do not fit on the disks. Every request that changes
  * the members, the replication factor or a bucket's `n` calls it before it commits anything. It collects the nodes'
  * measurements, and `planSpace` decides.
  */
 export class SpaceCheck {
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
-    partitions.peers.handlers.set('space', ({ canWait = false }: SpaceRequest) => partitions.node.spaceReport(canWait))
+  constructor(localMember: LocalMember) {
+    this.#localMember = localMember
+    localMember.peers.handlers.set('space', ({ canWait = false }: SpaceRequest) =>
+      localMember.node.spaceReport(canWait),
+    )
   }
 
   /**
@@ -56,15 +58,15 @@ export class SpaceCheck {
   }
 
   async #reports(): Promise<Map<number, SpaceReport>> {
-    const partitions = this.#partitions
-    const { node, runtime, livingOthers } = partitions
+    const localMember = this.#localMember
+    const { node, runtime, livingOthers } = localMember
     const own = await retryUntilSorted(runtime, (canWait) => node.spaceReport(canWait))
     // A standalone node becomes member 1.
     const reports = new Map([[node.member || 1, own]])
     const ask = async (member: number): Promise<void> => {
       const report =
         (await retryUntilSorted(runtime, (canWait) =>
-          partitions.peers.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
+          localMember.peers.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
         )) ?? (await this.#sampledReport(member, own.disk?.headroomBytes ?? 0))
       if (report !== undefined) reports.set(member, report)
     }
@@ -74,13 +76,13 @@ export class SpaceCheck {
 
   /** Gets the free space of a node of release 0.4.0, which ignores the request `space`, and assumes its headroom. */
   async #sampledReport(member: number, headroomBytes: number): Promise<SpaceReport | undefined> {
-    const { runtime } = this.#partitions
+    const { runtime } = this.#localMember
     for (
       const untilMs = runtime.nowMs() + sampleWaitMs;
       runtime.nowMs() < untilMs;
       await runtime.sleep(sampleRetryMs)
     ) {
-      const sample = await this.#partitions.peers.callNode<DiskSample>(member, { about: 'sample' })
+      const sample = await this.#localMember.peers.callNode<DiskSample>(member, { about: 'sample' })
       if (sample === undefined) continue
       const { disk } = sample.storage
       if (!disk?.totalBytes) return {}

@@ -4,7 +4,8 @@ import { CaskadeError } from '@caskade/engine'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { MultiMaster } from './multi-master.js'
 
 /** A peer request for a page of a multi-master bucket's keys. `prefix` and `after` are base64. */
 interface BucketKeysRequest extends DeferrableRequest {
@@ -34,16 +35,23 @@ const keyOf = (text: string) => Buffer.from(text, 'base64')
 export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `too few replicas responded to list the ${bucketLabel(bucket)}: try again`)
 
+interface BucketKeysDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'buckets' | 'livingOthers' | 'peers'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'deadlineMs'>
+}
+
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
  * `StoreChange` uses it to prove that no key has a prefix. Before cluster protocol 9, clients' key scans use it too.
  */
 export class BucketKeys {
-  readonly #partitions: Partitions
+  readonly #deps: BucketKeysDeps
+  readonly #localMember: BucketKeysDeps['localMember']
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
-    partitions.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
+  constructor(deps: BucketKeysDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
+    deps.localMember.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
   /** Returns the next keys that have a value on any node of a read quorum, or an empty array at the end. */
@@ -59,7 +67,7 @@ export class BucketKeys {
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
       from = last
       // Yield to the event loop. If no peer had to be queried, nothing else in this loop lets other clients be served.
-      await this.#partitions.runtime.sleep(0)
+      await this.#localMember.runtime.sleep(0)
     }
   }
 
@@ -72,7 +80,7 @@ export class BucketKeys {
     prefix: Uint8Array,
     accepts: (key: Uint8Array) => Promise<boolean>,
   ): Promise<Uint8Array | undefined> {
-    const { node, runtime, count, livingOthers } = this.#partitions
+    const { node, runtime, partitionCount, livingOthers } = this.#localMember
     let found: Uint8Array | undefined
     let hasFailed = false
     /** Searches up to `pagesMax` pages, and returns whether that has ended the search. */
@@ -92,7 +100,7 @@ export class BucketKeys {
     if (await search(undefined, isDivisible ? 1 : undefined)) return found
     let next = 0
     const searchPartitions = async (): Promise<void> => {
-      while (next < count && found === undefined && !hasFailed) await search(next++)
+      while (next < partitionCount && found === undefined && !hasFailed) await search(next++)
     }
     await Promise.all(Array.from({ length: livingOthers.length + 1 }, searchPartitions)).catch((error) => {
       hasFailed = true
@@ -102,7 +110,7 @@ export class BucketKeys {
   }
 
   localRecords({ replication }: MultiMasterBucket): BucketRecords {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     return new BucketRecords(node.replicaStore!, node.topology!, replication)
   }
 
@@ -111,28 +119,28 @@ export class BucketKeys {
     range: Omit<BucketKeysRequest, 'about' | 'epoch'>,
     r: number,
   ): Promise<KeyPage> {
-    const partitions = this.#partitions
-    const { node } = partitions
+    const localMember = this.#localMember
+    const { node } = localMember
     for (
-      const { deadlineMs } = partitions.multiMaster;
-      this.#partitions.runtime.nowMs() < deadlineMs;
-      await this.#partitions.runtime.sleep(retryMs)
+      const { deadlineMs } = this.#deps.multiMaster;
+      this.#localMember.runtime.nowMs() < deadlineMs;
+      await this.#localMember.runtime.sleep(retryMs)
     ) {
       // The nodes find the bucket by the prefix, which another one may have taken over.
-      if (partitions.buckets?.stored.of(keyOf(range.prefix))?.multiMaster !== bucket.multiMaster)
+      if (localMember.buckets?.stored.of(keyOf(range.prefix))?.multiMaster !== bucket.multiMaster)
         throw bucketChangingError(bucket)
       const records = this.localRecords(bucket)
       const request: BucketKeysRequest = { about: 'bucket-keys', epoch: node.topology!.epoch, ...range }
-      const others = partitions.livingOthers
+      const others = localMember.livingOthers
       const remote = others.map((other) =>
-        retryUntilSorted(partitions.runtime, (canWait) =>
-          partitions.peers.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
+        retryUntilSorted(localMember.runtime, (canWait) =>
+          localMember.peers.callNode<BucketKeysResponse | null>(other, { ...request, canWait } as BucketKeysRequest),
         ),
       )
-      const local = retryUntilSorted(partitions.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
+      const local = retryUntilSorted(localMember.runtime, (canWait) => this.#handleRequest({ ...request, canWait }))
       const responses = await Promise.all([...remote, local])
       const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
-      const scanned = range.partition === undefined ? [...Array(partitions.count).keys()] : [range.partition]
+      const scanned = range.partition === undefined ? [...Array(localMember.partitionCount).keys()] : [range.partition]
       const isEnough = scanned.every((partition) => {
         const readers = records.readers(partition)
         // If the quorums do not overlap, a live replica may have the only copy of a write.
@@ -156,17 +164,17 @@ export class BucketKeys {
     partition,
     canWait,
   }: BucketKeysRequest): BucketKeysResponse | null | undefined {
-    const bucket = this.#partitions.buckets?.stored.multiMasterOf(keyOf(prefix))
-    if (bucket === undefined || this.#partitions.node.topology?.epoch !== epoch) return undefined
-    if (this.#partitions.node.repairState?.isRefetching) return undefined
+    const bucket = this.#localMember.buckets?.stored.multiMasterOf(keyOf(prefix))
+    if (bucket === undefined || this.#localMember.node.topology?.epoch !== epoch) return undefined
+    if (this.#localMember.node.repairState?.isRefetching) return undefined
     try {
-      if (canWait && this.#partitions.node.replicaStore!.prepareScan?.() === false) return null
+      if (canWait && this.#localMember.node.replicaStore!.prepareScan?.() === false) return null
       const from = after === undefined ? undefined : keyOf(after)
       const { keys, last } = this.localRecords(bucket).page(
         keyOf(prefix),
         from,
         limit,
-        this.#partitions.multiMaster.clock.now(),
+        this.#deps.multiMaster.clock.now(),
         partition,
       )
       return { keys: keys.map(textOf), last: last && textOf(last) }

@@ -2,9 +2,12 @@ import type { PageRange } from '@caskade/cluster'
 import { compareBytes } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
 import { boundsOf, type KeySelection, rangeInBucket } from '../request/key-selection.js'
-import type { ListedRange } from '../strong/cluster-scans.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { Deadline } from '../request/request-timeouts.js'
+import type { ClusterScans } from '../strong/cluster-scans.js'
+import { fullRange, type ListedRange } from '../strong/cluster-scans.js'
+import type { BucketPages } from './bucket-pages.js'
 import { type BucketEntry, entryOf } from './multi-master.js'
 
 export interface EntryPage {
@@ -14,34 +17,44 @@ export interface EntryPage {
 }
 
 type ListedPageRange = PageRange & Pick<ListedRange, 'atMajority'>
-type StrongLister = (after: Uint8Array) => Promise<EntryPage>
 
 const noBytes = new Uint8Array()
 const noEntries: EntryPage = { entries: [], last: undefined }
 
+interface BucketListingDeps {
+  readonly localMember: Pick<LocalMember, 'buckets' | 'partitionCount'>
+  readonly scans: Pick<ClusterScans, 'page'>
+  readonly bucketPages: Pick<BucketPages, 'next'>
+}
+
 /**
- * Merges strong and multi-master buckets into one paginated scan, for `ClusterScans.page`. A multi-master bucket appears
- * at its prefix's position in key order, and so before the buckets nested in it. Its own keys are in hash order.
+ * Merges strong and multi-master buckets into one paginated scan. A multi-master bucket appears at its prefix's
+ * position in key order, and so before the buckets nested in it. Its own keys are in hash order.
  */
 export class BucketListing {
-  readonly #partitions: Partitions
+  readonly #deps: BucketListingDeps
+  readonly #localMember: BucketListingDeps['localMember']
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
+  constructor(deps: BucketListingDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
   }
 
   /** Returns the multi-master buckets that store some of the selected keys. */
   bucketsIn(keys: KeySelection): MultiMasterBucket[] {
-    return keys.database ? [] : (this.#partitions.buckets?.stored.multiMasterIn(boundsOf(keys)) ?? [])
+    return keys.database ? [] : (this.#localMember.buckets?.stored.multiMasterIn(boundsOf(keys)) ?? [])
   }
 
   /** Whether the strong partitions store some of the selected keys. */
   hasStrongKeys(keys: KeySelection): boolean {
-    return keys.database !== 0 || this.#partitions.buckets?.stored.hasStrongKeysIn(boundsOf(keys)) !== false
+    return keys.database !== 0 || this.#localMember.buckets?.stored.hasStrongKeysIn(boundsOf(keys)) !== false
   }
 
-  /** Returns the next page across all buckets. `listStrong` fetches the strong keys after a given one. */
-  async page(range: ListedPageRange & KeySelection, listStrong: StrongLister): Promise<EntryPage> {
+  /** Returns the next page across all buckets. A page may be empty even if more pages follow. */
+  async page(listed: ListedRange, deadline?: Deadline): Promise<EntryPage> {
+    if (listed.partitions?.size === 0) return { entries: [], last: undefined }
+    const range = { ...fullRange, ...listed }
+    const listStrong = (after: Uint8Array): Promise<EntryPage> => this.#deps.scans.page({ ...listed, after }, deadline)
     const buckets = this.bucketsIn(range)
     if (buckets.length === 0) return listStrong(range.after)
     if (range.reverse)
@@ -50,11 +63,11 @@ export class BucketListing {
         `the multi-master ${bucketLabel(buckets[0]!)} cannot be listed in reverse, because its keys are not ` +
           `sorted across partitions: ${strongBucketAdvice}`,
       )
-    const table = this.#partitions.buckets!.stored
+    const table = this.#localMember.buckets!.stored
     const hasStrongKeys = this.hasStrongKeys(range)
     const current = table.multiMasterOf(range.after)
     if (current !== undefined && buckets.includes(current)) {
-      const page = await this.#pageOf(current, range, range.after.length === 0 ? undefined : range.after)
+      const page = await this.#pageOf(current, range, range.after.length === 0 ? undefined : range.after, deadline)
       if (page.last !== undefined) return page
     }
     for (let after: Uint8Array = current?.bytes ?? range.after; ; ) {
@@ -64,7 +77,7 @@ export class BucketListing {
         if (last !== undefined && compareBytes(bucket.bytes, last) > 0) break
         const before = entries.filter(({ key }) => compareBytes(key, bucket.bytes) < 0)
         if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
-        const page = await this.#pageOf(bucket, range, undefined)
+        const page = await this.#pageOf(bucket, range, undefined, deadline)
         if (page.last !== undefined) return page
       }
       // A strong page may end at a deleted key that now belongs to a multi-master bucket. As a cursor, that key would
@@ -79,26 +92,31 @@ export class BucketListing {
    * Returns the next page of one bucket. `last` is `undefined` only if the page is empty and the bucket has no more
    * keys.
    */
-  async #pageOf(bucket: MultiMasterBucket, range: ListedPageRange, after: Uint8Array | undefined): Promise<EntryPage> {
+  async #pageOf(
+    bucket: MultiMasterBucket,
+    range: ListedPageRange,
+    after: Uint8Array | undefined,
+    deadline?: Deadline,
+  ): Promise<EntryPage> {
     const { limit, bytesMax, keysOnly, atMajority } = range
     const scanned = {
       // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
       // keys even if none matches. The caller filters the result.
       ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes),
-      partitions: [...(range.partitions ?? Array(this.#partitions.count).keys())].sort((a, b) => a - b),
+      partitions: [...(range.partitions ?? Array(this.#localMember.partitionCount).keys())].sort((a, b) => a - b),
       limit,
       bytesMax,
       detail: keysOnly ? 'metadata' : 'values',
       atMajority,
     } as const
     for (let from = after; ; ) {
-      const { found, last } = await this.#partitions.bucketPages.next(bucket, { ...scanned, after: from })
+      const { found, last } = await this.#deps.bucketPages.next(bucket, { ...scanned, after: from }, deadline)
       const entries = found.map(({ key, result }) => {
         const entry = entryOf(key, result!)!
         return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
       })
       // The scan may end at the tombstone of a key that now belongs to a nested bucket, which is no cursor of this one.
-      if (last !== undefined && this.#partitions.buckets?.stored.of(last)?.prefix === bucket.prefix)
+      if (last !== undefined && this.#localMember.buckets?.stored.of(last)?.prefix === bucket.prefix)
         return { entries, last }
       if (last === undefined || entries.length > 0) return { entries, last: entries.at(-1)?.key }
       from = last

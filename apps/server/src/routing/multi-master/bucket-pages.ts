@@ -13,9 +13,11 @@ import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { isInRange } from '../../keyspace/keys.js'
 import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
+import type { Deadline } from '../request/request-timeouts.js'
+import type { BucketKeys } from './bucket-keys.js'
 import { tooFewReplicas } from './bucket-keys.js'
-import type { ReadOptions } from './multi-master.js'
+import type { MultiMaster, ReadOptions } from './multi-master.js'
 
 export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
   /** Options for reading the keys on which replicas disagree. Defaults to the bucket's settings. */
@@ -52,6 +54,15 @@ const widthGrowthFactor = 4
 const valueBytesOf = (result: KeyResult | undefined): number =>
   result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
 
+interface BucketPagesDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'runtime' | 'partitionOf' | 'buckets' | 'hasBucketJobs' | 'peers' | 'timeouts'
+  >
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
+  readonly bucketKeys: Pick<BucketKeys, 'next'>
+}
+
 /**
  * Reads multi-master buckets page by page, with the guarantees of overlapping quorums. Listings, counts, clears and backups
  * all use it. It also answers the scan requests of peers.
@@ -60,20 +71,22 @@ const valueBytesOf = (result: KeyResult | undefined): number =>
  * individual quorum read. See docs/cluster/range-jobs.md#multi-master-buckets.
  */
 export class BucketPages {
-  readonly #partitions: Partitions
+  readonly #deps: BucketPagesDeps
+  readonly #localMember: BucketPagesDeps['localMember']
   /** Time of the latest failed request to each member. */
   readonly #failedAtMs = new Map<number, number>()
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
+  constructor(deps: BucketPagesDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
     for (const about of ['bucket-scan', 'bucket-compare'])
-      partitions.peers.handlers.set(about, (request: BucketScanRequest) => this.#handleRequest(request))
+      deps.localMember.peers.handlers.set(about, (request: BucketScanRequest) => this.#handleRequest(request))
   }
 
-  async next(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
-    if (!this.#partitions.hasBucketJobs) return this.#nextFromAllNodes(bucket, range)
+  async next(bucket: MultiMasterBucket, range: BucketRange, deadline?: Deadline): Promise<BucketPage> {
+    if (!this.#localMember.hasBucketJobs) return this.#nextFromAllNodes(bucket, range)
     const { after, limit, bytesMax } = range
-    const first = after === undefined ? 0 : this.#partitions.of(after, 0, after.length)
+    const first = after === undefined ? 0 : this.#localMember.partitionOf(after, 0, after.length)
     const remaining = range.partitions.filter((partition) => partition >= first)
     const found: ListedKey[] = []
     let bytes = 0
@@ -84,7 +97,7 @@ export class BucketPages {
         limit: limit - found.length,
         bytesMax: bytesMax - bytes,
       }
-      const page = await this.read(bucket, await this.#scan(bucket, rest), rest)
+      const page = await this.read(bucket, await this.#scan(bucket, rest, deadline), rest)
       for (const each of page.found) found.push(each)
       if (page.last !== undefined) return { found, last: page.last }
       bytes += page.bytes
@@ -107,7 +120,7 @@ export class BucketPages {
     // A read for an update asks a majority, and leaves its result on one.
     const read = range.atMajority ? { ...range.read, isForUpdate: true } : range.read
     // A write with an unknown outcome may have left a record under a key that now belongs to a nested bucket.
-    const keys = scanned.filter(({ key }) => this.#partitions.buckets?.stored.of(key)?.prefix === bucket.prefix)
+    const keys = scanned.filter(({ key }) => this.#localMember.buckets?.stored.of(key)?.prefix === bucket.prefix)
     const differing = keys.filter(({ differs }) => differs)
     const found: ListedKey[] = []
     let results: KeyResult[] = []
@@ -117,7 +130,7 @@ export class BucketPages {
         const batch = differing.splice(0, concurrentReadsMax)
         results = await Promise.all(
           batch.map(({ key, r }) =>
-            this.#partitions.multiMaster.read(bucket, key, { ...read, ...(r && { r }), widensTo: 'reachable' }),
+            this.#deps.multiMaster.read(bucket, key, { ...read, ...(r && { r }), widensTo: 'reachable' }),
           ),
         )
       }
@@ -136,17 +149,22 @@ export class BucketPages {
     const partitions = new Set(range.partitions)
     const end = prefixSuccessor(gte)
     const isPrefix = lt !== undefined && end !== undefined && compareBytes(lt, end) === 0
-    const listed = await this.#partitions.bucketKeys.next(bucket, isPrefix ? gte : bucket.bytes, after, limit)
+    const listed = await this.#deps.bucketKeys.next(bucket, isPrefix ? gte : bucket.bytes, after, limit)
     const keys = listed
       .filter((key) => isInRange(key, range))
-      .filter((key) => partitions.has(this.#partitions.of(key, 0, key.length)))
+      .filter((key) => partitions.has(this.#localMember.partitionOf(key, 0, key.length)))
       .map((key) => ({ key, differs: true }))
     return this.read(bucket, { keys, last: listed.at(-1) }, range)
   }
 
-  async #scan(bucket: MultiMasterBucket, range: BucketRange): Promise<ScannedPage> {
-    const { node, runtime, multiMaster } = this.#partitions
-    const { deadlineMs } = multiMaster
+  async #scan(
+    bucket: MultiMasterBucket,
+    range: BucketRange,
+    deadline: Deadline = this.#localMember.timeouts.deadline(),
+  ): Promise<ScannedPage> {
+    const { node, runtime } = this.#localMember
+    const { multiMaster } = this.#deps
+    const deadlineMs = runtime.nowMs() + deadline.timeoutMs
     if (!multiMaster.clock.isKnown) await multiMaster.clock.ready(bucket.replication.r > 1, deadlineMs)
     const beganMs = runtime.nowMs()
     const host: QuorumScanHost = {
@@ -175,22 +193,22 @@ export class BucketPages {
   }
 
   async #send({ member, request, onResponse }: ScanCall, timeoutMs: number): Promise<void> {
-    const partitions = this.#partitions
-    const response = await retryUntilSorted(partitions.runtime, (canWait) =>
-      partitions.peers.callMember<Parameters<typeof onResponse>[0] | null>(
+    const localMember = this.#localMember
+    const response = await retryUntilSorted(localMember.runtime, (canWait) =>
+      localMember.peers.callMember<Parameters<typeof onResponse>[0] | null>(
         member,
         { ...request, canWait } as BucketScanRequest,
         timeoutMs,
       ),
     )
-    if (response === undefined) this.#failedAtMs.set(member, partitions.runtime.nowMs())
+    if (response === undefined) this.#failedAtMs.set(member, localMember.runtime.nowMs())
     else onResponse(response)
   }
 
   #handleRequest(request: BucketScanRequest): unknown {
-    const { node, multiMaster } = this.#partitions
+    const { node } = this.#localMember
     if (node.isClosed) return undefined
     if (request.canWait && node.replicaStore?.prepareScan?.() === false) return null
-    return node.scans?.handleRequest(request, multiMaster.clock.now())
+    return node.scans?.handleRequest(request, this.#deps.multiMaster.clock.now())
   }
 }

@@ -30,7 +30,7 @@ async function connect() {
   const client = await redisClient(cluster.node(1).server)
   // A connection begins with few commands in flight.
   await client.all(...Array<string>(100).fill('GET lww:none'))
-  const { multiMaster } = cluster.node(1).server.partitions!
+  const { multiMaster } = cluster.node(1).server.clusterParts!
   const submitWrite = multiMaster.submitWrite.bind(multiMaster)
   const [reads, writes] = [vi.spyOn(multiMaster, 'submitRead'), vi.spyOn(multiMaster, 'submitWrite')]
   const counts = () => ({ reads: reads.mock.calls.length, writes: writes.mock.calls.length })

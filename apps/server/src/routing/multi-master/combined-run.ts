@@ -1,15 +1,16 @@
 import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import type { Partitions } from '../strong/partitions.js'
 import type { FetchedKey } from './fetched-store.js'
 import { errorOf, isDefaultQuorum, type SuccessResult, withoutExpired } from './multi-master.js'
-import type { QuorumRequest, QuorumRun } from './quorum-run.js'
+import type { QuorumDeps, QuorumRequest, QuorumRun } from './quorum-run.js'
 
 /*
  * Combines a connection's consecutive commands on one key (docs/server/internals.md#commands-on-one-multi-master-key).
  * All of them had arrived before the first began, so its result is as fresh as any of them needs. Combined writes
  * are one change in the history, which promises only the states that replicas have stored.
  */
+
+type CombinedDeps = Pick<QuorumDeps, 'runtime' | 'multiMaster'>
 
 /** Limit on the value bytes that commands see in one step. It bounds the time of the step, and the replies that it holds. */
 const seenBytesMax = 4 << 20
@@ -28,6 +29,8 @@ const isCombinable = ({ access, read, write, addsSibling }: QuorumRequest): bool
   isDefaultQuorum(write?.level, write?.w) &&
   write?.context === undefined &&
   write?.restoredRecord === undefined
+
+const isQuorumRead = (request: QuorumRequest): boolean => request.access === 'read' && isCombinable(request)
 
 const areSameReads = (a: QuorumRequest, b: QuorumRequest): boolean =>
   a.access === 'read' &&
@@ -76,7 +79,7 @@ function recordAfter({ result, isWritten, value, expiresAt }: FetchedKey): Succe
  * Returns the record of a write that no replica will see. Its version is random, as a version looks to a client, so no
  * condition on it holds.
  */
-function unsentRecord({ runtime }: Partitions, { value, expiresAt }: FetchedKey): SuccessResult {
+function unsentRecord({ runtime }: CombinedDeps, { value, expiresAt }: FetchedKey): SuccessResult {
   if (value === undefined) return { status: 'notFound', version: 0, context: noContext }
   const version = 1 + Math.floor(runtime.random() * (2 ** 48 - 1))
   return { status: 'ok', values: [{ value, timestampMs: 0, expiresAt }], version, context: noContext, timestampMs: 0 }
@@ -94,45 +97,72 @@ function lastWriterAfter(first: QuorumRun): QuorumRun | undefined {
   return last
 }
 
-/**
- * Goes on after `first` has succeeded. Its followers run on the record that it has read or written. Only the last of
- * their writes is replicated, and the replies from their first write on wait for it.
- */
-export function runNextOnKey(partitions: Partitions, first: QuorumRun): void {
-  const { clock } = partitions.multiMaster
-  const combinesWrites = isCombinable(first.request) && mayReadOwnWrites(first.fetched.bucket)
-  const before = recordAfter(first.fetched)
-  const lastWriter = combinesWrites ? lastWriterAfter(first) : undefined
-  let record = before
-  let previous = first
-  let firstWritten: QuorumRun | undefined
-  let lastWritten: QuorumRun | undefined
-  let mayWrite = lastWriter !== undefined
-  for (let seenBytes = 0; record !== undefined && seenBytes < seenBytesMax; ) {
-    const run = previous.nextOnKey
-    if (run === undefined) break
-    const readsAtQuorum = combinesWrites && run.request.access === 'read' && isCombinable(run.request)
-    if (!mayWrite && (lastWritten !== undefined || !(readsAtQuorum || areSameReads(first.request, run.request)))) break
-    record = withoutExpired(record, clock)
-    if (record.status === 'ok') for (const { value } of record.values) seenBytes += value.length
-    if (run.runOn(record)) {
-      record = run.fetched.result = unsentRecord(partitions, run.fetched)
-      firstWritten ??= run
-      lastWritten = run
-    } else if (lastWritten === undefined) run.finish()
-    if (run === lastWriter) mayWrite = false
-    previous = run
+/** Runs consecutive commands on one record in memory. Each command sees the buffered writes of those before it. */
+class CombinedStep {
+  /** The latest command that has run. */
+  latest: QuorumRun
+  /** The first and the last command that have buffered a write. */
+  writers: { readonly first: QuorumRun; last: QuorumRun } | undefined
+  readonly #deps: CombinedDeps
+  #record: SuccessResult
+  #seenBytes = 0
+
+  /** `record` is what the command `ended` has left. */
+  constructor(deps: CombinedDeps, ended: QuorumRun, record: SuccessResult) {
+    this.latest = ended
+    this.#deps = deps
+    this.#record = record
   }
-  if (lastWritten === undefined) previous.startNext()
-  else writeLast(partitions, before!, firstWritten!, lastWritten)
+
+  /** Runs the next commands on the key, until `mayRun` refuses one or they have seen `seenBytesMax`. */
+  runWhile(mayRun: (run: QuorumRun) => boolean): void {
+    while (this.#seenBytes < seenBytesMax) {
+      const run = this.latest.nextOnKey
+      if (run === undefined || !mayRun(run)) return
+      this.#run(run)
+    }
+  }
+
+  #run(run: QuorumRun): void {
+    const record = withoutExpired(this.#record, this.#deps.multiMaster.clock)
+    if (record.status === 'ok') for (const { value } of record.values) this.#seenBytes += value.length
+    this.#record = record
+    this.latest = run
+    if (run.runOn(record)) {
+      this.#record = run.fetched.result = unsentRecord(this.#deps, run.fetched)
+      this.writers ??= { first: run, last: run }
+      this.writers.last = run
+    }
+    // From the first buffered write on, replies wait until the writes are replicated.
+    if (this.writers === undefined) run.finish()
+  }
+}
+
+/**
+ * Goes on after `ended` has succeeded, with the commands that wait for it on its key. They run on the record that it has
+ * left, and only the last of their writes is replicated. Commands behind that write run again afterwards.
+ */
+export function runNextOnKey(deps: CombinedDeps, ended: QuorumRun): void {
+  const record = recordAfter(ended.fetched)
+  if (record === undefined) return void ended.startNext()
+  const step = new CombinedStep(deps, ended, record)
+  const isAtQuorum = isCombinable(ended.request) && mayReadOwnWrites(ended.fetched.bucket)
+
+  // First run all commands up to the last one that may write.
+  const lastWriter = isAtQuorum ? lastWriterAfter(ended) : undefined
+  if (lastWriter !== undefined) step.runWhile(() => step.latest !== lastWriter)
+  if (step.writers !== undefined) return void writeLast(deps, record, step.writers.first, step.writers.last)
+
+  // The record is unchanged, so it also answers the reads for which it is fresh enough.
+  step.runWhile(({ request }) => areSameReads(ended.request, request) || (isAtQuorum && isQuorumRead(request)))
+  step.latest.startNext()
 }
 
 /** Replicates the write of `last`, which replaces the record `before`. Then ends the commands from `first` to `last`. */
-function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumRun, last: QuorumRun): void {
+function writeLast(deps: CombinedDeps, before: SuccessResult, first: QuorumRun, last: QuorumRun): void {
   const { bucket, key, value, expiresAt } = last.fetched
   const keepsSiblings = bucket.replication.resolution.rule !== 'lww'
-  const replacesAll =
-    (keepsSiblings || last.request.access === 'overwrite') && partitions.multiMaster.canReplaceAll(bucket)
+  const replacesAll = (keepsSiblings || last.request.access === 'overwrite') && deps.multiMaster.canReplaceAll(bucket)
   const context = replacesAll ? undefined : before.context
   const write = {
     value,
@@ -140,7 +170,7 @@ function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumR
     context: context?.length ? context : undefined,
     replacesAll: replacesAll && keepsSiblings,
   }
-  partitions.multiMaster.submitWrite(bucket, key, write, first.deadlineMs, (result: KeyResult) => {
+  deps.multiMaster.submitWrite(bucket, key, write, first.deadlineMs, (result: KeyResult) => {
     const isRefused = result.status === 'error' && result.code !== 'CASKADE_UNCERTAIN'
     for (let run = first; ; run = run.next as QuorumRun) {
       const { fetched, request } = run
@@ -157,6 +187,6 @@ function writeLast(partitions: Partitions, before: SuccessResult, first: QuorumR
     }
     if (isRefused) first.start()
     else if (result.status === 'error') last.startNext()
-    else runNextOnKey(partitions, last)
+    else runNextOnKey(deps, last)
   })
 }

@@ -4,9 +4,8 @@ import { expect, test } from 'vitest'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { Effects } from '../../keyspace/effects.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { KeyObserver } from '../route.js'
-import type { Partitions } from '../strong/partitions.js'
-import { ExpiryRun } from './expiry-run.js'
+import type { Deadline } from '../request/request-timeouts.js'
+import { type ExpiryDeps, ExpiryRun } from './expiry-run.js'
 import { FetchedKey } from './fetched-store.js'
 import type { MultiMasterWrite } from './multi-master.js'
 
@@ -54,16 +53,21 @@ class Rig {
       submitWrite: (_: unknown, __: unknown, { value, condition }: MultiMasterWrite, ___: number, done: never) =>
         awaits(value ? `write ${JSON.stringify(condition)}` : 'delete', done),
     }
-    const deadline = { timeoutMs: 1000 }
-    const partitions = { runtime, conditionalWrites, multiMaster, deadline, leader: { effects: new Effects() } }
+    const deadline = { atMs: runtime.nowMs() + 1000, refuses: () => false } as unknown as Deadline
+    const deps = { runtime, conditionalWrites, multiMaster, effects: new Effects(), observer: () => ({}) }
     const bucket = { replication: { ...quorums, resolution: { rule: 'lww' } } } as MultiMasterBucket
-    const run = new ExpiryRun(partitions as unknown as Partitions, {} as KeyObserver, new FetchedKey(bucket, key), {
-      access: 'rewrite',
-      body: (store) => (this.deletes ? store.deleteSync(key) : store.putSync(key, key, { expiresAt: 9 })) === 0,
-      succeeded: () => steps.push('ok'),
-      failed: (error) => steps.push((error as RequestError).code ?? String(error)),
-      asConditional: () => ({ replied: () => steps.push('ok at leader') }) as never,
-    })
+    const run = new ExpiryRun(
+      deps as unknown as ExpiryDeps,
+      new FetchedKey(bucket, key),
+      {
+        access: 'rewrite',
+        body: (store) => (this.deletes ? store.deleteSync(key) : store.putSync(key, key, { expiresAt: 9 })) === 0,
+        succeeded: () => steps.push('ok'),
+        failed: (error) => steps.push((error as RequestError).code ?? String(error)),
+        asConditional: () => ({ replied: () => steps.push('ok at leader') }) as never,
+      },
+      deadline,
+    )
     run.next = { start: () => steps.push('next') } as never
     run.start()
     return this.after(0)

@@ -1,10 +1,14 @@
 import { areSmall } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { KeyObserver } from '../route.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { Deadline } from '../request/request-timeouts.js'
 import type { ConditionalRequest } from './conditions/conditional-run.js'
+import type { ConditionalWrites } from './conditions/conditional-writes.js'
 import type { FetchedKey } from './fetched-store.js'
-import { type QuorumRequest, QuorumRun } from './quorum-run.js'
+import { type QuorumDeps, type QuorumRequest, QuorumRun } from './quorum-run.js'
+
+export interface ExpiryDeps extends QuorumDeps {
+  readonly conditionalWrites: Pick<ConditionalWrites, 'areSupported' | 'seemAvailable' | 'seemPrompt' | 'run'>
+}
 
 /** A command that changes the expiry of one multi-master key. */
 export interface ExpiryRequest extends QuorumRequest {
@@ -18,20 +22,20 @@ export interface ExpiryRequest extends QuorumRequest {
  * bucket needs no majority of nodes.
  */
 export class ExpiryRun extends QuorumRun {
-  readonly #partitions: Partitions
+  readonly #deps: ExpiryDeps
   readonly #request: ExpiryRequest
   readonly #mayFallBack: boolean
   #hasTriedLeader = false
 
-  constructor(partitions: Partitions, observer: KeyObserver, key: FetchedKey, request: ExpiryRequest, nowMs?: number) {
-    super(partitions, observer, key, request, nowMs)
-    this.#partitions = partitions
+  constructor(deps: ExpiryDeps, key: FetchedKey, request: ExpiryRequest, deadline: Deadline) {
+    super(deps, key, request, deadline)
+    this.#deps = deps
     this.#request = request
     this.#mayFallBack = areSmall(key.bucket.replication) || key.bucket.replication.n === 1
   }
 
   override start(): void {
-    const { conditionalWrites } = this.#partitions
+    const { conditionalWrites } = this.#deps
     const { bucket, key } = this.fetched
     const usesLeader = this.#mayFallBack
       ? conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key)
@@ -43,12 +47,12 @@ export class ExpiryRun extends QuorumRun {
   /** A plain write would keep losing to a stream of `INCR` commands, so it joins their queue if there is a leader. */
   protected override retry(refused: readonly FetchedKey[]): void {
     const { bucket, key } = this.fetched
-    if (!this.#hasTriedLeader && this.#partitions.conditionalWrites.seemAvailable(bucket, key)) this.#runAtLeader()
+    if (!this.#hasTriedLeader && this.#deps.conditionalWrites.seemAvailable(bucket, key)) this.#runAtLeader()
     else super.retry(refused)
   }
 
   #runAtLeader(): void {
-    const { conditionalWrites, runtime } = this.#partitions
+    const { conditionalWrites, runtime } = this.#deps
     const { command, modifies, w, replied } = this.#request.asConditional()
     const deadlineMs = this.#mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
     this.#hasTriedLeader = true

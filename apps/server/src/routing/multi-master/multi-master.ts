@@ -16,7 +16,7 @@ import {
 } from '../../keyspace/bucket-table.js'
 import type { RecordOperation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
 import { RequestClock } from './request-clock.js'
 
 export interface ReadOptions {
@@ -72,6 +72,7 @@ export interface BucketEntry extends Entry {
   readonly siblings?: readonly Entry[]
 }
 
+type Member = Pick<LocalMember, 'node' | 'buckets' | 'timeouts'>
 type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
@@ -82,29 +83,29 @@ export type SuccessResult = Exclude<KeyResult, ErrorResult>
 const valuesBytesMax = 4 << 20
 
 /**
- * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `Partitions` owns it, and
- * `QuorumRun`, `ConditionalLeader`, `MultiMasterRoute` and `BucketPages` call it.
+ * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `QuorumRun`,
+ * `ConditionalLeader`, `MultiMasterRoute` and `BucketPages` call it.
  *
  * It rejects requests for buckets that are being created or deleted, applies default TTLs, hides expired siblings, and
  * delays write results under backpressure.
  */
 export class MultiMaster {
   readonly clock: RequestClock
-  readonly #partitions: Partitions
+  readonly #localMember: Member
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
-    this.clock = new RequestClock(partitions)
+  constructor(localMember: Member) {
+    this.#localMember = localMember
+    this.clock = new RequestClock(localMember)
   }
 
   /** The monotonic deadline for a request that begins now. */
   get deadlineMs(): number {
-    return this.#partitions.runtime.nowMs() + this.#partitions.deadline.timeoutMs
+    return this.#localMember.timeouts.deadline().atMs
   }
 
   /** Whether a put at the bucket's own quorum can replace the key's record without reading it. */
   canReplaceAll({ replication }: MultiMasterBucket): boolean {
-    return replication.resolution.rule === 'lww' || canReplaceAll(this.#partitions.node.topology!, replication)
+    return replication.resolution.rule === 'lww' || canReplaceAll(this.#localMember.node.topology!, replication)
   }
 
   /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
@@ -115,8 +116,8 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!admits(this.#partitions.buckets?.stored.of(key), bucket, done)) return
-    const { requests } = this.#partitions.node
+    if (!admits(this.#localMember.buckets?.stored.of(key), bucket, done)) return
+    const { requests } = this.#localMember.node
     const { level, r, context: sessionContext, isForUpdate, isPlain, widensTo } = options
     const id = requests.nextId()
     requests.submit(
@@ -144,8 +145,8 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
-    if (!admits(this.#partitions.buckets?.of(key), bucket, done)) return
-    const { node } = this.#partitions
+    if (!admits(this.#localMember.buckets?.of(key), bucket, done)) return
+    const { node } = this.#localMember
     const { requests } = node
     const name = bucket.multiMaster
     const { value, context, level, w, condition, conditional, replacesAll } = write

@@ -1,4 +1,4 @@
-import type { Partitions } from '../strong/partitions.js'
+import type { Deadline } from '../request/request-timeouts.js'
 
 /** A request to multi-master keys that can wait for another, so that a connection's commands on a key run in order. */
 export abstract class OrderedRun {
@@ -7,10 +7,9 @@ export abstract class OrderedRun {
   next: OrderedRun | undefined
   #hasEnded = false
 
-  /** `key` is the request's first key. Its timeout counts from `nowMs`, on the monotonic clock. */
-  constructor(partitions: Partitions, key: Uint8Array, nowMs: number = partitions.runtime.nowMs()) {
-    const isRefused = partitions.deadline.isOverdue && partitions.deadline.isDown(partitions.of(key, 0, key.length))
-    this.deadlineMs = isRefused ? nowMs : nowMs + partitions.deadline.timeoutMs
+  /** `key` is the request's first key. */
+  constructor(key: Uint8Array, deadline: Deadline) {
+    this.deadlineMs = deadline.refuses(key) ? deadline.atMs - deadline.timeoutMs : deadline.atMs
   }
 
   /**

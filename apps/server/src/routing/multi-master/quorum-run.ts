@@ -1,11 +1,14 @@
 import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
 import { mayMissWrites, mayReplaceAllWith, type RestoredRecord } from '@caskade/cluster/internal'
 import { sameSlices } from '@caskade/engine'
+import type { Runtime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import type { KeyObserver } from '../route.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { Effects } from '../../keyspace/effects.js'
+import type { KeyObserver } from '../request/key-observer.js'
+import type { Deadline } from '../request/request-timeouts.js'
 import { runNextOnKey } from './combined-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
+import type { MultiMaster } from './multi-master.js'
 import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
 
@@ -52,6 +55,13 @@ export interface QuorumRequest extends QuorumOptions {
   failed(error: unknown): void
 }
 
+export interface QuorumDeps {
+  readonly runtime: Runtime
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'canReplaceAll' | 'submitRead' | 'submitWrite'>
+  readonly effects: Effects
+  readonly observer: () => KeyObserver
+}
+
 /** Maximum number of bytes that a multi-key command may read. Strong buckets in a cluster have the same limit. */
 const readBytesMax = 12 << 20
 const retryPauseMsMax = 100
@@ -88,7 +98,7 @@ export class QuorumRun extends OrderedRun {
   runsAlone = false
   /** False if the key has been found to have siblings, so that it gets no new expiry. */
   protected mayRewrite = true
-  readonly #partitions: Partitions
+  readonly #deps: QuorumDeps
   readonly #observer: KeyObserver
   /** Number of reads or writes in flight. */
   #pendingCount = 0
@@ -102,30 +112,23 @@ export class QuorumRun extends OrderedRun {
   #thrown: unknown
   #effect: (() => void) | undefined
 
-  constructor(
-    partitions: Partitions,
-    observer: KeyObserver,
-    fetched: FetchedKey,
-    request: QuorumRequest,
-    nowMs?: number,
-  ) {
-    super(partitions, fetched.key, nowMs)
-    this.#partitions = partitions
-    this.#observer = observer
+  constructor(deps: QuorumDeps, fetched: FetchedKey, request: QuorumRequest, deadline: Deadline) {
+    super(fetched.key, deadline)
+    this.#deps = deps
+    this.#observer = deps.observer()
     this.request = request
     this.fetched = fetched
   }
 
   start(): void {
     this.fetched.reset(undefined)
-    if (this.#partitions.multiMaster.clock.isKnown || this.request.access === 'read')
-      this.#read(this.request.read ?? quorum)
+    if (this.#deps.multiMaster.clock.isKnown || this.request.access === 'read') this.#read(this.request.read ?? quorum)
     else this.#startWithTime()
   }
 
   /** Starts a write on a node that does not know the time yet. It must wait before it computes any expiry time. */
   #startWithTime(): void {
-    const { clock } = this.#partitions.multiMaster
+    const { clock } = this.#deps.multiMaster
     let needsPeer = false
     for (let each: FetchedKey | undefined = this.fetched; each; each = each.next)
       needsPeer ||= clock.writeNeedsPeer(each, this.request.write)
@@ -142,8 +145,8 @@ export class QuorumRun extends OrderedRun {
   get nextOnKey(): QuorumRun | undefined {
     const { next, fetched } = this
     if (!(next instanceof QuorumRun) || next.runsAlone || this.#observer.isOn) return undefined
-    // A follower would skip the wait in `start`.
-    if (!this.#partitions.multiMaster.clock.isKnown) return undefined
+    // The next request would skip the wait in `start`.
+    if (!this.#deps.multiMaster.clock.isKnown) return undefined
     // A read whose value may be stored again, such as DUMP, must verify the checksum itself.
     if (next.request.access === 'read' && next.request.read?.isPlain !== true) return undefined
     const { key } = next.fetched
@@ -185,9 +188,7 @@ export class QuorumRun extends OrderedRun {
     const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
     const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
     this.#pendingCount++
-    this.#partitions.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) =>
-      this.#onRead(fetched, result),
-    )
+    this.#deps.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) => this.#onRead(fetched, result))
   }
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
@@ -213,8 +214,8 @@ export class QuorumRun extends OrderedRun {
   }
 
   #runBody(): void {
-    const { clock } = this.#partitions.multiMaster
-    const { effects } = this.#partitions.leader
+    const { clock } = this.#deps.multiMaster
+    const { effects } = this.#deps
     let writes = false
     this.#thrown = undefined
     effects.hold()
@@ -256,7 +257,7 @@ export class QuorumRun extends OrderedRun {
       replacesAll,
     }
     this.#pendingCount++
-    this.#partitions.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>
+    this.#deps.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>
       this.#onWritten(fetched, result),
     )
   }
@@ -285,7 +286,7 @@ export class QuorumRun extends OrderedRun {
   #canReplaceAll(bucket: MultiMasterBucket): boolean {
     const { write } = this.request
     const isUsual = isDefaultQuorum(write?.level, write?.w) && mayReplaceAllWith(write?.restoredRecord)
-    return isUsual && this.#partitions.multiMaster.canReplaceAll(bucket)
+    return isUsual && this.#deps.multiMaster.canReplaceAll(bucket)
   }
 
   get #replacesOwnRead(): boolean {
@@ -297,7 +298,7 @@ export class QuorumRun extends OrderedRun {
    * This is safe because a rejected write was not applied.
    */
   protected retry(refused: readonly FetchedKey[]): void {
-    const { runtime } = this.#partitions
+    const { runtime } = this.#deps
     const pauseMs = runtime.random() * Math.min(2 ** ++this.#retries, retryPauseMsMax)
     // Retry only if enough time remains. A write that starts just before the deadline would time out with an unknown
     // outcome (`CASKADE_UNCERTAIN`).
@@ -312,7 +313,7 @@ export class QuorumRun extends OrderedRun {
   #end(): void {
     if (this.#error === undefined) this.finish()
     else this.request.failed(errorOf(this.#hasWritten ? partialFailure : this.#error))
-    if (this.#error === undefined && this.nextOnKey !== undefined) runNextOnKey(this.#partitions, this)
+    if (this.#error === undefined && this.nextOnKey !== undefined) runNextOnKey(this.#deps, this)
     else this.startNext()
   }
 }

@@ -1,7 +1,7 @@
 import type { Level } from '@caskade/cluster'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from '../strong/partitions.js'
+import type { LocalMember } from '../member/local-member.js'
 
 /**
  * The clock by which multi-master requests compute and check expiry times. It is that of the store, except on a
@@ -9,24 +9,24 @@ import type { Partitions } from '../strong/partitions.js'
  * (docs/cluster/health.md#requests-before-the-time-is-known). `MultiMaster` owns it.
  */
 export class RequestClock {
-  readonly #partitions: Pick<Partitions, 'node'>
+  readonly #localMember: Pick<LocalMember, 'node'>
 
-  constructor(partitions: Pick<Partitions, 'node'>) {
-    this.#partitions = partitions
+  constructor(localMember: Pick<LocalMember, 'node'>) {
+    this.#localMember = localMember
   }
 
   get isKnown(): boolean {
-    return this.#partitions.node.clusterClock?.isKnown !== false
+    return this.#localMember.node.clusterClock?.isKnown !== false
   }
 
   readonly now = (): number => {
-    const { records, clusterClock } = this.#partitions.node
+    const { records, clusterClock } = this.#localMember.node
     return Math.max(records.clock.now(), clusterClock?.guessMs ?? 0)
   }
 
   /** See `StoreClock.hasExpired`. What has expired only by a guess may be visible again later. */
   hasExpired(expiresAt: number): boolean {
-    const { records, clusterClock } = this.#partitions.node
+    const { records, clusterClock } = this.#localMember.node
     return records.clock.hasExpired(expiresAt) || expiresAt <= (clusterClock?.guessMs ?? 0)
   }
 
@@ -35,7 +35,7 @@ export class RequestClock {
     { bucket, key }: { readonly bucket: MultiMasterBucket; readonly key: Uint8Array },
     { level, w }: { readonly level?: Level; readonly w?: number } = {},
   ): boolean {
-    return this.#partitions.node.needsPeer({ type: 'put', bucket: bucket.multiMaster, key, level, w })
+    return this.#localMember.node.needsPeer({ type: 'put', bucket: bucket.multiMaster, key, level, w })
   }
 
   /**
@@ -43,7 +43,7 @@ export class RequestClock {
    * Rejects with a `RequestError` at the monotonic deadline.
    */
   async ready(needsPeer: boolean, deadlineMs: number): Promise<void> {
-    const refusal = await this.#partitions.node.awaitTime(needsPeer, deadlineMs)
+    const refusal = await this.#localMember.node.awaitTime(needsPeer, deadlineMs)
     if (refusal !== undefined) throw new RequestError('CASKADE_UNAVAILABLE', refusal.message)
   }
 }

@@ -2,6 +2,7 @@ import { databaseKeys, databasePrefixes } from '@caskade/engine'
 import { keysExcludedFrom } from '@caskade/engine/internal'
 import { hasKeys, intersection, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { Deadline } from './request-timeouts.js'
 
 /** Selects the keys to count or to delete in bulk. The prefix and bounds include any database prefix. */
 export interface KeySelection {
@@ -29,6 +30,8 @@ export interface RangeWatcher {
   readonly confirm?: () => Promise<void>
   /** Called with the number of keys processed since the previous call. */
   readonly onProgress?: (count: number) => void
+  /** Limits the wait for unavailable partitions. The work itself may take longer. */
+  readonly deadline?: Deadline | undefined
 }
 
 const noKey = new Uint8Array()

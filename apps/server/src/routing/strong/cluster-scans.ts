@@ -3,10 +3,9 @@ import { databasePrefixes, type Entry } from '@caskade/engine'
 import { isListedIn, type RecordPurpose } from '@caskade/engine/internal'
 import { entryAt } from '../../keyspace/forwarded-command-format.js'
 import { continuation } from '../../keyspace/keys.js'
-import type { EntryPage } from '../multi-master/bucket-listing.js'
+import type { LocalMember } from '../member/local-member.js'
 import { partitionError } from '../request/partition-error.js'
-
-import type { Partitions } from './partitions.js'
+import type { Deadline } from '../request/request-timeouts.js'
 
 export interface ListedRange extends Partial<PageRange> {
   /** The database to list. Defaults to all databases. */
@@ -18,28 +17,28 @@ export interface ListedRange extends Partial<PageRange> {
 }
 
 const noBytes = new Uint8Array()
-const fullRange: PageRange = { after: noBytes, prefix: noBytes, limit: 10_000, bytesMax: 1 << 20, keysOnly: true }
+/** The defaults of a `ListedRange`. */
+export const fullRange: PageRange = {
+  after: noBytes,
+  prefix: noBytes,
+  limit: 10_000,
+  bytesMax: 1 << 20,
+  keysOnly: true,
+}
 
-/** Reads pages of a key range from all partitions of the cluster. */
+type Member = Pick<LocalMember, 'node' | 'hasRangeJobs' | 'timeouts'>
+
+/** Reads pages of a key range from all strong partitions. `BucketListing` adds the multi-master buckets. */
 export class ClusterScans {
-  readonly #partitions: Partitions
+  readonly #localMember: Member
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
+  constructor(localMember: Member) {
+    this.#localMember = localMember
   }
 
-  /**
-   * Returns the next page of records from all buckets of the cluster, in the order described at `BucketListing`. A page
-   * may be empty even if more pages follow.
-   */
-  async page(range: ListedRange): Promise<EntryPage> {
-    if (range.partitions?.size === 0) return { entries: [], last: undefined }
-    return this.#partitions.listing.page({ ...fullRange, ...range }, (after) => this.strongPage({ ...range, after }))
-  }
-
-  /** Like `page`, without the multi-master buckets. */
-  async strongPage(range: ListedRange): Promise<EntryPage> {
-    const { records, last } = await this.list(range)
+  /** Returns the next page of records, in key order. A page may be empty even if more pages follow. */
+  async page(range: ListedRange, deadline?: Deadline): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
+    const { records, last } = await this.list(range, deadline)
     const entries: Entry[] = []
     for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
     const selection = { purpose: range.purpose ?? 'listed', database: range.database }
@@ -50,15 +49,18 @@ export class ClusterScans {
    * Returns the next page of records from the strong buckets, in encoded form and without allocating per record. A page
    * for database 0 may also contain records of other databases.
    */
-  async list({ database, filter, ...range }: ListedRange): Promise<ListedPage> {
-    const page = await this.#partitions.node.list(
+  async list(
+    { database, filter, ...range }: ListedRange,
+    deadline: Deadline = this.#localMember.timeouts.deadline(),
+  ): Promise<ListedPage> {
+    const page = await this.#localMember.node.list(
       {
         ...fullRange,
         prefix: databasePrefixes[database ?? 0]!,
         ...range,
-        ...(filter && this.#partitions.hasRangeJobs && { filter }),
+        ...(filter && this.#localMember.hasRangeJobs && { filter }),
       },
-      this.#partitions.deadline.timeoutMs,
+      deadline.timeoutMs,
     )
     if (page === undefined) throw partitionError('unavailable')
     return database === undefined ? page : { ...page, last: page.last && continuation(database, page.last) }

@@ -1,5 +1,5 @@
 import { keyName } from '../../keyspace/keys.js'
-import type { Partitions } from './partitions.js'
+import type { LocalMember } from '../member/local-member.js'
 
 /** Time for which a leader keeps notifying a node of writes to a key, after the node has subscribed. */
 const subscriptionTtlMs = 3000
@@ -40,7 +40,7 @@ interface KeysMessage {
 export class KeySubscriptions {
   /** Called when a subscribed key has been written. */
   onWritten: (key: string) => void = () => {}
-  readonly #partitions: Partitions | undefined
+  readonly #localMember: LocalMember | undefined
   /** Leader side: the expiry time of each subscription, by key and subscribing node. */
   readonly #subscribers = new Map<string, Map<number, number>>()
   /** Leader side: the keys written in this event loop turn, by the node to notify. */
@@ -49,16 +49,16 @@ export class KeySubscriptions {
   readonly #subscriptions = new Map<string, Subscription>()
   #willSweep = false
 
-  constructor(partitions: Partitions | undefined) {
-    this.#partitions = partitions
-    partitions?.peers.handlers
+  constructor(localMember: LocalMember | undefined) {
+    this.#localMember = localMember
+    localMember?.peers.handlers
       .set('waits-for', ({ node, keys }: KeysMessage) => this.#addSubscriber(node, keys))
       .set('written', ({ keys }: KeysMessage) => this.#onNotification(keys))
   }
 
   /** Whether the node is standalone, in which case it sees all writes itself and needs no subscriptions. */
   get isLocal(): boolean {
-    return this.#partitions?.isClustered !== true
+    return this.#localMember?.isClustered !== true
   }
 
   /**
@@ -69,13 +69,13 @@ export class KeySubscriptions {
    * send buffer or a leader change breaks this guarantee until the next renewal.
    */
   subscribe(keys: readonly string[]): void {
-    const partitions = this.#partitions!
-    const { topology, member } = partitions.node
-    const nowMs = partitions.runtime.nowMs()
+    const localMember = this.#localMember!
+    const { topology, member } = localMember.node
+    const nowMs = localMember.runtime.nowMs()
     const byLeader = new Map<number, string[]>()
     for (const key of topology === undefined ? [] : keys) {
       const subscription = this.#subscriptions.get(key)
-      const partition = subscription?.partition ?? partitions.of(Buffer.from(key, 'latin1'), 0, key.length)
+      const partition = subscription?.partition ?? localMember.partitionOf(Buffer.from(key, 'latin1'), 0, key.length)
       const leader = this.#leaderOf(partition)
       if (subscription?.leader === leader && nowMs - subscription.requestedAtMs < renewMs) continue
       const hasData = subscription?.hasData ?? false
@@ -86,14 +86,14 @@ export class KeySubscriptions {
     for (const [leader, keys] of byLeader) {
       const message: KeysMessage = { about: 'waits-for', node: member, keys }
       if (leader === member) this.#addSubscriber(member, keys)
-      else void partitions.peers.callNode(leader, message)
+      else void localMember.peers.callNode(leader, message)
       this.#sweepLater()
     }
   }
 
   isSubscribed(key: string): boolean {
     const subscription = this.#subscriptions.get(key)
-    if (subscription === undefined || this.#partitions!.runtime.nowMs() - subscription.requestedAtMs >= trustedMs)
+    if (subscription === undefined || this.#localMember!.runtime.nowMs() - subscription.requestedAtMs >= trustedMs)
       return false
     return subscription.leader === this.#leaderOf(subscription.partition)
   }
@@ -116,17 +116,17 @@ export class KeySubscriptions {
     const subscription = this.#subscriptions.get(key)
     if (subscription === undefined) return
     subscription.hasData = hasData
-    subscription.usedAtMs = this.#partitions!.runtime.nowMs()
+    subscription.usedAtMs = this.#localMember!.runtime.nowMs()
   }
 
   #leaderOf(partition: number): number {
-    return this.#partitions!.node.topology!.rows[partition]!.at(-1)!.leader
+    return this.#localMember!.node.topology!.rows[partition]!.at(-1)!.leader
   }
 
   #addSubscriber(node: number, keys: readonly string[]): true {
-    const untilMs = this.#partitions!.runtime.nowMs() + subscriptionTtlMs
+    const untilMs = this.#localMember!.runtime.nowMs() + subscriptionTtlMs
     for (const key of keys) this.#subscribers.set(key, (this.#subscribers.get(key) ?? new Map()).set(node, untilMs))
-    this.#partitions!.node.onCollection = this.#onApplied
+    this.#localMember!.node.onCollection = this.#onApplied
     this.#sweepLater()
     return true
   }
@@ -134,18 +134,18 @@ export class KeySubscriptions {
   readonly #onApplied = (source: Uint8Array, start: number, end: number): void => {
     const key = keyName(source, start, end)
     for (const node of this.#subscribers.get(key)?.keys() ?? []) {
-      if (this.#writtenKeys.size === 0) this.#partitions!.runtime.soon(() => this.#notify())
+      if (this.#writtenKeys.size === 0) this.#localMember!.runtime.soon(() => this.#notify())
       this.#writtenKeys.set(node, (this.#writtenKeys.get(node) ?? new Set<string>()).add(key))
     }
   }
 
   #notify(): void {
-    const partitions = this.#partitions!
-    const { member } = partitions.node
-    for (const [node, keys] of partitions.isClosed ? [] : this.#writtenKeys) {
+    const localMember = this.#localMember!
+    const { member } = localMember.node
+    for (const [node, keys] of localMember.isClosed ? [] : this.#writtenKeys) {
       const message: KeysMessage = { about: 'written', node: member, keys: [...keys] }
       if (node === member) this.#onNotification(message.keys)
-      else void partitions.peers.callNode(node, message)
+      else void localMember.peers.callNode(node, message)
     }
     this.#writtenKeys.clear()
   }
@@ -161,7 +161,7 @@ export class KeySubscriptions {
   #sweepLater(): void {
     if (this.#willSweep) return
     this.#willSweep = true
-    const { runtime } = this.#partitions!
+    const { runtime } = this.#localMember!
     runtime.after(subscriptionTtlMs, () => {
       const nowMs = runtime.nowMs()
       this.#willSweep = false
@@ -171,7 +171,7 @@ export class KeySubscriptions {
         for (const [node, untilMs] of nodes) if (untilMs < nowMs) nodes.delete(node)
         if (nodes.size === 0) this.#subscribers.delete(key)
       }
-      if (this.#subscribers.size === 0) this.#partitions!.node.onCollection = undefined
+      if (this.#subscribers.size === 0) this.#localMember!.node.onCollection = undefined
       if (this.#subscribers.size + this.#subscriptions.size > 0) this.#sweepLater()
     })
   }

@@ -15,10 +15,9 @@ import { runEncodedGarbageStep } from '../../keyspace/garbage-step.js'
 import { runIndexWork } from '../../keyspace/index-work.js'
 import { inBuckets } from '../../keyspace/key-view.js'
 import { runEncoded, runRecordCommand } from '../../keyspace/operations.js'
+import type { LocalMember } from '../member/local-member.js'
 import { batchVersion } from '../member/published-message-format.js'
-import { conditionalWriteKind } from '../multi-master/conditions/conditional-write-format.js'
-import type { KeyObserver } from '../route.js'
-import type { Partitions } from './partitions.js'
+import type { KeyObserver } from '../request/key-observer.js'
 
 /** Callbacks into the Redis command layer, which is built on top of the router and so is injected through `serve`. */
 export interface CommandServices {
@@ -38,6 +37,11 @@ export interface CommandServices {
   readonly deliver: (batch: Uint8Array) => Uint8Array
 }
 
+/** Handles a binary peer request, and returns the response. `bytes` is valid only during the call. */
+type RequestHandler = (bytes: Uint8Array, from: number, id: number) => Uint8Array
+
+type Member = Pick<LocalMember, 'node' | 'buckets' | 'peers'>
+
 const noBytes = new Uint8Array()
 
 /**
@@ -51,13 +55,15 @@ export class LeaderExecutor {
   onExecuted: ((store: PartitionStore) => (() => void) | undefined) | undefined
   /** The store of the command that `runLocally` or `runInPlace` is executing, otherwise `undefined`. */
   runningStore: PartitionStore | undefined
-  runEvictionStep!: (store: PartitionStore, command: Uint8Array) => Uint8Array
-  runLeased!: RunCommand
+  /** Handlers for the internal commands of other objects, by `commandKind`. They get the partition's own store. */
+  readonly commandHandlers = new Map<number, RunCommand>()
+  /** Handlers for binary peer requests, by their first byte. JSON requests go to `PeerRequests`. */
+  readonly requestHandlers = new Map<number, RequestHandler>()
   #services: CommandServices | undefined
-  readonly #partitions: Partitions
+  readonly #localMember: Member
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
+  constructor(localMember: Member) {
+    this.#localMember = localMember
   }
 
   /**
@@ -71,7 +77,7 @@ export class LeaderExecutor {
   /** Begins to defer the side effects of a command, and returns its view of the store. */
   enterCommand(partitionStore: PartitionStore): PartitionStore {
     this.effects.hold()
-    return inBuckets(partitionStore, this.#partitions.buckets)
+    return inBuckets(partitionStore, this.#localMember.buckets)
   }
 
   /**
@@ -93,21 +99,15 @@ export class LeaderExecutor {
   readonly runLocally = (partitionStore: PartitionStore, command: Uint8Array, partition: number): Uint8Array => {
     if (command[0] === commandKind.fence) {
       writeNothing(partitionStore)
-      return Uint8Array.of(Number(this.#partitions.node.topology!.epoch >= decodeFence(command)))
+      return Uint8Array.of(Number(this.#localMember.node.topology!.epoch >= decodeFence(command)))
     }
     if (command[0] === commandKind.indexWork)
-      return runIndexWork(partitionStore, command, this.#partitions.node.topology!.catalog?.value)
+      return runIndexWork(partitionStore, command, this.#localMember.node.topology!.catalog?.value)
     if (command[0] === commandKind.members) return runMembersRead(partitionStore, command)
     if (command[0] === commandKind.memberPage) return runMemberPageRead(partitionStore, command)
     if (command[0] === commandKind.garbageStep) return runEncodedGarbageStep(partitionStore, command)
-    if (command[0] === commandKind.evictionStep) return this.runEvictionStep(partitionStore, command)
-    if (command[0] === commandKind.reservation)
-      return this.#partitions.conditionalWrites.reservations.run(partitionStore, command, partition)
-    if (command[0] === commandKind.leased) return this.runLeased(partitionStore, command, partition)
-    if (command[0] === commandKind.inLane)
-      return this.#partitions.lanes.run(partitionStore, command, partition, (inner) =>
-        this.runLocally(partitionStore, inner, partition),
-      )
+    const handler = this.commandHandlers.get(command[0]!)
+    if (handler !== undefined) return handler(partitionStore, command, partition)
     const store = this.enterCommand(partitionStore)
     this.runningStore = partitionStore
     try {
@@ -140,7 +140,7 @@ export class LeaderExecutor {
   runOnFetched(store: CommandStore, command: Uint8Array): Uint8Array {
     const { runOnFetched, observer } = this.#services!
     if (command[0] !== commandKind.operations) return runOnFetched(store, command)
-    return observer.observe(store, (view) => runEncoded(view, command, this.#partitions.node.records.clock.now()))
+    return observer.observe(store, (view) => runEncoded(view, command, this.#localMember.node.records.clock.now()))
   }
 
   /** Lets the cluster node offload commands that are too large for a leader's event loop to a worker thread. */
@@ -165,7 +165,6 @@ export class LeaderExecutor {
   readonly handlePeerRequest = (bytes: Uint8Array, from: number, id: number): Uint8Array => {
     if (this.#services === undefined) return noBytes
     if (bytes[0] === batchVersion) return this.#services.deliver(bytes)
-    if (bytes[0] === conditionalWriteKind) return this.#partitions.conditionalWrites.onRequest(bytes, from, id)
-    return this.#partitions.peers.answer(bytes) ?? noBytes
+    return this.requestHandlers.get(bytes[0]!)?.(bytes, from, id) ?? this.#localMember.peers.answer(bytes) ?? noBytes
   }
 }

@@ -1,5 +1,5 @@
 import { byPartition } from '@caskade/cluster/internal'
-import type { Partitions } from './partitions.js'
+import type { LocalMember } from '../member/local-member.js'
 
 /**
  * Asks a leader which followers have each partition's entries up to the given index. Index 0 means the current commit
@@ -26,7 +26,7 @@ interface SyncResponse {
 }
 
 /** Registers the handlers for the peer requests that `ReplicationTracker` sends. */
-export function registerReplicationHandlers({ node, peers }: Partitions): void {
+export function registerReplicationHandlers({ node, peers }: LocalMember): void {
   peers.handlers
     .set(
       'copies',
@@ -57,7 +57,7 @@ const syncPollMs = 2
  * The leader's first response fixes the commit index to wait for, so later writes do not prolong the wait.
  */
 export class ReplicationTracker {
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #onDisk: boolean
   readonly #progress = new Map<number, PartitionProgress>()
   /** Set this to stop polling once the caller no longer waits for replication. */
@@ -67,8 +67,8 @@ export class ReplicationTracker {
    * `written` lists the partitions to track. With `onDisk`, a node counts only once it has fsynced the writes, which
    * the tracker requests.
    */
-  constructor(partitions: Partitions, written: Iterable<number>, onDisk: boolean) {
-    this.#partitions = partitions
+  constructor(localMember: LocalMember, written: Iterable<number>, onDisk: boolean) {
+    this.#localMember = localMember
     this.#onDisk = onDisk
     for (const partition of written) this.#progress.set(partition, { number: 0, leader: 0, holders: new Set() })
   }
@@ -95,7 +95,7 @@ export class ReplicationTracker {
   }
 
   #configOf(partition: number) {
-    return this.#partitions.node.topology?.rows[partition]?.at(-1)
+    return this.#localMember.node.topology?.rows[partition]?.at(-1)
   }
 
   /** Polls the leader of each incomplete partition once. */
@@ -130,15 +130,16 @@ export class ReplicationTracker {
   async #sync(node: number): Promise<boolean> {
     let response = await this.#call<SyncResponse>(node, 'sync', {})
     while (response?.isSynced === false && !this.isEnded) {
-      await this.#partitions.runtime.sleep(syncPollMs)
+      await this.#localMember.runtime.sleep(syncPollMs)
       response = await this.#call<SyncResponse>(node, 'sync', { ticket: response.ticket })
     }
     return response?.isSynced === true
   }
 
   async #call<Result>(node: number, about: string, request: object): Promise<Result | undefined> {
-    const partitions = this.#partitions
-    if (node === partitions.node.strong?.self) return partitions.peers.handlers.get(about)!(request as never) as Result
-    return partitions.peers.callNode<Result>(node, { about, ...request })
+    const localMember = this.#localMember
+    if (node === localMember.node.strong?.self)
+      return localMember.peers.handlers.get(about)!(request as never) as Result
+    return localMember.peers.callNode<Result>(node, { about, ...request })
   }
 }

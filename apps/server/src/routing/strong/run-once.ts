@@ -1,18 +1,36 @@
 import { type Transaction, tokenMs } from '@caskade/cluster'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import type { LocalMember } from '../member/local-member.js'
 import { partitionError } from '../request/partition-error.js'
+import type { Deadline } from '../request/request-timeouts.js'
 import type { Partitions } from './partitions.js'
+
+interface RunOnceDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    'runtime' | 'partitionCount' | 'partitionOf' | 'isClosed' | 'isInMinority' | 'timeouts'
+  >
+  readonly partitions: Pick<Partitions, 'transact'>
+}
+
+interface OnceCommand {
+  readonly keys: Transaction['keys']
+  readonly command: Uint8Array
+  readonly isScript?: boolean
+  /** Whether to stop asking for the outcome after a failure. */
+  shouldGiveUp(): boolean
+}
 
 /** Cache of the first hash tag that maps to each partition, keyed by partition count and then by partition. */
 const tags = new Map<number, Map<number, string>>()
 
-function tagOf(partitions: Partitions, partition: number): string {
-  const tagByPartition = tags.get(partitions.count) ?? new Map<number, string>()
-  tags.set(partitions.count, tagByPartition)
+function tagOf(localMember: RunOnceDeps['localMember'], partition: number): string {
+  const tagByPartition = tags.get(localMember.partitionCount) ?? new Map<number, string>()
+  tags.set(localMember.partitionCount, tagByPartition)
   for (let i = 0; !tagByPartition.has(partition); i++) {
     const tag = Buffer.from(`{${i}}`)
-    const found = partitions.of(tag, 0, tag.length)
+    const found = localMember.partitionOf(tag, 0, tag.length)
     if (!tagByPartition.has(found)) tagByPartition.set(found, tag.toString())
   }
   return tagByPartition.get(partition)!
@@ -31,23 +49,23 @@ const hasCode = (error: unknown, ...codes: string[]) => error instanceof Request
  * if no leader responds for minutes, if `shouldGiveUp` returns true, if the reply was too long to store, or if this
  * node closes or stays cut off, so that the client can switch to another node.
  */
-export async function runOnce(
-  partitions: Partitions,
-  keys: Transaction['keys'],
-  command: Uint8Array,
-  shouldGiveUp: () => boolean,
-  isScript = false,
-): Promise<Uint8Array> {
-  const { runtime } = partitions
+export async function runOnce(deps: RunOnceDeps, once: OnceCommand, deadline?: Deadline): Promise<Uint8Array> {
+  const { localMember, partitions } = deps
+  const { keys, command, isScript = false, shouldGiveUp } = once
+  const { runtime } = localMember
   // A transaction is executed in the partition to which its idempotency token hashes. Prefix the token with a hash tag,
   // so that this is a partition that holds one of the command's keys.
-  const home = keys.reduce((highest, { key }) => Math.max(highest, partitions.of(key, 0, key.length)), 0)
+  const home = keys.reduce((highest, { key }) => Math.max(highest, localMember.partitionOf(key, 0, key.length)), 0)
   const name = runtime.uniqueName()
-  let token = Buffer.from(tagOf(partitions, home) + name)
-  const tokenAt = (partition: number): Buffer => (token = Buffer.from(tagOf(partitions, partition) + name))
+  let token = Buffer.from(tagOf(localMember, home) + name)
+  const tokenAt = (partition: number): Buffer => (token = Buffer.from(tagOf(localMember, partition) + name))
   const deadlineMs = runtime.nowMs() + tokenMs / 2
   try {
-    const { reply } = await partitions.transact({ keys, command, writes: true, token, tokenAt, hasOtherKeys: isScript })
+    const { reply } = await partitions.transact(
+      { keys, command, writes: true, token, tokenAt, hasOtherKeys: isScript },
+      undefined,
+      deadline,
+    )
     return Uint8Array.from(reply)
   } catch (error) {
     if (!hasCode(error, 'CASKADE_UNCERTAIN')) throw error
@@ -56,9 +74,9 @@ export async function runOnce(
   // Find out whether the command ran by sending a no-op (`encodeFence`) with the same idempotency token. If the command
   // has written, the no-op gets the command's stored reply. Otherwise the no-op consumes the token, so that the command
   // does nothing if it arrives late.
-  while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !partitions.isClosed) {
-    if (!partitions.isInMinority) connectedAtMs = runtime.nowMs()
-    else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * partitions.deadline.requestTimeoutMs) break
+  while (runtime.nowMs() < deadlineMs && !shouldGiveUp() && !localMember.isClosed) {
+    if (!localMember.isInMinority) connectedAtMs = runtime.nowMs()
+    else if (runtime.nowMs() - connectedAtMs >= cutOffTimeoutsMax * localMember.timeouts.requestTimeoutMs) break
     const response = await partitions
       .transact({ keys: [], command: encodeFence(0), writes: true, token })
       .catch((error) => {
@@ -73,7 +91,7 @@ export async function runOnce(
     // The no-op that queries the outcome returns the original command's stored reply if that command ran, and otherwise
     // a single byte. Every Redis reply is longer than one byte.
     if (response.reply.length > 1) return Uint8Array.from(response.reply)
-    if (isScript && !shouldGiveUp()) return runOnce(partitions, keys, command, shouldGiveUp, true)
+    if (isScript && !shouldGiveUp()) return runOnce(deps, once)
     throw partitionError('unavailable')
   }
   throw partitionError('uncertain')

@@ -1,19 +1,19 @@
 import { majority } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Partitions } from './partitions.js'
+import type { LocalMember } from '../member/local-member.js'
 
 /**
  * Throws unless a strong key meets a request's `r` or `w` anyway. A write reaches a majority of the voting replicas,
  * and a linearizable read sees all that a read of every replica would. Without `key`, all partitions must meet it.
  */
 export function checkStrongQuorum(
-  partitions: Partitions | undefined,
+  localMember: LocalMember | undefined,
   name: 'r' | 'w',
   count: number,
   key: Uint8Array | undefined,
 ): void {
   if (count === 1) return
-  const replicas = fewestReplicas(partitions, key)
+  const replicas = fewestReplicas(localMember, key)
   const largest = name === 'r' ? replicas : majority(replicas)
   if (count <= largest) return
   const remedy = count > replicas ? 'add replicas' : 'use a multi-master bucket'
@@ -25,9 +25,9 @@ export function checkStrongQuorum(
 }
 
 /** While replicas change, a partition has several configurations, and the request may run under any of them. */
-function fewestReplicas(partitions: Partitions | undefined, key: Uint8Array | undefined): number {
-  const rows = partitions?.node.topology?.rows
+function fewestReplicas(localMember: LocalMember | undefined, key: Uint8Array | undefined): number {
+  const rows = localMember?.node.topology?.rows
   if (rows === undefined) return 1
-  const configs = key === undefined ? rows.flat() : rows[partitions!.of(key, 0, key.length)]!
+  const configs = key === undefined ? rows.flat() : rows[localMember!.partitionOf(key, 0, key.length)]!
   return Math.min(...configs.map(({ owners }) => owners.length))
 }

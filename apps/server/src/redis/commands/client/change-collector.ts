@@ -49,7 +49,7 @@ export class ChangeCollector {
     this.#cancelTimer = every(session.node.router.runtime, checkEveryMs, () => this.#check())
     this.#latest = session.node.store.catalog?.latest ?? 0
     this.#terms = this.#sumOfTerms()
-    const { topology, strong } = session.node.partitions?.node ?? {}
+    const { topology, strong } = session.node.localMember?.node ?? {}
     for (const [partition, configs] of topology?.rows.entries() ?? [])
       if (configs.at(-1)!.leader === strong!.self)
         this.#versions.set(partition, strong!.status(partition)?.appliedTime ?? 0)
@@ -68,12 +68,12 @@ export class ChangeCollector {
 
   async #collect(prefix: Uint8Array): Promise<void> {
     const session = this.#session
-    const { store, partitions } = session.node
+    const { store, localMember } = session.node
     let beginsBatch = true
     for await (const change of store.changes(store.stats().sequence, { live: true, signal: this.#stop.signal })) {
       // Check the topology first: a node that hands off a partition deletes its records, and these deletions must not
       // be reported as changes.
-      if (session.closed || partitions?.node.topology?.epoch !== this.#epoch) this.#check()
+      if (session.closed || localMember?.node.topology?.epoch !== this.#epoch) this.#check()
       if (session.pendingBytes > collectedBytesMax) this.#end('the client reads the changes too slowly')
       if (this.endReason !== undefined) return
       const version = this.#versionOf(change, beginsBatch)
@@ -107,7 +107,7 @@ export class ChangeCollector {
       return this.#latest
     }
     if (change.type === 'deleteRange') return undefined
-    const partition = this.#session.node.partitions!.of(change.key, 0, change.key.length)
+    const partition = this.#session.node.localMember!.partitionOf(change.key, 0, change.key.length)
     const latest = this.#versions.get(partition)
     if (latest === undefined) return undefined
     // The store keeps no version for a deletion, so derive one from the partition's latest version. It lies between the
@@ -122,7 +122,7 @@ export class ChangeCollector {
    * updates `#epoch`.
    */
   #sumOfTerms(): number {
-    const { topology } = this.#session.node.partitions?.node ?? {}
+    const { topology } = this.#session.node.localMember?.node ?? {}
     this.#epoch = topology?.epoch
     return topology?.rows.reduce((sum, configs) => sum + configs.at(-1)!.term, 1) ?? 0
   }

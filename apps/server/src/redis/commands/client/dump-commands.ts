@@ -44,18 +44,19 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     const { entries, last } = await rawPage(router, after, true)
     return { records: encodeEntries(entries), last }
   }
-  const { partitions } = router
-  if (args.count === 4 && partitions !== undefined && router.route.epoch !== 0) {
+  const { clusterParts } = router
+  if (args.count === 4 && clusterParts !== undefined && router.route.epoch !== 0) {
     const argument = copyOf(args, 3)
     // Limit the key list from CASKADE.DUMP KEYS to `valueBytesMax`, the maximum argument size. The client sends that
     // list back as a single argument of CASKADE.DUMP SIBLINGS.
-    if (args.is(2, 'keys')) return bucketKeysPage(partitions, after, argument, node.valueBytesMax)
-    if (args.is(2, 'siblings')) return siblingsPage(partitions, after, argument)
-    if (args.is(2, 'partitions')) return partitionsPage(partitions, after, partitionsIn(argument, partitions.count))
+    if (args.is(2, 'keys')) return bucketKeysPage(clusterParts, after, argument, node.valueBytesMax)
+    if (args.is(2, 'siblings')) return siblingsPage(clusterParts, after, argument)
+    if (args.is(2, 'partitions'))
+      return partitionsPage(clusterParts, after, partitionsIn(argument, clusterParts.localMember.partitionCount))
   }
-  if (args.count === 5 && args.is(2, 'bucket') && partitions?.hasBucketJobs === true) {
-    const partition = wholeNumber(args, 4, 'the partition', partitions.count - 1)
-    return bucketPage(partitions, after, copyOf(args, 3), [partition], true)
+  if (args.count === 5 && args.is(2, 'bucket') && clusterParts?.localMember.hasBucketJobs === true) {
+    const partition = wholeNumber(args, 4, 'the partition', clusterParts.localMember.partitionCount - 1)
+    return bucketPage(clusterParts, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
     'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition | ' +
@@ -156,8 +157,8 @@ function tryParseJson(json: string): unknown {
   }
 }
 
-async function putBucket({ partitions }: Router, prefix: string, json: string): Promise<void> {
-  if (partitions === undefined)
+async function putBucket({ clusterParts }: Router, prefix: string, json: string): Promise<void> {
+  if (clusterParts === undefined)
     throw new RangeError(
       'buckets need cluster support, which this node lacks: ' +
         'start it with --store lsm and a --peer-port that is not in use',
@@ -166,5 +167,6 @@ async function putBucket({ partitions }: Router, prefix: string, json: string): 
   const { Check } = await loadSchemaChecks()
   if (!Check(BucketSettings, settings))
     throw new RangeError('the <json> of CASKADE.BACKUP BUCKET does not contain valid bucket settings')
-  await partitions.bucketSettings.put(prefix, restorableSettings(settings, partitions.node.settings.replicas))
+  const { localMember, bucketSettings } = clusterParts
+  await bucketSettings.put(prefix, restorableSettings(settings, localMember.node.settings.replicas))
 }

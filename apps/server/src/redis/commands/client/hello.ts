@@ -10,7 +10,7 @@ import type { Session } from '../../sessions/session.js'
  * client already has the current topology `epoch`.
  */
 export function hello({ node, link, isTls }: Session, args: CommandArguments, out: ReplyWriter): void {
-  const { topology, strong } = node.partitions?.node ?? {}
+  const { topology, strong } = node.localMember?.node ?? {}
   const { epoch = 0, members = [], rows = [] } = (strong && topology) ?? {}
   const replicasOf = ({ leader, owners }: (typeof rows)[number][number]) => [...new Set([leader, ...owners])]
   const { host } = addressFrom(link.localAddress)!

@@ -17,7 +17,7 @@ const utf8At = (args: CommandArguments, index: number) => args.view(index).toStr
 export const index = (session: Session, args: CommandArguments): Promise<Reply> =>
   runIndex(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.index', error))
 
-async function runIndex({ node, database }: Session, args: CommandArguments): Promise<Reply> {
+async function runIndex({ node, database, deadline }: Session, args: CommandArguments): Promise<Reply> {
   checkDatabase(database)
   const { indexes } = node.router
   if (args.is(1, 'list') && args.count === 2) {
@@ -25,7 +25,7 @@ async function runIndex({ node, database }: Session, args: CommandArguments): Pr
     return (out) => out.bulkBytes(json)
   }
   if (args.is(1, 'check') && (args.count === 3 || args.count === 4)) {
-    const step = await indexes.check(utf8At(args, 2), args.count === 4 ? args.text(3) : undefined)
+    const step = await indexes.check(utf8At(args, 2), args.count === 4 ? args.text(3) : undefined, deadline)
     return (out) => {
       out.array(5)
       out.bulkText(step.cursor ?? '')
@@ -54,14 +54,14 @@ async function runIndex({ node, database }: Session, args: CommandArguments): Pr
 export const query = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.query', error))
 
-async function nextPage({ node, database }: Session, args: CommandArguments): Promise<Reply> {
+async function nextPage({ node, database, deadline }: Session, args: CommandArguments): Promise<Reply> {
   checkDatabase(database)
   const { explain, ...query } = queryOf(args)
   if (explain) {
     const hint = await explainQuery(node.router.indexes, utf8At(args, 1), query)
     return (out) => out.bulkBytes(Buffer.from(hint ?? ''))
   }
-  const { entries, cursor = '' } = await node.router.indexes.query(utf8At(args, 1), query)
+  const { entries, cursor = '' } = await node.router.indexes.query(utf8At(args, 1), query, deadline)
   return (out) => {
     out.array(1 + entries.length)
     out.bulkText(cursor)

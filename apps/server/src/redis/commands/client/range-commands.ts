@@ -50,7 +50,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
   // The keys of a multi-master bucket have no order, and those of the default bucket lie in all parts.
-  const isUnordered = bounds !== undefined && (node.partitions?.listing.bucketsIn(bounds).length ?? 0) > 0
+  const isUnordered = bounds !== undefined && (node.router.clusterParts?.listing.bucketsIn(bounds).length ?? 0) > 0
   const ranges: KeyRange[] = isUnordered ? [bounds] : options.reverse ? parts.reverse() : parts
   const after = args.view(3)
   const first =
@@ -61,7 +61,7 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   let last: Uint8Array | undefined
   for (let i = first; i < ranges.length && last === undefined; i++) {
     const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
-    let page = await node.router.list({ ...range, bytesMax: pageBytesMax })
+    let page = await node.router.list({ ...range, bytesMax: pageBytesMax }, i === first ? session.deadline : undefined)
     // The reply includes the key after which the scan resumes. For a user with ACL restrictions, that key must lie
     // inside the requested range, or it could reveal a key that the user may not read.
     const endsOutside = ({ last }: EntryPage) =>
@@ -101,7 +101,7 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
  * job that the client polls: see docs/cluster/range-jobs.md#the-clients-clear.
  */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  if (args.count !== 4 || !session.node.partitions!.hasRangeJobs) return void clear(session, args, out)
+  if (args.count !== 4 || !session.node.localMember!.hasRangeJobs) return void clear(session, args, out)
   checkDatabase(session.database)
   const [gte, lt] = [1, 2].map((at) => Buffer.from(args.view(at))) as [Buffer, Buffer]
   const bounds = keysWithin({ lower: gte, upper: lt.length > 0 ? lt : undefined })
@@ -111,25 +111,25 @@ export function clearInCluster(session: Session, args: CommandArguments, out: Re
   )
 }
 
-async function pollClear({ node, user, link }: Session, range: KeyRange, handle: string): Promise<Reply> {
-  const { runtime, partitions, env, multiMaster } = node.router
+async function pollClear({ node, user, link, deadline }: Session, range: KeyRange, handle: string): Promise<Reply> {
+  const { runtime, localMember, clusterParts, env, multiMaster } = node.router
   const strong = node.router.strong!
   const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
-    await strong.checkLeaders()
+    await strong.checkLeaders(deadline)
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
       // A non-empty `handle` identifies an earlier deletion job that this node does not know, and that may still be
       // running on another node. Do not report completion until that job must have stopped. This takes two lease
       // periods: one for the job's own lease to expire, and one for the leases that it gave to the leaders.
-      const lateMs = partitions!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
+      const lateMs = clusterParts!.listing.bucketsIn(range).length > 0 ? env.cluster!.jobs.lateDeletionMs : 0
       const earlier = handle === '' ? undefined : runtime.sleep(2 * leaseWaitMs + lateMs)
       const watcher = { isWanted: isValid, confirm }
       const error = await strong
         .deleteKeys({ database: 0, ...range }, watcher)
         .then(() => multiMaster!.clear(range, {}, watcher))
         .catch((error: unknown) => error)
-      const mustRestart = error !== undefined && (!isValid() || partitions!.isClosed)
+      const mustRestart = error !== undefined && (!isValid() || localMember!.isClosed)
       await earlier
       return { error, mustRestart }
     })

@@ -17,7 +17,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   checkDatabase(session.database)
   const { router } = session.node
   const { epoch } = router.route
-  const bucket = enclosingBucket(router.partitions, args.view(1))
+  const bucket = enclosingBucket(router.localMember, args.view(1))
   if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrongMessage('watch without since', bucket))}`)
   else if (collectors.has(session)) out.error('ERR CASKADE.WATCH must not be sent twice on one connection')
   // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.

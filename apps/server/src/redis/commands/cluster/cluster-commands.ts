@@ -26,7 +26,7 @@ function searchOf(
   if (Number.isNaN(limit)) return undefined
   if (slot < 0 || slot >= slotCount || (limit ?? 0) < 0)
     return void out.error(`ERR Invalid slot${limit === undefined ? '' : ' or number of keys'}`)
-  const partitions = new Set([partitionOfSlot(slot, node.partitions?.count ?? 1)])
+  const partitions = new Set([partitionOfSlot(slot, node.localMember?.partitionCount ?? 1)])
   return { partitions, matches: (key) => slotOfKey(key, 0, key.length) === slot, slot, limit }
 }
 
@@ -66,7 +66,7 @@ const ifGranted =
   (write: WriteSlotMap): WriteSlotMap =>
   (out, map, session) => {
     const { isClusterClient, libraryName, node } = session
-    if (isClusterClient || node.slotMapAccess.grant(libraryName, node.partitions?.node.topology))
+    if (isClusterClient || node.slotMapAccess.grant(libraryName, node.localMember?.node.topology))
       write(out, map, session)
     else out.error('ERR This instance has cluster support disabled')
   }

@@ -76,7 +76,7 @@ export const writeNodes: WriteSlotMap = (out, { nodes, self, epoch }, session) =
 }
 
 export const writeInfo: WriteSlotMap = (out, { nodes, epoch }, { node }) => {
-  const overview = node.partitions?.node.overview
+  const overview = node.localMember?.node.overview
   const failed = overview === undefined ? 0 : (overview.withoutLeader * slotCount) / overview.partitions
   const fields = {
     // Report `fail` only if all slots are down, because clients that see `fail` stop using the healthy slots too.

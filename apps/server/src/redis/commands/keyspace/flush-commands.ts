@@ -29,8 +29,8 @@ async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   const { node } = session
   node.dbsizeCache.clear()
   node.tracking.invalidateAll()
-  if (node.partitions !== undefined) session.writeStates.fill(writeState.acknowledged)
-  await node.router.clear(database)
+  if (node.localMember !== undefined) session.writeStates.fill(writeState.acknowledged)
+  await node.router.clear(database, session.deadline)
   // Set `wrote` again: `clear` may have deleted keys in later event loop turns, and the reply must wait until those
   // deletions are durable too.
   session.wrote = true

@@ -21,8 +21,8 @@ export async function countKeys(
   partitions: ReadonlySet<number> | undefined,
   slot?: number,
 ): Promise<Reply> {
-  const { node, database } = session
-  const count = await node.router.count({ database, partitions, slot }, { isWanted: () => !session.closed })
+  const { node, database, deadline } = session
+  const count = await node.router.count({ database, partitions, slot }, { isWanted: () => !session.closed, deadline })
   return (out) => out.integer(count)
 }
 
@@ -41,7 +41,7 @@ export function dbsizeInCluster(session: Session): Promise<Reply> {
  * shares the next scan, because the running one may miss that client's writes.
  */
 async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => Promise<number>): Promise<Reply> {
-  const { node, database } = session
+  const { node, database, deadline } = session
   const { runningCounts } = node
   if (runningCounts.has(database)) await runningCounts.get(database)!.keys.catch(() => {})
   if (runningCounts.has(database)) runningCounts.get(database)!.requesters.push(session)
@@ -49,7 +49,10 @@ async function sharedCount(session: Session, begin: (watcher: RangeWatcher) => P
   else {
     const requesters = [session]
     const isWanted = () => requesters.some(({ closed }) => !closed)
-    runningCounts.set(database, { requesters, keys: begin({ isWanted }).finally(() => runningCounts.delete(database)) })
+    runningCounts.set(database, {
+      requesters,
+      keys: begin({ isWanted, deadline }).finally(() => runningCounts.delete(database)),
+    })
   }
   const keys = await runningCounts.get(database)!.keys
   return (out) => out.integer(keys)

@@ -274,10 +274,10 @@ function* randomkey({ node, database }: KeylessContext): Steps<Reply> {
  * position in a multi-master bucket's hash order, and then chooses among the keys that follow it cluster-wide.
  */
 async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
-  const { store, random, router, partitions } = node
+  const { store, random, router } = node
   const localKey = await inTurns(router.runtime, randomKey(store, database, random))
-  const starts: Uint8Array[] = partitions!.listing
-    .bucketsIn({ database })
+  const starts: Uint8Array[] = router
+    .clusterParts!.listing.bucketsIn({ database })
     .map(({ bytes }) => Buffer.concat([bytes, Buffer.from(random().toString(36).slice(2))]))
   if (localKey !== undefined) starts.push(localKey)
   const first = starts[Math.floor(random() * starts.length)]

@@ -105,11 +105,11 @@ export const findCursor = async (node: RespNode, cursor: string): Promise<string
  * unresponsive node delays only the scans whose cursors no other node knows.
  */
 function requestPosition(node: RespNode, cursor: string): Promise<string | undefined> {
-  const partitions = node.partitions!
+  const localMember = node.localMember!
   const request: CursorRequest = { about: 'scan-cursor', cursor }
   return new Promise((resolve, reject) => {
-    const requests = partitions.livingOthers.map(async (other) => {
-      const position = await partitions.peers.callNode<string>(other, request, partitions.deadline.requestTimeoutMs)
+    const requests = localMember.livingOthers.map(async (other) => {
+      const position = await localMember.peers.callNode<string>(other, request, localMember.timeouts.requestTimeoutMs)
       if (position !== undefined) resolve(position)
     })
     Promise.all(requests).then(() => resolve(undefined), reject)
@@ -120,11 +120,11 @@ function requestPosition(node: RespNode, cursor: string): Promise<string | undef
  * In a single-partition cluster, copies a new SCAN cursor's position to the leader. The client's next SCAN may be part
  * of a script or an EXEC. It then runs on the leader, which cannot stop to ask other nodes for the position.
  */
-export async function sendCursorToLeader({ partitions, cursors }: RespNode, cursor: string): Promise<void> {
-  if (partitions?.count !== 1) return
-  const leader = partitions.node.topology!.rows[0]!.at(-1)!.leader
+export async function sendCursorToLeader({ localMember, cursors }: RespNode, cursor: string): Promise<void> {
+  if (localMember?.partitionCount !== 1) return
+  const leader = localMember.node.topology!.rows[0]!.at(-1)!.leader
   const place = cursors.find(cursor)
-  if (place === undefined || leader === partitions.node.member) return
+  if (place === undefined || leader === localMember.node.member) return
   const request: CursorRequest = { about: 'scan-cursor', cursor, place }
-  await partitions.peers.callNode(leader, request, partitions.deadline.requestTimeoutMs)
+  await localMember.peers.callNode(leader, request, localMember.timeouts.requestTimeoutMs)
 }

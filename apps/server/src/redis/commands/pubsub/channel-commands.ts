@@ -52,18 +52,18 @@ export function handleChannelRequest(channels: Channels, request: ChannelRequest
 
 async function countInCluster(node: RespNode, request: ChannelRequest, write: WriteCounts): Promise<Reply> {
   if (!canBeSent(request.names ?? [])) throw new RangeError(namesTooLong)
-  const partitions = node.partitions!
-  if (partitions.isStartingMember) throw becomingMemberError()
+  const localMember = node.localMember!
+  if (localMember.isStartingMember) throw becomingMemberError()
   const counts = new Map(countSubscribers(node.pubsub.channels, request))
-  const others = partitions.livingOthers
+  const others = localMember.livingOthers
   const message = { about: 'channels', ...request }
   const responses = await Promise.all(
     others.map((other) =>
-      partitions.peers.callNode<Counts | null>(other, message, partitions.deadline.requestTimeoutMs),
+      localMember.peers.callNode<Counts | null>(other, message, localMember.timeouts.requestTimeoutMs),
     ),
   )
   if (responses.includes(null)) throw new RangeError(namesTooLong)
-  const unresponsive = others.find((other, i) => responses[i] === undefined && partitions.livingOthers.includes(other))
+  const unresponsive = others.find((other, i) => responses[i] === undefined && localMember.livingOthers.includes(other))
   if (unresponsive !== undefined)
     return (out) => out.error(`TRYAGAIN Node ${unresponsive} did not report its subscriptions in time.`)
   for (const response of responses)

@@ -21,14 +21,14 @@ export const messageOf = (args: CommandArguments): PublishedMessage => ({
  * for transient failures.
  */
 export function messageRefusal(
-  { router, pubsub, partitions }: KeylessNode,
+  { router, pubsub, localMember }: KeylessNode,
   args: CommandArguments,
   retryCode: string,
 ): string | undefined {
   if (args.length(1) > channelBytesMax) return `ERR the name of a channel must have at most ${channelBytesMax} bytes`
   const { messageBytesMax } = router.route
   if (args.length(2) > messageBytesMax) return `ERR in a cluster, a message must have at most ${messageBytesMax} bytes`
-  if (partitions?.isStartingMember) return `${retryCode} ${becomingMemberError().message}`
+  if (localMember?.isStartingMember) return `${retryCode} ${becomingMemberError().message}`
   return pubsub.isFull
     ? `${retryCode} Too many messages are queued for another node. This one was not published.`
     : undefined

@@ -72,7 +72,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
   }),
   memory: (node) => {
     const [rss, heapUsed] = [residentMemoryBytes(), getHeapStatistics().used_heap_size]
-    const { memoryBytes } = storeStats(node.store, node.router.partitions)
+    const { memoryBytes } = storeStats(node.store, node.router.localMember)
     const { settings, bytes } = node.router.eviction
     // With eviction enabled, report the size that eviction limits, because monitoring tools compare `used_memory` with
     // `maxmemory`.
@@ -97,7 +97,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     }
   },
   persistence: (node) => {
-    const { diskBytes, writesRefused } = storeStats(node.store, node.router.partitions)
+    const { diskBytes, writesRefused } = storeStats(node.store, node.router.localMember)
     const { runningSince, completedAt, lastDurationMs, latestFailed, completed, writesUnsaved } = node.backups
     const wholeSeconds = (ms: number) => Math.floor(ms / 1000)
     return {
@@ -209,7 +209,7 @@ function* keyspaceSizes(node: RespNode, isNamed: boolean): Steps<readonly Databa
   else if (node.databaseUses === databaseUses) node.databaseUses = 0
   const [first, ...others] = yield* withExpiries(node.store, sizes)
   // Clients send a plain INFO whenever they connect, so it leaves out the multi-master buckets, which need a scan.
-  const bucketKeys = isNamed ? yield* clusterBucketKeys(node.router.partitions) : 0
+  const bucketKeys = isNamed ? yield* clusterBucketKeys(node.router.clusterParts) : 0
   return [{ ...first, keys: (first?.keys ?? 0) + bucketKeys * node.router.route.localFraction }, ...others]
 }
 

@@ -172,7 +172,11 @@ test.each(['before', 'after'])(
       throw new RequestError('CASKADE_UNCERTAIN', 'the answer is lost')
     }
     const pop = encodeRedisCommand(2, 0, argumentsOf(['lpop', 'jobs']))
-    const result = runOnce(partitions, [{ key: Buffer.from('jobs'), isRead: true }], pop, () => false)
+    const result = runOnce(server.clusterParts!, {
+      keys: [{ key: Buffer.from('jobs'), isRead: true }],
+      command: pop,
+      shouldGiveUp: () => false,
+    })
     if (when === 'after') expect(Buffer.from(await result).toString()).toBe('$1\r\n1\r\n')
     else await expect(result).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE' })
     await late()

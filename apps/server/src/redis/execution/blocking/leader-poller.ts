@@ -6,6 +6,8 @@ import {
   encodeStoredVersionsRequest,
 } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../../keyspace/request-error.js'
+import type { LocalMember } from '../../../routing/member/local-member.js'
+import type { Deadline } from '../../../routing/request/request-timeouts.js'
 import type { KeySubscriptions } from '../../../routing/strong/key-subscriptions.js'
 import type { Partitions } from '../../../routing/strong/partitions.js'
 import { runOnce } from '../../../routing/strong/run-once.js'
@@ -26,14 +28,15 @@ const isUnavailable = (error: unknown): boolean => error instanceof RequestError
  * its index in that read.
  */
 export function readVersions(
-  partitions: Partitions,
+  partitions: Pick<Partitions, 'of' | 'execute'>,
   keys: readonly string[],
+  deadline?: Deadline,
 ): { read: Promise<KeysRead>; index: number }[] {
   const stored = keys.map((key) => Buffer.from(key, 'latin1'))
   const reads = new Array(keys.length)
   for (const [partition, indexes] of byPartition(keys.keys(), (i) => partitions.of(stored[i]!, 0, keys[i]!.length))) {
     const read = partitions
-      .execute(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false)
+      .execute(partition, encodeStoredVersionsRequest(indexes.map((i) => stored[i]!)), false, deadline)
       .then(({ reply }) => ({ versions: decodeVersions(reply) }))
       .catch((error: unknown) => ({ error }))
     for (const [index, i] of indexes.entries()) reads[i] = { read, index }
@@ -53,8 +56,10 @@ export class LeaderPoller {
   hasRunCommand = false
   readonly #waiter: Waiter
   readonly #keySubscriptions: KeySubscriptions
-  readonly #partitions: Partitions
+  readonly #localMember: LocalMember
   readonly #keys: readonly string[]
+  /** The deadline of the command, until its first request has used it. Later requests get a whole timeout. */
+  #deadline: Deadline | undefined
   #isFirst = false
   /** Whether a leader was unavailable during the running poll. */
   #isIncomplete = false
@@ -62,8 +67,9 @@ export class LeaderPoller {
   constructor(waiter: Waiter, keySubscriptions: KeySubscriptions) {
     this.#waiter = waiter
     this.#keySubscriptions = keySubscriptions
-    this.#partitions = waiter.session.node.partitions!
+    this.#localMember = waiter.session.node.localMember!
     this.#keys = [...waiter.keys.keys()]
+    this.#deadline = waiter.session.deadline
   }
 
   /** Replaces each `$` of an XREAD by the id of the stream's last entry. Returns false if the wait has ended first. */
@@ -87,7 +93,7 @@ export class LeaderPoller {
     const waiter = this.#waiter
     this.#isFirst = isFirst
     this.#isIncomplete = false
-    waiter.pollingSinceMs ??= this.#partitions.runtime.nowMs()
+    waiter.pollingSinceMs ??= this.#localMember.runtime.nowMs()
     if (!isFirst) this.#keySubscriptions.subscribe(this.#keys)
     await (waiter.readsStreams ? this.#tryStreams() : this.#tryPops())
     if (!this.#isIncomplete) waiter.pollingSinceMs = undefined
@@ -138,7 +144,7 @@ export class LeaderPoller {
     const { command, args, database } = this.#waiter
     if (command.blocking!.keyCount === undefined) return false
     const keys = lockedKeys([{ command, args, database }])
-    return new Set(keys.map(({ key }) => this.#partitions.of(key, 0, key.length))).size > 1
+    return new Set(keys.map(({ key }) => this.#localMember.partitionOf(key, 0, key.length))).size > 1
   }
 
   /**
@@ -148,7 +154,7 @@ export class LeaderPoller {
   async #readAndPop(keys: readonly string[]): Promise<boolean> {
     if (!this.#mayRun) return true
     this.#keySubscriptions.subscribe(keys)
-    const reads = readVersions(this.#partitions, keys)
+    const reads = readVersions(this.#waiter.session.node.partitions!, keys, this.#takeDeadline())
     let unavailable: unknown
     // Await the reads in key order, so that a pop waits only for the partitions of its own key and earlier keys.
     for (const [i, key] of keys.entries()) {
@@ -202,12 +208,18 @@ export class LeaderPoller {
     const { session, database } = this.#waiter
     const keys = lockedKeys([{ command, args, database }])
     const bytes = encodeRedisCommand(session.protocol, database, args)
-    const partitions = this.#partitions
+    const deadline = this.#takeDeadline()
     try {
       if (!command.isWrite)
-        return Uint8Array.from((await partitions.transact({ keys, command: bytes, writes: false })).reply)
+        return Uint8Array.from(
+          (await session.node.partitions!.transact({ keys, command: bytes, writes: false }, undefined, deadline)).reply,
+        )
       session.trackWrites(keys)
-      return await runOnce(partitions, keys, bytes, () => session.closed)
+      return await runOnce(
+        session.node.router.clusterParts!,
+        { keys, command: bytes, shouldGiveUp: () => session.closed },
+        deadline,
+      )
     } catch (error) {
       if (!isUnavailable(error)) throw error
       await this.#retryLater(error)
@@ -215,16 +227,22 @@ export class LeaderPoller {
     }
   }
 
+  #takeDeadline(): Deadline | undefined {
+    const deadline = this.#deadline
+    this.#deadline = undefined
+    return deadline
+  }
+
   async #retryLater(error: unknown): Promise<void> {
     // Fail if this node is cut off from the majority. Otherwise a queue worker would block here until the network
     // heals, while other nodes have jobs for it.
-    if (this.#partitions.isInMinority) throw error
+    if (this.#localMember.isInMinority) throw error
     this.#isIncomplete = true
     await this.#wakeLater()
   }
 
   async #wakeLater(): Promise<void> {
-    await this.#partitions.runtime.sleep(pauseMs)
+    await this.#localMember.runtime.sleep(pauseMs)
     this.#waiter.wake()
   }
 }

@@ -269,21 +269,21 @@ export class Waiters implements BlockedClients {
 
   /** Renews the subscriptions, and wakes the first waiter of each queue whose key has changed since the last check. */
   #checkInCluster(): void {
-    const partitions = this.#node().partitions!
-    const nowMs = partitions.runtime.nowMs()
+    const localMember = this.#node().localMember!
+    const nowMs = localMember.runtime.nowMs()
     for (const queues of this.#byKey.values())
       for (const { first, waiters } of queues.values()) {
         // The first waiter may be held up by another of its keys, which the others do not need. On an isolated node,
         // all waiters must get their error.
         const isStuck = nowMs - (first?.pollingSinceMs ?? nowMs) >= stuckMs
-        if (isStuck || partitions.isInMinority) for (const waiter of waiters) waiter.wake()
+        if (isStuck || localMember.isInMinority) for (const waiter of waiters) waiter.wake()
       }
     const awaited = [...this.#byKey.keys()]
     for (let start = 0; start < awaited.length; start += checkedKeysMax) {
       const keys = awaited.slice(start, start + checkedKeysMax)
       this.#keySubscriptions.subscribe(keys)
       const due = keys.filter((key) => !this.#checkingKeys.has(key))
-      for (const [i, { read, index }] of readVersions(partitions, due).entries()) {
+      for (const [i, { read, index }] of readVersions(this.#node().partitions!, due).entries()) {
         const key = due[i]!
         this.#checkingKeys.add(key)
         void read.then((result) => {

@@ -155,13 +155,8 @@ export class ThreadNode {
       dbsizeCache: new Map(),
       databaseUses: 0,
       newScriptCaller: () => scriptCaller(node, calls),
-      partitions: {
-        count: partitionCount,
-        of: this.partitionOf,
-        node: { topology },
-        leader: { runningStore },
-        isStartingMember: false,
-      },
+      localMember: { partitionCount, partitionOf: this.partitionOf, node: { topology }, isStartingMember: false },
+      leader: { runningStore },
       store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(runningStore, range) },
       cursors: this.cursors,
       router: {

@@ -62,8 +62,8 @@ class ThreadRun implements LargeRun, ThreadListener {
     this.#node = node
     this.#thread = thread
     this.#notify = notify
-    const { limits, valueBytesMax, collections, notifications, scripts, partitions } = node
-    const { prefixes, buckets, protocol } = partitions!.node.topology!
+    const { limits, valueBytesMax, collections, notifications, scripts, localMember } = node
+    const { prefixes, buckets, protocol } = localMember!.node.topology!
     const single =
       job.command[0] === commandKind.transaction ? undefined : forwardedRequest(node, job.command)!.commands[0]
     const source = single?.command.script?.bySha ? scripts.cache.named(single.args)?.source : undefined
@@ -74,7 +74,7 @@ class ThreadRun implements LargeRun, ThreadListener {
       limits,
       valueBytesMax,
       pageBytes: collections.pageBytes,
-      partitionCount: partitions!.count,
+      partitionCount: localMember!.partitionCount,
       topology: { buckets, ...(prefixes && { prefixes }), ...(protocol && { protocol }) },
       eventClasses: notifications.isOn ? notifications.setting.classes : '',
       sources: source === undefined ? [] : [source],
@@ -140,7 +140,7 @@ class ThreadRun implements LargeRun, ThreadListener {
     if (last === undefined) this.#stop({ kind: 'too long' })
     else if (last.kind === 'done' && (last.leavesGarbage || last.staged.length > 0)) {
       this.#node.router.garbage.wake()
-      void this.#node.partitions!.peers.callOthers({ about: 'garbage' })
+      void this.#node.localMember!.peers.callOthers({ about: 'garbage' })
     }
   }
 }

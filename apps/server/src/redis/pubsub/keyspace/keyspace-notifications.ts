@@ -1,5 +1,6 @@
 import type { CommandStore, RecordListener } from '@caskade/cluster'
 import { baseStoreOf } from '../../../keyspace/key-view.js'
+import type { LocalMember } from '../../../routing/member/local-member.js'
 import type { Partitions } from '../../../routing/strong/partitions.js'
 import { latin1 } from '../channels.js'
 import { type ExpiryNode, ExpiryWatch } from './expiry-watch.js'
@@ -13,7 +14,11 @@ export interface NotificationSetting {
   readonly setAt: number
 }
 
-type NotifyingNode = ExpiryNode & PublishingNode & { readonly partitions: Partitions | undefined }
+type NotifyingNode = ExpiryNode &
+  PublishingNode & {
+    readonly localMember: LocalMember | undefined
+    readonly partitions: Pick<Partitions, 'fetchesAllKeys'> | undefined
+  }
 
 /**
  * A node's keyspace notifications. Extends the publisher with the cluster-wide `notify-keyspace-events` setting, and
@@ -46,9 +51,9 @@ export class KeyspaceNotifications extends KeyEventPublisher {
     this.select(classes)
     if (this.wants('x')) this.#expiries ??= new ExpiryWatch(node, (key) => this.publish(['x', 'expired', key]))
     else this.stopExpiries()
-    if (node.partitions === undefined) return
-    node.partitions.fetchesAllKeys = this.wants('n')
-    node.partitions.node.onRecord = this.#expiries && this.#applied
+    if (node.localMember === undefined) return
+    node.partitions!.fetchesAllKeys = this.wants('n')
+    node.localMember.node.onRecord = this.#expiries && this.#applied
   }
 
   /**
@@ -56,9 +61,9 @@ export class KeyspaceNotifications extends KeyEventPublisher {
    * start later receive it too.
    */
   async broadcast(): Promise<void> {
-    const { partitions } = this.#node()
+    const { localMember } = this.#node()
     const request = { about: 'notifications', ...this.setting }
-    if (request.setAt !== 0) await partitions?.peers.callOthers(request, partitions.deadline.requestTimeoutMs)
+    if (request.setAt !== 0) await localMember?.peers.callOthers(request, localMember.timeouts.requestTimeoutMs)
   }
 
   stopExpiries(): void {

@@ -42,12 +42,13 @@ export class BucketSubtask {
   }
 
   async run(): Promise<SubtaskResult> {
-    const { partitions, limits } = this.#host
-    const { runtime, node } = partitions
+    const { limits } = this.#host
+    const { localMember } = this.#host.deps
+    const { runtime, node } = localMember
     const { action, bucket: bucketSpec } = this.#request
     const completed = this.#request.partitions
     if ((node.topology?.epoch ?? 0) < bucketSpec!.epoch) return failedSubtask(partitionError('unavailable'))
-    const bucket = partitions.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
+    const bucket = localMember.buckets?.multiMaster.find(({ bytes }) => keyName(bytes) === bucketSpec!.prefix)
     // The bucket has been deleted, so it was empty and there is nothing left to do.
     if (bucket === undefined) return { count: 0, completed }
     const endMs = runtime.nowMs() + limits.ms
@@ -69,7 +70,7 @@ export class BucketSubtask {
   }
 
   #cursorAt({ replication }: MultiMasterBucket, key: Uint8Array): string {
-    const partition = this.#host.partitions.of(key, 0, key.length)
+    const partition = this.#host.deps.localMember.partitionOf(key, 0, key.length)
     return String.fromCharCode(partition >>> 8, partition & 0xff) + keyName(storedKey(replication.number, key))
   }
 
@@ -77,7 +78,7 @@ export class BucketSubtask {
     const { action, ranges, partitions, bucket: bucketSpec } = this.#request
     const { gte, lt } = ranges[0]!
     const { level, w } = bucketSpec!
-    return this.#host.partitions.bucketPages.next(bucket, {
+    return this.#host.deps.bucketPages.next(bucket, {
       partitions: partitions.toSorted((a, b) => a - b),
       after: cursor === '' ? undefined : clientKeyOf(keyOf(cursor).subarray(partitionBytes)),
       gte: keyOf(gte),

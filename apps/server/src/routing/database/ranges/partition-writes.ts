@@ -23,7 +23,7 @@ import { encodeLeased } from './range-job-format.js'
 const integerPrefix = 0x3a
 
 export async function deleteKeys(
-  partitions: Partitions,
+  partitions: Pick<Partitions, 'execute'>,
   partition: number,
   keys: readonly Uint8Array[],
   leaseId: string | undefined,
@@ -44,7 +44,7 @@ export async function deleteKeys(
  * garbage collector would. Falls back to `deleteKeys` if DEL returns an error or is too large.
  */
 export async function deleteCollections(
-  partitions: Partitions,
+  partitions: Pick<Partitions, 'execute'>,
   partition: number,
   keys: readonly Uint8Array[],
   leaseId: string | undefined,
@@ -68,7 +68,7 @@ export async function deleteCollections(
  * resolves to the keys whose entries are missing or surplus.
  */
 export async function workOnIndexIn(
-  partitions: Partitions,
+  partitions: Pick<Partitions, 'execute'>,
   partition: number,
   work: ForwardedIndexWork,
 ): Promise<Uint8Array[]> {

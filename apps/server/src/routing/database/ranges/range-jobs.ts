@@ -3,11 +3,13 @@ import { defaultNodeConfig } from '@caskade/cluster/internal'
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import type { Tasks } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
-import { encodeFailure } from '../../../keyspace/forwarded-command-format.js'
+import { commandKind, encodeFailure } from '../../../keyspace/forwarded-command-format.js'
 import { type KeyRange, keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
+import type { LocalMember } from '../../member/local-member.js'
 import { partitionError } from '../../request/partition-error.js'
-import type { Partitions } from '../../strong/partitions.js'
+import type { Deadline } from '../../request/request-timeouts.js'
+import type { LeaderExecutor } from '../../strong/leader-executor.js'
 import { BucketSubtask } from './bucket-subtask.js'
 import { asClientTask } from './client-task.js'
 import { type Lease, LeasedWork, leaseWaitMs, type PollResponse } from './leased-work.js'
@@ -20,9 +22,18 @@ import {
   type SubtaskRequest,
   type SubtaskResult,
 } from './range-job-format.js'
-import { failedSubtask, isRetryable, type SubtaskHost, SubtaskRun, subtaskLimits } from './subtask-run.js'
+import {
+  failedSubtask,
+  isRetryable,
+  type SubtaskDeps,
+  type SubtaskHost,
+  SubtaskRun,
+  subtaskLimits,
+} from './subtask-run.js'
 
 export interface RangeJob {
+  /** Limits how long a count waits for a partition that keeps failing. */
+  readonly deadline?: Deadline | undefined
   readonly action: RangeAction
   /** The key ranges to process, ascending and non-overlapping. */
   readonly ranges: readonly KeyRange[]
@@ -94,6 +105,23 @@ const failureTimeoutMsMax = 60_000
 const lateWriteMs = defaultNodeConfig.clockSkewMaxMs
 const unavailable = (): RequestError => partitionError('unavailable')
 
+export interface RangeJobsDeps extends SubtaskDeps {
+  readonly localMember: Pick<
+    LocalMember,
+    | 'node'
+    | 'runtime'
+    | 'partitionCount'
+    | 'partitionOf'
+    | 'buckets'
+    | 'hasRangeJobs'
+    | 'hasBucketJobs'
+    | 'livingOthers'
+    | 'peers'
+    | 'timeouts'
+  >
+  readonly leader: Pick<LeaderExecutor, 'commandHandlers' | 'runLocally'>
+}
+
 /**
  * Runs scatter-gather jobs over key ranges: counts, bulk deletions (clears), garbage collection and index maintenance.
  * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
@@ -104,7 +132,7 @@ const unavailable = (): RequestError => partitionError('unavailable')
  * cannot remove data that is written after the job has ended.
  */
 export class RangeJobs implements SubtaskHost {
-  readonly partitions: Partitions
+  readonly deps: RangeJobsDeps
   /** Limits on the duration and key count of each subtask (a leader's piece of a job). The simulator lowers them. */
   limits = subtaskLimits
   collect!: SubtaskHost['collect']
@@ -119,12 +147,15 @@ export class RangeJobs implements SubtaskHost {
   readonly #lastClears = new Map<string, Promise<SubtaskResult>>()
   readonly #subtasks: LeasedWork<SubtaskResult>
 
-  constructor(partitions: Partitions, tasks: Tasks) {
-    this.partitions = partitions
+  constructor(deps: RangeJobsDeps, tasks: Tasks) {
+    const { localMember, leader } = deps
+    this.deps = deps
     this.#tasks = tasks
-    this.#subtasks = new LeasedWork(partitions.runtime)
-    partitions.leader.runLeased = (store, command, partition) => this.#runLeased(store, command, partition)
-    partitions.peers.handlers
+    this.#subtasks = new LeasedWork(localMember.runtime)
+    leader.commandHandlers.set(commandKind.leased, (store, command, partition) =>
+      this.#runLeased(store, command, partition),
+    )
+    localMember.peers.handlers
       .set('range-subtask', (request: SubtaskRequest) => this.#accept(request))
       .set('range-poll', ({ handle }: SubtaskPoll) => this.#subtasks.poll(handle) ?? null)
   }
@@ -141,7 +172,7 @@ export class RangeJobs implements SubtaskHost {
    * another replica.
    */
   get lateDeletionMs(): number {
-    return this.partitions.deadline.requestTimeoutMs + lateWriteMs
+    return this.deps.localMember.timeouts.requestTimeoutMs + lateWriteMs
   }
 
   /** Runs a client's job to completion, shown as the task `name`. Resolves to the number of keys processed. */
@@ -159,16 +190,18 @@ export class RangeJobs implements SubtaskHost {
    * returns or throws only once every leader has finished, or has lost the lease that allows it to delete keys.
    */
   async *run(job: RangeJob): AsyncGenerator<RangeProgress, undefined> {
-    const { partitions } = this
-    const { runtime, node } = partitions
+    const { localMember } = this.deps
+    const { runtime, node } = localMember
     const { action } = job
     const bucket = job.bucket && { prefix: keyName(job.bucket.bytes), epoch: node.topology!.epoch, ...job.quorum }
     const beganMs = runtime.nowMs()
     const failureTimeoutMs =
-      action.name === 'count' ? partitions.deadline.timeoutMs : writeTimeouts * partitions.deadline.requestTimeoutMs
+      action.name === 'count'
+        ? (job.deadline ?? localMember.timeouts.deadline()).timeoutMs
+        : writeTimeouts * localMember.timeouts.requestTimeoutMs
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
     const cursors = new RangeCursors(
-      job.partitions ?? Array(partitions.count).keys(),
+      job.partitions ?? Array(localMember.partitionCount).keys(),
       job.after ? keyName(job.after) : '',
     )
     const running = new Map<number, Promise<void>>()
@@ -196,7 +229,7 @@ export class RangeJobs implements SubtaskHost {
       const failedMs = cursors.end(
         request,
         result,
-        Math.min(runtime.nowMs() - startMs, partitions.deadline.requestTimeoutMs),
+        Math.min(runtime.nowMs() - startMs, localMember.timeouts.requestTimeoutMs),
       )
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
@@ -207,7 +240,7 @@ export class RangeJobs implements SubtaskHost {
     try {
       for (let last: string | undefined = ''; last !== undefined; ) {
         if (failure !== undefined || !state.isWanted()) throw failure ?? unavailable()
-        const isAtLeader = bucket === undefined ? partitions.hasRangeJobs : partitions.hasBucketJobs
+        const isAtLeader = bucket === undefined ? localMember.hasRangeJobs : localMember.hasBucketJobs
         const leaderOf = (partition: number) => (isAtLeader ? this.#workerOf(job, partition) : node.member)
         for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
           running.set(
@@ -231,18 +264,18 @@ export class RangeJobs implements SubtaskHost {
   }
 
   #workerOf({ bucket }: RangeJob, partition: number): number {
-    const { topology, scans } = this.partitions.node
+    const { topology, scans } = this.deps.localMember.node
     return bucket === undefined
       ? topology!.rows[partition]!.at(-1)!.leader
       : scans!.workerOf(bucket.replication.number, partition)
   }
 
   async #dispatch(leader: number, request: SubtaskRequest, state: JobState): Promise<SubtaskResult> {
-    const { partitions } = this
-    const { runtime, node } = partitions
+    const { localMember } = this.deps
+    const { runtime, node } = localMember
     const isLocal = leader === node.member
-    const isAlive = () => isLocal || partitions.livingOthers.includes(leader)
-    const firstHandle = isAlive() ? await partitions.peers.callMember<string>(leader, request) : undefined
+    const isAlive = () => isLocal || localMember.livingOthers.includes(leader)
+    const firstHandle = isAlive() ? await localMember.peers.callMember<string>(leader, request) : undefined
     if (firstHandle === undefined) return failedSubtask(unavailable())
     await state.confirm?.()
     let handle = firstHandle
@@ -253,7 +286,7 @@ export class RangeJobs implements SubtaskHost {
       const pauseMs = Math.min((runtime.nowMs() - beganMs) / 8, pollMsMax)
       const response = await (isLocal
         ? this.#subtasks.longPoll(handle, pollMsMax)
-        : partitions.peers.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
+        : localMember.peers.callNode<PollResponse<SubtaskResult> | null>(leader, poll))
       if (response === null) break
       if (response?.result !== undefined) return response.result
       // Pause between polls, except when this node is polling itself and has received a new lease renewal token
@@ -269,7 +302,7 @@ export class RangeJobs implements SubtaskHost {
   // Leader side: accepting subtasks from a coordinator, and running them under a lease
 
   #accept(request: SubtaskRequest): string {
-    const terms = new Map(request.partitions.map((each) => [each, this.partitions.node.strong?.leadsSince(each)]))
+    const terms = new Map(request.partitions.map((each) => [each, this.deps.localMember.node.strong?.leadsSince(each)]))
     return this.#subtasks.add((lease) => {
       this.#terms.set(lease.id, terms)
       return this.#runSerialized(request, lease).finally(() => this.#terms.delete(lease.id))
@@ -300,9 +333,10 @@ export class RangeJobs implements SubtaskHost {
 
   #runLeased(store: PartitionStore, bytes: Uint8Array, partition: number): Uint8Array {
     const { id, command } = decodeLeased(bytes)
-    const hasLedThroughout = this.#terms.get(id)?.get(partition) === this.partitions.node.strong!.leadsSince(partition)
+    const hasLedThroughout =
+      this.#terms.get(id)?.get(partition) === this.deps.localMember.node.strong!.leadsSince(partition)
     return hasLedThroughout && this.#subtasks.isValid(id)
-      ? this.partitions.leader.runLocally(store, command, partition)
+      ? this.deps.leader.runLocally(store, command, partition)
       : encodeFailure(unavailable())
   }
 }

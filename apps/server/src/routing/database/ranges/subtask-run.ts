@@ -4,8 +4,10 @@ import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
 import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
-import type { ListedKey } from '../../multi-master/bucket-pages.js'
+import type { LocalMember } from '../../member/local-member.js'
+import type { BucketPages, ListedKey } from '../../multi-master/bucket-pages.js'
 import { partitionError } from '../../request/partition-error.js'
+import type { ClusterScans } from '../../strong/cluster-scans.js'
 import type { Partitions } from '../../strong/partitions.js'
 import { WriteSteps, writeOrSplit } from '../write-steps.js'
 import type { Lease } from './leased-work.js'
@@ -19,8 +21,15 @@ import type { ClearQuorum, SubtaskRequest, SubtaskResult } from './range-job-for
  */
 export const subtaskLimits = { ms: 1000, keys: 1 << 20, batchKeys: 32_768, batchBytes: 4 << 20 }
 
+export interface SubtaskDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'buckets' | 'timeouts'>
+  readonly partitions: Pick<Partitions, 'execute'>
+  readonly scans: Pick<ClusterScans, 'list'>
+  readonly bucketPages: Pick<BucketPages, 'next'>
+}
+
 export interface SubtaskHost {
-  readonly partitions: Partitions
+  readonly deps: SubtaskDeps
   readonly limits: typeof subtaskLimits
   /**
    * Removes the orphaned B-tree pages of deleted collections. Each of `ownerKeys` is the key of an internal record that
@@ -84,7 +93,7 @@ export class SubtaskRun {
   #error: SubtaskResult['error']
 
   constructor(host: SubtaskHost, request: SubtaskRequest, lease: Lease, round: TaskRound) {
-    const { runtime, node } = host.partitions
+    const { runtime, node } = host.deps.localMember
     this.#host = host
     this.#request = request
     this.#lease = lease
@@ -123,14 +132,14 @@ export class SubtaskRun {
    * ranges.
    */
   async #walk(): Promise<Uint8Array | undefined> {
-    const { partitions, limits } = this.#host
+    const { deps, limits } = this.#host
     const until = this.#request.until === undefined ? undefined : keyOf(this.#request.until)
     let after: Uint8Array = keyOf(this.#request.after)
     for (const { gte, lt } of this.#request.ranges) {
       if (lt !== undefined && lt <= this.#request.after) continue
       const range = { ...(gte && { gte: keyOf(gte) }), ...(lt && { lt: keyOf(lt) }), limit: keysPerPage }
       while (this.#activePartitions.size > 0) {
-        const { records, last }: ListedPage = await partitions.scans.list({
+        const { records, last }: ListedPage = await deps.scans.list({
           ...range,
           after,
           partitions: this.#activePartitions,
@@ -149,12 +158,12 @@ export class SubtaskRun {
   }
 
   get #elapsedMs(): number {
-    return this.#host.partitions.runtime.nowMs() - this.#beganMs
+    return this.#host.deps.localMember.runtime.nowMs() - this.#beganMs
   }
 
   #addPage(page: Uint8Array, until: Uint8Array | undefined): void {
     const { action } = this.#request
-    const { partitions } = this.#host
+    const { localMember } = this.#host.deps
     // Use a plain Uint8Array, whose subarrays are cheaper to create than a Buffer's.
     const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
     const isSelected = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
@@ -168,7 +177,7 @@ export class SubtaskRun {
         continue
       }
       const key = bytes.subarray(keyStart, keyEnd)
-      const partition = partitions.of(bytes, keyStart, keyEnd)
+      const partition = localMember.partitionOf(bytes, keyStart, keyEnd)
       if (isOfCollection(tag) && action.name !== 'index') this.#collections.push(key)
       else if (this.#keys[partition]?.push(key) === undefined) this.#keys[partition] = [key]
       this.#batch.keys++
@@ -177,7 +186,7 @@ export class SubtaskRun {
   }
 
   async #writeBatch(): Promise<void> {
-    const { partitions } = this.#host
+    const { partitions } = this.#host.deps
     const { action, isAtLeader } = this.#request
     const leaseId = isAtLeader ? this.#lease.id : undefined
     const keys = ([] as Uint8Array[]).concat(...Object.values(this.#keys))
@@ -205,7 +214,7 @@ export class SubtaskRun {
 
   async #pause(): Promise<void> {
     await this.#round.pause()
-    await this.#host.partitions.node.records.backpressure()
+    await this.#host.deps.localMember.node.records.backpressure()
     if (this.#request.action.name === 'clear' && !this.#lease.isValid()) throw partitionError('unavailable')
   }
 
@@ -214,7 +223,7 @@ export class SubtaskRun {
    * it is dropped from this piece of the job (subtask), and a later subtask retries it.
    */
   async #step(keys: readonly Uint8Array[], write: PartitionWrite): Promise<void> {
-    const { partitions } = this.#host
+    const { localMember } = this.#host.deps
     const failures: Error[] = []
     const writeIn = async ([partition, partitionKeys]: [number, Uint8Array[]]) => {
       if (!this.#activePartitions.has(partition)) return
@@ -227,14 +236,14 @@ export class SubtaskRun {
         failures.push(error as Error)
       }
     }
-    await Promise.all(sortedByPartition(keys, (key) => partitions.of(key, 0, key.length)).map(writeIn))
+    await Promise.all(sortedByPartition(keys, (key) => localMember.partitionOf(key, 0, key.length)).map(writeIn))
     for (const failure of failures) {
       this.#error = failedSubtask(failure).error
       if (!isRetryable(this.#request, this.#error!.code)) throw failure
     }
     // If a partition has failed and this piece of the job has already run for a whole request timeout, stop here. Each
     // further chunk of keys might wait for another timeout.
-    if (failures.length > 0 && this.#elapsedMs >= partitions.deadline.requestTimeoutMs) throw failures[0]
+    if (failures.length > 0 && this.#elapsedMs >= localMember.timeouts.requestTimeoutMs) throw failures[0]
   }
 }
 

@@ -3,8 +3,10 @@ import { type ConditionalMint, decodeContext, defaultNodeConfig, lowestMint, maj
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
-import type { Partitions } from '../../strong/partitions.js'
+import type { LocalMember } from '../../member/local-member.js'
+import type { LeaderExecutor } from '../../strong/leader-executor.js'
 import { FetchedKey, FetchedStore } from '../fetched-store.js'
+import type { MultiMaster } from '../multi-master.js'
 import { errorOf, type SuccessResult } from '../multi-master.js'
 import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
 import type { Reservations } from './reservations.js'
@@ -48,20 +50,29 @@ export const uncertainError = (reason: string): RequestError =>
 const failureOf = (result: ErrorResult, reason: string): RequestError =>
   result.code === 'CASKADE_UNAVAILABLE' ? notRunError(reason) : errorOf(result)
 
+interface ConditionalLeaderDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime'>
+  readonly multiMaster: Pick<MultiMaster, 'submitRead' | 'submitWrite'>
+  readonly leader: Pick<LeaderExecutor, 'effects' | 'runOnFetched'>
+  readonly reservations: Reservations
+}
+
 /**
  * Runs the conditional writes to multi-master keys in the partitions that this node leads, one at a time for each key
  * (docs/cluster/conditions.md). It reads at a majority, runs the command, and writes to a majority with a reserved
- * timestamp. `ConditionalWrites` owns it.
+ * timestamp. `ConditionalWrites` calls it.
  */
 export class ConditionalLeader {
-  readonly #partitions: Partitions
+  readonly #deps: ConditionalLeaderDeps
+  readonly #localMember: ConditionalLeaderDeps['localMember']
   readonly #reservations: Reservations
   /** The end of each key's queue: a promise that resolves once all its writes have ended. */
   readonly #queues = new Map<string, Promise<unknown>>()
 
-  constructor(partitions: Partitions, reservations: Reservations) {
-    this.#partitions = partitions
-    this.#reservations = reservations
+  constructor(deps: ConditionalLeaderDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
+    this.#reservations = deps.reservations
   }
 
   /** Resolves to `undefined`, without any effect, if this node does not lead the partition. */
@@ -80,7 +91,7 @@ export class ConditionalLeader {
 
   /** Waits for `promise`, but refuses the write with `reason` once it is too late to mint it. */
   #await(promise: Promise<unknown>, { mintByMs }: LeaderWrite, reason: string): Promise<unknown> {
-    const { runtime } = this.#partitions
+    const { runtime } = this.#localMember
     return new Promise((resolve, reject) => {
       const cancel = runtime.after(mintByMs - runtime.nowMs(), () => reject(notRunError(reason)))
       promise.then(resolve, reject).finally(cancel)
@@ -89,7 +100,7 @@ export class ConditionalLeader {
 
   async #runAlone(request: LeaderWrite): Promise<ConditionalResult | undefined> {
     const { write, partition, mintByMs, deadlineMs } = request
-    const { runtime } = this.#partitions
+    const { runtime } = this.#localMember
     const reservations = this.#reservations
     let refusal: string | undefined
     let readAgeMsMax = defaultNodeConfig.resendIntervalMs
@@ -144,14 +155,14 @@ export class ConditionalLeader {
   async #reserve(request: LeaderWrite, stamps: ReservedStamps): Promise<void> {
     const renewal = this.#reservations.renew(request.partition, stamps).catch(async (error: RequestError) => {
       if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
-      await this.#partitions.runtime.sleep(retryPauseMsMax)
+      await this.#localMember.runtime.sleep(retryPauseMsMax)
     })
     await this.#await(renewal, request, "the key's leader cannot reach a majority")
   }
 
   #read({ bucket, write, mintByMs }: LeaderWrite, timeoutReason: string): Promise<SuccessResult> {
     return new Promise((resolve, reject) => {
-      this.#partitions.multiMaster.submitRead(
+      this.#deps.multiMaster.submitRead(
         bucket,
         write.key,
         { isForUpdate: true, widensTo: 'responsive' },
@@ -162,7 +173,7 @@ export class ConditionalLeader {
   }
 
   #execute({ bucket, write }: LeaderWrite, read: SuccessResult): Execution {
-    const { effects } = this.#partitions.leader
+    const { effects } = this.#deps.leader
     const fetched = new FetchedKey(bucket, write.key)
     fetched.reset(read)
     if (write.modifies && read.status === 'ok' && read.values.length > 1)
@@ -174,7 +185,7 @@ export class ConditionalLeader {
     let effect: (() => void) | undefined
     effects.hold()
     try {
-      reply = this.#partitions.leader.runOnFetched(new FetchedStore(fetched, true), write.command)
+      reply = this.#deps.leader.runOnFetched(new FetchedStore(fetched, true), write.command)
     } finally {
       effect = effects.release()
     }
@@ -190,7 +201,7 @@ export class ConditionalLeader {
     taken: bigint,
   ): Promise<ValueResult | string> {
     const seen = read.context.length === 0 ? undefined : read.context
-    const { stampFloorMs } = this.#partitions.node
+    const { stampFloorMs } = this.#localMember.node
     // A change of expiry must not win against a write that only an unreachable replica has acknowledged.
     const isBlindRewrite =
       write.modifies &&
@@ -209,7 +220,7 @@ export class ConditionalLeader {
     const w = Math.min(write.w, bucket.replication.n) || undefined
     const result = await new Promise<KeyResult>((done) => {
       const request = { value, expiresAt, context, w, restoredRecord, conditional }
-      this.#partitions.multiMaster.submitWrite(bucket, key, request, deadlineMs, done)
+      this.#deps.multiMaster.submitWrite(bucket, key, request, deadlineMs, done)
     })
     if (result.status !== 'error') return result as ValueResult
     if (result.code === 'CASKADE_CONDITION') return contended

@@ -1,6 +1,7 @@
-import type { Partitions } from '../../strong/partitions.js'
+import type { Deadline } from '../../request/request-timeouts.js'
 import { OrderedRun } from '../ordered-run.js'
 import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
+import type { ConditionalWrites } from './conditional-writes.js'
 
 /** A Redis command on one multi-master key that the leader must run. Exactly one callback is called, once. */
 export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | 'modifies' | 'w'> {
@@ -10,20 +11,25 @@ export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | '
 
 /** Executes a `ConditionalRequest`, in order with the other commands of its connection. */
 export class ConditionalRun extends OrderedRun {
-  readonly #partitions: Partitions
+  readonly #conditionalWrites: Pick<ConditionalWrites, 'run'>
   readonly #key: Uint8Array
   readonly #request: ConditionalRequest
 
-  constructor(partitions: Partitions, key: Uint8Array, request: ConditionalRequest) {
-    super(partitions, key)
-    this.#partitions = partitions
+  constructor(
+    conditionalWrites: Pick<ConditionalWrites, 'run'>,
+    key: Uint8Array,
+    request: ConditionalRequest,
+    deadline: Deadline,
+  ) {
+    super(key, deadline)
+    this.#conditionalWrites = conditionalWrites
     this.#key = key
     this.#request = request
   }
 
   start(): void {
     const { command, modifies, w, replied, failed } = this.#request
-    void this.#partitions.conditionalWrites
+    void this.#conditionalWrites
       .run({ key: this.#key, command, modifies, w }, this.deadlineMs)
       .then(replied, failed)
       .then(() => this.startNext())

@@ -5,8 +5,8 @@ import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { Effects } from '../../../keyspace/effects.js'
-import type { Partitions } from '../../strong/partitions.js'
 import type { MultiMasterWrite } from '../multi-master.js'
+import { ConditionalLeader } from './conditional-leader.js'
 import {
   type ConditionalWrite,
   decodeRequest,
@@ -17,6 +17,7 @@ import {
   encodeResponse,
 } from './conditional-write-format.js'
 import { ConditionalWrites } from './conditional-writes.js'
+import { Reservations } from './reservations.js'
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString()
 const failure = (code: string) => ({ status: 'error', code: `CASKADE_${code}`, message: code }) as KeyResult
@@ -62,9 +63,10 @@ class Rig {
   readonly asked: Uint8Array[] = []
   readonly #steps: string[] = []
   readonly #pending: ((result: never) => void)[] = []
-  readonly conditional: ConditionalWrites = new ConditionalWrites(this.#partitions())
+  readonly reservations: Reservations
+  readonly conditional: ConditionalWrites
 
-  #partitions(): Partitions {
+  constructor() {
     const [rig, runtime, effects] = [this, this.runtime, new Effects()]
     const node = {
       member: 1,
@@ -79,6 +81,7 @@ class Rig {
       },
       isResponsive: (member: number) => !this.slow.includes(member),
       strong: {
+        works: () => !this.isDown,
         leadsSince: () => this.term,
         leasedSince: () => (this.hasLease ? this.term : 0),
         get dead() {
@@ -96,7 +99,7 @@ class Rig {
             if (tag === valueTag.hidden) this.reservation = value
           },
         } as unknown as PartitionStore
-        asker.answered(0, outcome, outcome === 'ok' ? this.conditional.reservations.run(store, command, 0) : command, 0)
+        asker.answered(0, outcome, outcome === 'ok' ? this.reservations.run(store, command, 0) : command, 0)
       },
       tryAsk: (_: number, request: Uint8Array) => {
         if (this.isQueueFull) return undefined
@@ -119,13 +122,14 @@ class Rig {
       return command
     }
     const buckets = { multiMasterOf: () => ({ replication: { n: 3, w: this.bucketW, resolution: { rule: 'lww' } } }) }
-    const fields = { node, runtime, leader: { effects, runOnFetched }, multiMaster, buckets, count: 1 }
-    return {
-      ...fields,
-      of: () => 0,
-      bucketKeys: { localRecords: () => ({ readers: () => [1, 2, 3] }) },
-      deadline: { requestTimeoutMs: 1000, isDown: () => this.isDown },
-    } as unknown as Partitions
+    const timeouts = { requestTimeoutMs: 1000 }
+    const localMember = { node, runtime, buckets, timeouts, partitionCount: 1, partitionOf: () => 0 } as never
+    const bucketKeys = { localRecords: () => ({ readers: () => [1, 2, 3] }) } as never
+    const reservations = new Reservations(localMember)
+    const leader = { effects, runOnFetched }
+    const conditionalLeader = new ConditionalLeader({ localMember, multiMaster, leader, reservations } as never)
+    this.reservations = reservations
+    this.conditional = new ConditionalWrites({ localMember, bucketKeys, conditionalLeader })
   }
 
   #await(step: string, done: (result: never) => void): void {
@@ -266,9 +270,9 @@ describe('at the leader', () => {
 
   test('only the current leadership gets a reservation', async () => {
     const rig = new Rig()
-    const stamps = rig.conditional.reservations.stampsOf(0)!
+    const stamps = rig.reservations.stampsOf(0)!
     rig.term = 6
-    await rig.conditional.reservations.renew(0, stamps)
+    await rig.reservations.renew(0, stamps)
     expect([rig.reservation, stamps.isReady(0)]).toEqual([undefined, false])
   })
 

@@ -3,9 +3,10 @@ import { conditionalQuorum, defaultNodeConfig, gates, respondsLater } from '@cas
 import { ownedCopy } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
+import type { LocalMember } from '../../member/local-member.js'
 import { requireGate } from '../../member/protocol-gate.js'
-import type { Partitions } from '../../strong/partitions.js'
-import { ConditionalLeader, notRunError, uncertainError } from './conditional-leader.js'
+import type { BucketKeys } from '../bucket-keys.js'
+import { type ConditionalLeader, notRunError, uncertainError } from './conditional-leader.js'
 import {
   type ConditionalResult,
   type ConditionalWrite,
@@ -15,7 +16,6 @@ import {
   encodeRequest,
   encodeResponse,
 } from './conditional-write-format.js'
-import { Reservations } from './reservations.js'
 
 const retryMs = 10
 /** The parts of a write's remaining time that the leader leaves for its response, and for replicating the write. */
@@ -24,49 +24,54 @@ const [responseShare, replicationShare] = [0.05, 0.1]
 const forwardedBytesMax = 64 << 20
 const noBytes = new Uint8Array()
 
+interface ConditionalWritesDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'buckets'>
+  readonly bucketKeys: Pick<BucketKeys, 'localRecords'>
+  readonly conditionalLeader: Pick<ConditionalLeader, 'run'>
+}
+
 /**
  * Sends each conditional write to a multi-master key to the leader of the strong partition with the same number, and
- * receives those of other nodes (docs/cluster/conditions.md). `Partitions` owns it.
+ * receives those of other nodes (docs/cluster/conditions.md).
  *
  * A write is sent again only if it has certainly not run.
  */
 export class ConditionalWrites {
-  readonly reservations: Reservations
-  readonly #partitions: Partitions
-  readonly #leader: ConditionalLeader
+  readonly #deps: ConditionalWritesDeps
+  readonly #localMember: ConditionalWritesDeps['localMember']
   #forwardedBytes = 0
 
-  constructor(partitions: Partitions) {
-    this.#partitions = partitions
-    this.reservations = new Reservations(partitions)
-    this.#leader = new ConditionalLeader(partitions, this.reservations)
+  constructor(deps: ConditionalWritesDeps) {
+    this.#deps = deps
+    this.#localMember = deps.localMember
   }
 
   /** Whether all nodes support conditional writes. */
   get areSupported(): boolean {
-    return protocolOf(this.#partitions.node.topology!) >= gates.bucketConditions.protocol
+    return protocolOf(this.#localMember.node.topology!) >= gates.bucketConditions.protocol
   }
 
   /** Throws unless all nodes support conditional writes. */
   checkProtocol(): void {
-    requireGate(this.#partitions, gates.bucketConditions, 'conditional writes in multi-master buckets')
+    requireGate(this.#localMember, gates.bucketConditions, 'conditional writes in multi-master buckets')
   }
 
   /** Whether all nodes support conditional writes, and the key seems to have a leader and a majority of its replicas. */
   seemAvailable(bucket: MultiMasterBucket, key: Uint8Array): boolean {
-    const partitions = this.#partitions
-    const partition = partitions.of(key, 0, key.length)
-    if (!this.areSupported || partitions.deadline.isDown(partition)) return false
-    const dead = partitions.node.strong?.dead ?? []
-    const replicas = partitions.bucketKeys.localRecords(bucket).readers(partition)
+    const localMember = this.#localMember
+    const partition = localMember.partitionOf(key, 0, key.length)
+    if (!this.areSupported || localMember.node.strong?.works(partition) !== true) return false
+    const dead = localMember.node.strong?.dead ?? []
+    const replicas = this.#deps.bucketKeys.localRecords(bucket).readers(partition)
     const needed = Math.min(conditionalQuorum(bucket.replication), replicas.length)
     return replicas.filter((each) => !dead.includes(each)).length >= needed
   }
 
   /** Whether all replicas of the key, and of the strong partition that has its leader, are expected to answer at once. */
   seemPrompt(bucket: MultiMasterBucket, key: Uint8Array): boolean {
-    const { node, bucketKeys } = this.#partitions
-    const partition = this.#partitions.of(key, 0, key.length)
+    const { node } = this.#localMember
+    const { bucketKeys } = this.#deps
+    const partition = this.#localMember.partitionOf(key, 0, key.length)
     const { owners } = node.topology!.rows[partition]!.at(-1)!
     return [...owners, ...bucketKeys.localRecords(bucket).readers(partition)].every((each) => node.isResponsive(each))
   }
@@ -74,8 +79,8 @@ export class ConditionalWrites {
   /** Runs the write at its leader. Rejects with a `RequestError`. */
   async run(write: ConditionalWrite, deadlineMs: number): Promise<ConditionalResult> {
     this.checkProtocol()
-    const { node, runtime } = this.#partitions
-    const partition = this.#partitions.of(write.key, 0, write.key.length)
+    const { node, runtime } = this.#localMember
+    const partition = this.#localMember.partitionOf(write.key, 0, write.key.length)
     for (; runtime.nowMs() < deadlineMs && !node.isClosed; await runtime.sleep(retryMs)) {
       // The leader compares the request's deadline with its own clock.
       if (node.clusterClock?.isKnown === false) continue
@@ -90,16 +95,16 @@ export class ConditionalWrites {
   }
 
   #runHere(write: ConditionalWrite, partition: number, deadlineMs: number): Promise<ConditionalResult | undefined> {
-    const { buckets, runtime } = this.#partitions
+    const { buckets, runtime } = this.#localMember
     const bucket = buckets?.multiMasterOf(write.key)
     // This node or the sender has an outdated topology.
     if (bucket === undefined) return Promise.resolve(undefined)
     const mintByMs = deadlineMs - replicationShare * (deadlineMs - runtime.nowMs())
-    return this.#leader.run({ write, bucket, partition, mintByMs, deadlineMs })
+    return this.#deps.conditionalLeader.run({ write, bucket, partition, mintByMs, deadlineMs })
   }
 
   async #forward(write: ConditionalWrite, leader: number, deadlineMs: number): Promise<ConditionalResult | undefined> {
-    const { node } = this.#partitions
+    const { node } = this.#localMember
     const { monotonicMs, wallMs } = node.now
     const remainingMs = Math.max(0, deadlineMs - monotonicMs)
     const sent = node.tryAsk(leader, encodeRequest({ write, remainingMs, endsAtMs: wallMs + remainingMs }), remainingMs)
@@ -114,12 +119,12 @@ export class ConditionalWrites {
     if (this.#forwardedBytes > forwardedBytesMax) return noBytes
     const { length } = bytes
     const { write, remainingMs, endsAtMs } = decodeRequest(ownedCopy(bytes, 0, length))
-    const { monotonicMs, wallMs } = this.#partitions.node.now
+    const { monotonicMs, wallMs } = this.#localMember.node.now
     // As for plain writes, a request that was delayed long past its deadline must not overwrite later ones.
     if (wallMs > endsAtMs + defaultNodeConfig.clockSkewMaxMs)
       return encodeFailedResponse(notRunError('it reached the leader too late, or the clocks of the nodes differ'))
     this.#forwardedBytes += length
-    const partition = this.#partitions.of(write.key, 0, write.key.length)
+    const partition = this.#localMember.partitionOf(write.key, 0, write.key.length)
     void this.#runHere(write, partition, monotonicMs + (1 - responseShare) * remainingMs)
       .then(encodeResponse, (error: Error) =>
         encodeFailedResponse(
@@ -134,7 +139,7 @@ export class ConditionalWrites {
   }
 
   async #respond(to: number, id: number, response: Uint8Array, deadlineMs: number): Promise<void> {
-    const { node, runtime } = this.#partitions
+    const { node, runtime } = this.#localMember
     while (!node.isClosed && !node.respond(to, id, response) && runtime.nowMs() < deadlineMs)
       await runtime.sleep(retryMs)
   }
