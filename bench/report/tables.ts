@@ -91,6 +91,7 @@ export const tables: Record<string, Table[]> = {
     },
   ],
   scan: [{ round: 'round', medianMs: 'median step', p99Ms: 'p99', longestMs: 'longest' }],
+  work: [{ bench: 'workload', tokens: 'tokens per key' }],
   indexes: [{ records: 'records', workload: 'workload', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
   redis: [
     { ...versus('opsPerSec', 'requests per second', /./), 'own.p99Us': 'p99: Caskade', 'peer.p99Us': 'p99: peer' },

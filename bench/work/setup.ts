@@ -1,0 +1,114 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { slotCount, slotOfKey } from '@caskade/engine'
+import { leaderPortsAt } from '../cluster/measured-cluster.js'
+import { Connection } from './connection.js'
+import { inLockstep } from './lockstep.js'
+import { ProbedNode, password, portsOfNode } from './probed-node.js'
+import { type Exchange, get, login, set } from './requests.js'
+import type { SetupName } from './rows.js'
+
+const fillDepth = 200
+/** How long a new cluster or a compacted store is left alone, to finish its background work. */
+const quietMs = 1500
+
+/** Paused nodes with their records. */
+export interface Setup extends AsyncDisposable {
+  /** The first node gets the requests. */
+  readonly nodes: readonly ProbedNode[]
+  /** For each node, the keys that it leads. */
+  readonly keysByNode: readonly (readonly string[])[]
+}
+
+/** `server`: the directory of a built server package. */
+export async function startSetup(server: string, name: SetupName, keyCount: number): Promise<Setup> {
+  const keys = Array.from({ length: keyCount }, (_, number) => `key:${String(number).padStart(8, '0')}`)
+  const isCluster = name === 'strong' || name === 'lww'
+  const ports = await Promise.all(Array.from({ length: isCluster ? 3 : 1 }, portsOfNode))
+  const join = isCluster ? ['--join', ports.map(({ peer }) => `127.0.0.1:${peer}`).join()] : []
+  const started = ports.map((own, i) => new ProbedNode(server, own, ['--machine', `n${i + 1}`, ...join]))
+  const dispose = async (): Promise<void> =>
+    void (await Promise.all(started.map((node) => node[Symbol.asyncDispose]())))
+  try {
+    await Promise.all(started.map((node) => node.ready()))
+    if (isCluster) await untilBalanced(started)
+    if (name === 'lww') await createBucket(started)
+    if (name === 'tables') await fillTables(started[0]!, keys)
+    await Promise.all(started.map((node) => node.pause()))
+    const placed = isCluster ? await placementOf(started, keys) : { nodes: started, keysByNode: [keys] }
+    const run = (reply: Promise<void>): Promise<void> => inLockstep(placed.nodes, reply)
+    if (name !== 'tables') await forAllKeys(placed.nodes[0]!, keys, set, run)
+    // The first read of a block or a partition does work that later ones do not.
+    await forAllKeys(placed.nodes[0]!, keys, get, run)
+    return { ...placed, [Symbol.asyncDispose]: dispose }
+  } catch (error) {
+    await dispose()
+    throw error
+  }
+}
+
+async function forAllKeys(
+  node: ProbedNode,
+  keys: readonly string[],
+  exchangeOf: (keys: readonly string[]) => Exchange,
+  run: (reply: Promise<void>) => Promise<void>,
+): Promise<void> {
+  using connection = await Connection.open(node.ports.resp)
+  await run(connection.send(login))
+  for (let start = 0; start < keys.length; start += fillDepth)
+    await run(connection.send(exchangeOf(keys.slice(start, start + fillDepth))))
+}
+
+async function fillTables(node: ProbedNode, keys: readonly string[]): Promise<void> {
+  await forAllKeys(node, keys, set, (reply) => reply)
+  const path = `cluster/compaction?node=${(await node.api<{ node: number }>('GET', 'cluster')).node}`
+  const compaction = (method: string) => node.api<{ state: string; failure?: string }>(method, path)
+  await compaction('POST')
+  await node.until(async () => {
+    const { state, failure } = await compaction('GET')
+    if (state === 'failed') throw new Error(`the compaction has failed: ${failure}`)
+    return state === 'done'
+  })
+  await delay(quietMs)
+}
+
+/** For each slot, the node that leads it according to `asked`. */
+async function leadersOfSlots(nodes: readonly ProbedNode[], asked: ProbedNode): Promise<(ProbedNode | undefined)[]> {
+  return Array.from(await leaderPortsAt(asked.ports.resp, password), (port) =>
+    nodes.find(({ ports }) => ports.resp === port || ports['cluster-client'] === port),
+  )
+}
+
+/** Waits until all nodes have reported for a while that each partition is complete and each node leads its share. */
+async function untilBalanced(nodes: readonly ProbedNode[]): Promise<void> {
+  const isBalancedFor = async (asked: ProbedNode): Promise<boolean> => {
+    const report = await asked.api<{ withoutLeader: number; fewestCopies: number }>('GET', 'cluster')
+    if (report.withoutLeader > 0 || report.fewestCopies < nodes.length) return false
+    const leaders = await leadersOfSlots(nodes, asked)
+    return nodes.every((node) => leaders.filter((each) => each === node).length > (0.99 * slotCount) / nodes.length)
+  }
+  let sinceMs = performance.now()
+  await nodes[0]!.until(async () => {
+    // A node refuses requests until it has joined.
+    const verdicts = await Promise.all(nodes.map((node) => isBalancedFor(node).catch(() => false)))
+    if (verdicts.includes(false)) sinceMs = performance.now()
+    return performance.now() - sinceMs > quietMs
+  })
+}
+
+async function createBucket(nodes: readonly ProbedNode[]): Promise<void> {
+  await nodes[0]!.api('PUT', 'buckets/key:', { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
+  for (const node of nodes)
+    await node.until(async () => (await node.api<{ state: string }>('GET', 'buckets/key:')).state === 'active')
+  await untilBalanced(nodes)
+}
+
+/** Orders the paused nodes by the first slot that each leads, because their order of joining differs between runs. */
+async function placementOf(
+  started: readonly ProbedNode[],
+  keys: readonly string[],
+): Promise<Pick<Setup, 'nodes' | 'keysByNode'>> {
+  const leaders = await inLockstep(started, leadersOfSlots(started, started[0]!))
+  const nodes = started.toSorted((a, b) => leaders.indexOf(a) - leaders.indexOf(b))
+  const leaderOf = (key: string): ProbedNode | undefined => leaders[slotOfKey(Buffer.from(key), 0, key.length)]
+  return { nodes, keysByNode: nodes.map((node) => keys.filter((key) => leaderOf(key) === node)) }
+}
