@@ -32,13 +32,16 @@ const writes: Requests = {
 const rowsOf = (group: string, setup: SetupName, isAtLeader: boolean, requests: Requests): Row[] =>
   Object.entries(requests).map(([name, request]) => ({ name: `${group}-${name}`, setup, isAtLeader, ...request }))
 
+/** Reads come before writes, because the first read of a new record would add its verification to their rows. */
 export const allRows: readonly Row[] = [
   ...rowsOf('one-memtable', 'memtable', true, { ...reads, ...writes }),
   ...rowsOf('one-tables', 'tables', true, reads),
-  ...(['strong', 'lww'] as const).flatMap((setup) => [
-    ...rowsOf(`${setup}-leader`, setup, true, { ...reads, ...writes }),
-    ...rowsOf(`${setup}-any`, setup, false, { ...reads, ...writes }),
-  ]),
+  ...(['strong', 'lww'] as const).flatMap((setup) =>
+    [reads, writes].flatMap((requests) => [
+      ...rowsOf(`${setup}-leader`, setup, true, requests),
+      ...rowsOf(`${setup}-any`, setup, false, requests),
+    ]),
+  ),
 ]
 
 /** The row with this name, or else the rows whose names contain these whole words, such as `strong-any` or `p16`. */

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import { partitionOfSlot } from '@caskade/cluster'
 import { slotCount, slotOfKey } from '@caskade/engine'
 import { leaderPortsAt } from '../cluster/measured-cluster.js'
 import { Connection } from './connection.js'
@@ -8,6 +9,7 @@ import { type Exchange, get, login, set } from './requests.js'
 import type { SetupName } from './rows.js'
 
 const fillDepth = 200
+const partitions = 1024
 /** How long a new cluster or a compacted store is left alone, to finish its background work. */
 const quietMs = 1500
 
@@ -24,8 +26,9 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
   const keys = Array.from({ length: keyCount }, (_, number) => `key:${String(number).padStart(8, '0')}`)
   const isCluster = name === 'strong' || name === 'lww'
   const ports = await Promise.all(Array.from({ length: isCluster ? 3 : 1 }, portsOfNode))
-  const join = isCluster ? ['--join', ports.map(({ peer }) => `127.0.0.1:${peer}`).join()] : []
-  const started = ports.map((own, i) => new ProbedNode(server, own, ['--machine', `n${i + 1}`, ...join]))
+  const peers = ports.map(({ peer }) => `127.0.0.1:${peer}`)
+  const flags = isCluster ? ['--join', peers.join(), '--partitions', `${partitions}`] : []
+  const started = ports.map((own, i) => new ProbedNode(server, own, ['--machine', `n${i + 1}`, ...flags]))
   const dispose = async (): Promise<void> =>
     void (await Promise.all(started.map((node) => node[Symbol.asyncDispose]())))
   try {
@@ -37,7 +40,11 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
     const placed = isCluster ? await placementOf(started, keys) : { nodes: started, keysByNode: [keys] }
     const run = (reply: Promise<void>): Promise<void> => inLockstep(placed.nodes, reply)
     if (name !== 'tables') await forAllKeys(placed.nodes[0]!, keys, set, run)
-    // The first read of a block or a partition does work that later ones do not.
+    // A node prepares a partition at its first use, but only one in each turn of its event loop. In a bucket, the first
+    // write builds the hash tree of one replica, and the second those of the others.
+    const passes = { memtable: 0, tables: 0, strong: 1, lww: 2 }[name]
+    for (let i = 0; i < passes; i++) await forAllKeys(placed.nodes[0]!, onePerPartition(keys), set, run, 1)
+    // The first read of a record verifies its checksum.
     await forAllKeys(placed.nodes[0]!, keys, get, run)
     return { ...placed, [Symbol.asyncDispose]: dispose }
   } catch (error) {
@@ -46,16 +53,23 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
   }
 }
 
+const slotOf = (key: string): number => slotOfKey(Buffer.from(key), 0, key.length)
+
+const onePerPartition = (keys: readonly string[]): string[] => [
+  ...new Map(keys.map((key) => [partitionOfSlot(slotOf(key), partitions), key])).values(),
+]
+
 async function forAllKeys(
   node: ProbedNode,
   keys: readonly string[],
   exchangeOf: (keys: readonly string[]) => Exchange,
   run: (reply: Promise<void>) => Promise<void>,
+  depth = fillDepth,
 ): Promise<void> {
   using connection = await Connection.open(node.ports.resp)
   await run(connection.send(login))
-  for (let start = 0; start < keys.length; start += fillDepth)
-    await run(connection.send(exchangeOf(keys.slice(start, start + fillDepth))))
+  for (let start = 0; start < keys.length; start += depth)
+    await run(connection.send(exchangeOf(keys.slice(start, start + depth))))
 }
 
 async function fillTables(node: ProbedNode, keys: readonly string[]): Promise<void> {
@@ -109,6 +123,5 @@ async function placementOf(
 ): Promise<Pick<Setup, 'nodes' | 'keysByNode'>> {
   const leaders = await inLockstep(started, leadersOfSlots(started, started[0]!))
   const nodes = started.toSorted((a, b) => leaders.indexOf(a) - leaders.indexOf(b))
-  const leaderOf = (key: string): ProbedNode | undefined => leaders[slotOfKey(Buffer.from(key), 0, key.length)]
-  return { nodes, keysByNode: nodes.map((node) => keys.filter((key) => leaderOf(key) === node)) }
+  return { nodes, keysByNode: nodes.map((node) => keys.filter((key) => leaders[slotOf(key)] === node)) }
 }

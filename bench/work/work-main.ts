@@ -15,7 +15,7 @@ const { options, report, progress, save, refuse } = startBench('work', {
   rows: option.text('', 'names of rows, or words of them, with commas: one,strong-any,lww-leader-set,p16'),
   functions: option.count(3, 'to list for each row: the most expensive, or those that grew and shrank most', 0),
   keys: option.count(10_000, 'that the nodes store', 100, 100_000),
-  requests: option.count(400, 'or pipelines or batches for each row', 1, 2000),
+  requests: option.count(256, 'or pipelines or batches for each row', 1, 2000),
 })
 
 const chosen = (options.rows === '' ? [] : options.rows.split(',')).flatMap((words) => {
