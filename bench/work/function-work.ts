@@ -1,3 +1,5 @@
+import { sum } from '../runner/index.js'
+
 export interface FunctionName {
   readonly name: string
   /** The top-level class, function or constant that contains the function, or is the function. */
@@ -13,6 +15,8 @@ export interface FunctionWork extends FunctionName {
 /** Such as `BucketTable.of (bucket-table.ts)`. */
 export const labelOf = ({ name, owner, file }: FunctionName): string =>
   `${owner === name || owner === '' ? '' : `${owner}.`}${name} (${file})`
+
+export const totalOf = (work: readonly FunctionWork[]): number => sum(work.map(({ tokens }) => tokens))
 
 /** Adds up the entries that have the same label. The most expensive function comes first. */
 export function merged(work: readonly FunctionWork[]): FunctionWork[] {

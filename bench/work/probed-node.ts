@@ -33,7 +33,7 @@ export class ProbedNode implements AsyncDisposable {
     this.ports = ports
     const command = [process.execPath, ...nodeFlags, ...probeFlags, join(server, 'dist/bin/caskade.js'), 'server']
     const portFlags = Object.entries(ports).flatMap(([name, port]) => [`--${name}-port`, `${port}`])
-    // A memtable of fixed size holds all writes of a run, so that no row contains a flush.
+    // With the default size, a small or idle store would flush its memtable early.
     const storage = ['--data-dir', join(this.#directory.path, 'data'), '--memtable-bytes', '64MiB']
     const options = { hasChannel: true, env: { CASKADE_PASSWORD: password } }
     this.#program = new Program([...command, ...storage, ...portFlags, ...flags], options)

@@ -33,7 +33,7 @@ function redisExchange(commands: readonly string[][], replies: string): Exchange
   }
 }
 
-/** `parts`: the texts that the body of the response must contain, in this order. */
+/** `parts`: patterns that the body of the response must match, in this order. */
 function httpExchange(methodAndPath: string, json: object | undefined, parts: readonly string[]): Exchange {
   const body = json === undefined ? '' : JSON.stringify(json)
   const headers = [
@@ -59,6 +59,10 @@ function httpExchange(methodAndPath: string, json: object | undefined, parts: re
 
 export const login: Exchange = redisExchange([['AUTH', password]], '+OK\r\n')
 
+/** Writes one long value. */
+export const setPadding = (key: string, bytes: number): Exchange =>
+  redisExchange([['SET', key, 'p'.repeat(bytes)]], '+OK\r\n')
+
 export const get = (keys: readonly string[]): Exchange =>
   redisExchange(
     keys.map((key) => ['GET', key]),
@@ -81,7 +85,10 @@ export function httpGet(keys: readonly string[]): Exchange {
 /** Several keys are written as one batch. */
 export function httpPut(keys: readonly string[]): Exchange {
   const operations = keys.map((key) => ({ key, value: valueOfKey(key) }))
-  const successes = ['"success":true']
-  if (keys.length === 1) return httpExchange(`PUT /api/v1/kv/${keys[0]}`, { value: operations[0]!.value }, successes)
-  return httpExchange('POST /api/v1/kv/batch/write?atomic=false', { operations }, successes)
+  const success = '"success":true'
+  if (keys.length === 1) return httpExchange(`PUT /api/v1/kv/${keys[0]}`, { value: operations[0]!.value }, [success])
+  return httpExchange('POST /api/v1/kv/batch/write?atomic=false', { operations }, [
+    success,
+    `"count":${keys.length}\\b`,
+  ])
 }

@@ -5,13 +5,13 @@ import { leaderPortsAt } from '../cluster/measured-cluster.js'
 import { Connection } from './connection.js'
 import { inLockstep } from './lockstep.js'
 import { ProbedNode, password, portsOfNode } from './probed-node.js'
-import { type Exchange, get, login, set } from './requests.js'
+import { type Exchange, get, login, set, setPadding } from './requests.js'
 import type { SetupName } from './rows.js'
 
 const fillDepth = 200
 const partitions = 1024
-/** How long a new cluster or a compacted store is left alone, to finish its background work. */
-const quietMs = 1500
+/** How long nodes are left alone before they pause, to finish their background work. */
+const quietMs = 1000
 
 /** Paused nodes with their records. */
 export interface Setup extends AsyncDisposable {
@@ -34,8 +34,10 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
   try {
     await Promise.all(started.map((node) => node.ready()))
     if (isCluster) await untilBalanced(started)
-    if (name === 'lww') await createBucket(started)
     if (name === 'tables') await fillTables(started[0]!, keys)
+    else await enlargeMemtables(started[0]!)
+    if (name === 'lww') await createBucket(started)
+    await (isCluster ? untilBalanced(started) : delay(quietMs))
     await Promise.all(started.map((node) => node.pause()))
     const placed = isCluster ? await placementOf(started, keys) : { nodes: started, keysByNode: [keys] }
     const run = (reply: Promise<void>): Promise<void> => inLockstep(placed.nodes, reply)
@@ -72,6 +74,16 @@ async function forAllKeys(
     await run(connection.send(exchangeOf(keys.slice(start, start + depth))))
 }
 
+/**
+ * The first memtables of a store have 1, 4 and 16 MiB. This fills two of them, so that the third takes all later writes,
+ * and no row contains a flush.
+ */
+async function enlargeMemtables(node: ProbedNode): Promise<void> {
+  const keys = Array.from({ length: 88 }, (_, number) => `padding:${number}`)
+  const pad = ([key]: readonly string[]): Exchange => setPadding(key!, 64 << 10)
+  await forAllKeys(node, keys, pad, (reply) => reply, 1)
+}
+
 async function fillTables(node: ProbedNode, keys: readonly string[]): Promise<void> {
   await forAllKeys(node, keys, set, (reply) => reply)
   const path = `cluster/compaction?node=${(await node.api<{ node: number }>('GET', 'cluster')).node}`
@@ -82,7 +94,6 @@ async function fillTables(node: ProbedNode, keys: readonly string[]): Promise<vo
     if (state === 'failed') throw new Error(`the compaction has failed: ${failure}`)
     return state === 'done'
   })
-  await delay(quietMs)
 }
 
 /** For each slot, the node that leads it according to `asked`. */
@@ -113,7 +124,6 @@ async function createBucket(nodes: readonly ProbedNode[]): Promise<void> {
   await nodes[0]!.api('PUT', 'buckets/key:', { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
   for (const node of nodes)
     await node.until(async () => (await node.api<{ state: string }>('GET', 'buckets/key:')).state === 'active')
-  await untilBalanced(nodes)
 }
 
 /** Orders the paused nodes by the first slot that each leads, because their order of joining differs between runs. */

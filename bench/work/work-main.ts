@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { root } from '../report/results.js'
-import { option, rounded, startBench, sum } from '../runner/index.js'
+import { option, rounded, startBench } from '../runner/index.js'
 import { builtCommit, commitNamed } from './built-commit.js'
 import { changesBetween } from './comparison.js'
-import { type FunctionWork, labelOf } from './function-work.js'
+import { labelOf, totalOf } from './function-work.js'
 import { allRows, rowsMatching } from './rows.js'
 import { measureBuild } from './work-run.js'
 
@@ -14,8 +14,8 @@ const { options, report, progress, save, refuse } = startBench('work', {
   against: option.text('', 'a commit to build and compare with'),
   rows: option.text('', 'names of rows, or words of them, with commas: one,strong-any,lww-leader-set,p16'),
   functions: option.count(3, 'to list for each row: the most expensive, or those that grew and shrank most', 0),
-  keys: option.count(10_000, 'that the nodes store', 100, 100_000),
-  requests: option.count(256, 'or pipelines or batches for each row', 1, 2000),
+  keys: option.count(10_000, 'that the nodes store', 100, 20_000),
+  requests: option.count(80, 'or pipelines or batches in each of the three rounds of a row', 1, 160),
 })
 
 const chosen = (options.rows === '' ? [] : options.rows.split(',')).flatMap((words) => {
@@ -30,7 +30,6 @@ if (options.against !== '' && commit === undefined)
 
 const measure = (server: string, build: string) =>
   measureBuild(server, rows, options, (setup) => progress(`measuring ${build}: ${setup}`))
-const totalOf = (work: readonly FunctionWork[]): number => sum(work.map(({ tokens }) => tokens))
 
 if (commit !== undefined) progress(`building ${commit}, unless .tools/releases has it`)
 const other = commit === undefined ? undefined : await builtCommit(commit)
