@@ -23,29 +23,32 @@ async function stepsOf({ applied, isCutOff = false, hasLeader = true, largeJourn
   const runtime = { nowMs: () => nowMs, sleep }
   const store = { directory: await temporaryDirectory(), compactRange: async () => void steps.push('compact') }
   const canJournalShrink = async (): Promise<boolean> => largeJournals-- > 0 && steps.push('large journal') > 0
-  const partitions = {
+  let version: number | undefined
+  function readHere(): object | undefined {
+    version = applied.length > 1 ? applied.shift() : applied[0]
+    steps.push(`at ${version}`)
+    return version === undefined ? undefined : {}
+  }
+  const localMember = {
     isClustered: true,
     isCutOff,
-    requestHandlers: new Map(),
     runtime,
     node: {
       member: 1,
+      strong: { readHere, status: () => ({ appliedTime: version }) },
       files: { stores: [store], canJournalShrink },
       topology: { members: [{ number: 1 }], rows: [[{ owners: [2] }], [{ owners: [2, 1] }]] },
     },
     peers: { handlers: new Map() },
+  }
+  const partitions = {
     async execute(partition: number) {
       steps.push(`ask the leader of ${partition}`)
       if (!hasLeader) throw new Error('no leader')
       return { version: 5 }
     },
   }
-  function readLocalReplica(): { version: number } | undefined {
-    const version = applied.length > 1 ? applied.shift() : applied[0]
-    steps.push(`at ${version}`)
-    return version === undefined ? undefined : { version }
-  }
-  const router = { partitions, runtime, store, strong: { readLocalReplica }, env: { tasks: new Tasks(realRuntime) } }
+  const router = { localMember, clusterParts: { localMember, partitions }, runtime, store, env: { tasks: new Tasks(realRuntime) } }
   const compaction = new ManualCompaction(router as unknown as Router)
   await compaction.request(1, true)
   await expect.poll(() => compaction.request(1, false)).toMatchObject({ state: 'done' })
