@@ -36,7 +36,8 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
     if (isCluster) await untilBalanced(started)
     if (name === 'tables') await fillTables(started[0]!, keys)
     else await enlargeMemtables(started[0]!)
-    if (name === 'lww') await createBucket(started)
+    // Strong keys have a bucket beside them, so that each request has to look its key up.
+    if (isCluster) await createBucket(started, name === 'lww' ? 'key:' : 'other:')
     await (isCluster ? untilBalanced(started) : delay(quietMs))
     await Promise.all(started.map((node) => node.pause()))
     const placed = isCluster ? await placementOf(started, keys) : { nodes: started, keysByNode: [keys] }
@@ -120,10 +121,10 @@ async function untilBalanced(nodes: readonly ProbedNode[]): Promise<void> {
   })
 }
 
-async function createBucket(nodes: readonly ProbedNode[]): Promise<void> {
-  await nodes[0]!.api('PUT', 'buckets/key:', { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
+async function createBucket(nodes: readonly ProbedNode[], prefix: string): Promise<void> {
+  await nodes[0]!.api('PUT', `buckets/${prefix}`, { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
   for (const node of nodes)
-    await node.until(async () => (await node.api<{ state: string }>('GET', 'buckets/key:')).state === 'active')
+    await node.until(async () => (await node.api<{ state: string }>('GET', `buckets/${prefix}`)).state === 'active')
 }
 
 /** Orders the paused nodes by the first slot that each leads, because their order of joining differs between runs. */

@@ -50,6 +50,9 @@ export class BucketTable {
    */
   readonly stored: BucketTable
   readonly #spans: readonly KeySpan[]
+  /** For each byte, the first and the last span of the keys that begin with it. Most bytes have only one span. */
+  readonly #firstSpans: Int32Array
+  readonly #lastSpans: Int32Array
 
   constructor({ prefixes = [], buckets }: Pick<Topology, 'prefixes' | 'buckets'>) {
     this.all = prefixes
@@ -60,7 +63,16 @@ export class BucketTable {
       }))
       .sort((a, b) => a.bytes.compare(b.bytes))
     this.multiMaster = this.all.filter(isMultiMaster)
-    this.#spans = spansOf(this.all)
+    const spans = spansOf(this.all)
+    this.#spans = spans
+    this.#firstSpans = Int32Array.from({ length: 256 }, (_, byte) =>
+      spanOf(spans, Uint8Array.of(byte), 0, 1, 0, spans.length - 1),
+    )
+    // The span of the next byte, unless that span begins exactly there.
+    this.#lastSpans = this.#firstSpans.map((_, byte) => {
+      const next = this.#firstSpans[byte + 1]
+      return next === undefined ? spans.length - 1 : spans[next]!.gte[0] === byte + 1 ? next - 1 : next
+    })
     const created = prefixes.filter(({ state }) => state !== 'creating')
     this.stored = created.length === prefixes.length ? this : new BucketTable({ prefixes: created, buckets })
   }
@@ -71,14 +83,10 @@ export class BucketTable {
 
   /** Returns the bucket of a stored key, or `undefined` if the key is strong and has no bucket. */
   of(key: Uint8Array, start = 0, end: number = key.length): KeyBucket | undefined {
-    const spans = this.#spans
-    let low = 0
-    for (let high = spans.length - 1; low < high; ) {
-      const middle = (low + high + 1) >> 1
-      if (comparePrefix(key, start, end, spans[middle]!.gte) < 0) high = middle - 1
-      else low = middle
-    }
-    return spans[low]!.bucket
+    if (start === end) return this.#spans[0]!.bucket
+    const first = this.#firstSpans[key[start]!]!
+    const last = this.#lastSpans[key[start]!]!
+    return this.#spans[first === last ? first : spanOf(this.#spans, key, start, end, first, last)]!.bucket
   }
 
   /** Returns the key's multi-master bucket, or `undefined` if the key is strong. */
@@ -123,16 +131,32 @@ function spansOf(buckets: readonly KeyBucket[]): KeySpan[] {
   return bounds.map((gte, i) => ({ gte, lt: bounds[i + 1], bucket: isReserved(gte) ? undefined : bucketOf(gte) }))
 }
 
+/** Returns the index of the span that has the key, which must be one of the spans from `low` to `high`. */
+function spanOf(
+  spans: readonly KeySpan[],
+  key: Uint8Array,
+  start: number,
+  end: number,
+  low: number,
+  high: number,
+): number {
+  while (low < high) {
+    const middle = (low + high + 1) >> 1
+    if (comparePrefix(key, start, end, spans[middle]!.gte) < 0) high = middle - 1
+    else low = middle
+  }
+  return low
+}
+
 /**
  * Returns 0 if the key has the prefix. Otherwise the result is negative if the key sorts before all keys with the
  * prefix, and positive if it sorts after them.
  */
 export function comparePrefix(key: Uint8Array, start: number, end: number, prefix: Uint8Array): number {
-  for (let i = 0; i < prefix.length; i++) {
-    const order = start + i < end ? key[start + i]! - prefix[i]! : -1
-    if (order !== 0) return order
-  }
-  return 0
+  const length = Math.min(end - start, prefix.length)
+  let i = 0
+  while (i < length && key[start + i] === prefix[i]) i++
+  return i < length ? key[start + i]! - prefix[i]! : length - prefix.length
 }
 
 export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string =>

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { RangeJobs } from '../routing/database/ranges/range-jobs.js'
 import { createTestCluster } from '../test-cluster/index.js'
 import { redisClient } from '../testing/redis-client.js'
 import { spyOnTimeouts } from '../testing/timeout-spy.js'
@@ -49,6 +50,29 @@ test.each([[['INCR a', 'PING']], [['MULTI', 'INCR a', 'INCR b', 'EXEC']]])(
     expect(of.timeouts().at(-1)).toBe(1000)
   },
 )
+
+test.each(['KEYS *', 'FLUSHALL', 'WATCH a', 'MGET a b c d e', 'EVAL return(1) 1 a'])(
+  '%s gets only the time that is left after the commands before it',
+  async (command) => {
+    await using of = await withoutMajority(400)
+    const { timeouts } = of.server.clusterParts!.localMember
+    const fresh = vi.spyOn(timeouts, 'deadline')
+    expect((await of.all('INCR a', 'PING', command))[2]).toMatch(/^-(TRYAGAIN|UNCERTAIN) /)
+    expect(fresh).not.toHaveBeenCalled()
+    expect(Math.max(0, ...of.timeouts().slice(1))).toBeLessThanOrEqual(20)
+  },
+)
+
+test('a count and the first attempt of a blocking pop get only the time that is left', async () => {
+  await using of = await withoutMajority(400)
+  const run = vi.spyOn(RangeJobs.prototype, 'run')
+  onTestFinished(() => run.mockRestore())
+  await of.all('INCR a', 'PING', 'DBSIZE')
+  expect(run.mock.calls.map(([job]) => job.deadline?.timeoutMs)).toEqual([20])
+  const earlier = of.timeouts().length
+  await of.all('INCR a', 'PING', 'BLPOP a 0.01')
+  expect(of.timeouts().slice(earlier, earlier + 2)).toEqual([400, 0])
+})
 
 test('commands that are refused at once do not make those behind them count as old', async () => {
   await using of = await withoutMajority(400)

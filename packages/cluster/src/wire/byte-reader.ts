@@ -35,10 +35,13 @@ export class ByteReader {
   /** Advances by `size` bytes and returns their start. Throws if fewer are left. */
   #take(size: number): number {
     const start = this.position
-    if (size > this.end - start)
-      throw new MalformedFrameError(start, `${size} bytes expected, ${this.end - start} left`)
+    if (size > this.end - start) throw this.#tooShort(start, size)
     this.position = start + size
     return start
+  }
+
+  #tooShort(at: number, size: number): MalformedFrameError {
+    return new MalformedFrameError(at, `${size} bytes expected, ${this.end - at} left`)
   }
 
   /** Skips `size` bytes and returns their offset in `source`. Unlike `bytes`, it allocates no view. */
@@ -47,7 +50,8 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#bytes[this.#take(1)]!
+    if (this.position >= this.end) throw this.#tooShort(this.position, 1)
+    return this.#bytes[this.position++]!
   }
 
   u16(): number {
@@ -75,8 +79,10 @@ export class ByteReader {
   varint(): number {
     // Use integer arithmetic for up to 28 bits. A floating-point result would need a heap allocation in each field that
     // stores it.
-    let value = 0
-    for (let shift = 0; shift < 28; shift += 7) {
+    const first = this.u8()
+    if (first < 128) return first
+    let value = first & 127
+    for (let shift = 7; shift < 28; shift += 7) {
       const byte = this.u8()
       value |= (byte & 127) << shift
       if (byte < 128) return value

@@ -74,14 +74,17 @@ export class ByteWriter {
   /** Writes an integer up to 2^53 - 1, with seven bits per byte, least significant first. */
   varint(value: number): void {
     this.reserve(8)
+    const { buffer } = this
+    let at = this.length
     let rest = value
     if (value >= 0x1000_0000) {
       // Bitwise operators see only the lowest 32 bits, so write 28 bits first and divide to get the rest.
-      for (let shift = 0; shift < 28; shift += 7) this.buffer[this.length++] = ((value & 0xfff_ffff) >>> shift) | 128
+      for (let shift = 0; shift < 28; shift += 7) buffer[at++] = (value >>> shift) | 128
       rest = Math.floor(value / 0x1000_0000)
     }
-    for (; rest >= 128; rest >>>= 7) this.buffer[this.length++] = (rest & 127) | 128
-    this.buffer[this.length++] = rest
+    for (; rest >= 128; rest >>>= 7) buffer[at++] = rest | 128
+    buffer[at] = rest
+    this.length = at + 1
   }
 
   bytes(source: Uint8Array): void {

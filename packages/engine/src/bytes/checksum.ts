@@ -51,6 +51,10 @@ export function crc32(bytes: Uint8Array, view: DataView, start: number, end: num
       t[256 + ((d >>> 16) & 255)]! ^
       t[d >>> 24]!
   }
+  for (const last = end - 3; i < last; i += 4) {
+    crc ^= view.getInt32(i, true)
+    crc = t[768 + (crc & 255)]! ^ t[512 + ((crc >>> 8) & 255)]! ^ t[256 + ((crc >>> 16) & 255)]! ^ t[crc >>> 24]!
+  }
   for (; i < end; i++) crc = (crc >>> 8) ^ t[(crc ^ bytes[i]!) & 255]!
   return ~crc >>> 0
 }

@@ -48,7 +48,13 @@ async function stepsOf({ applied, isCutOff = false, hasLeader = true, largeJourn
       return { version: 5 }
     },
   }
-  const router = { localMember, clusterParts: { localMember, partitions }, runtime, store, env: { tasks: new Tasks(realRuntime) } }
+  const router = {
+    localMember,
+    clusterParts: { localMember, partitions },
+    runtime,
+    store,
+    env: { tasks: new Tasks(realRuntime) },
+  }
   const compaction = new ManualCompaction(router as unknown as Router)
   await compaction.request(1, true)
   await expect.poll(() => compaction.request(1, false)).toMatchObject({ state: 'done' })

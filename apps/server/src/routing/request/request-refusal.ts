@@ -32,10 +32,12 @@ function isInFirstDatabase({ database, targetDatabase, keyCount }: Request, inde
 }
 
 /** Returns the multi-master bucket of a request's key, if it has one. Only Redis database 0 has buckets. */
-export const bucketAt = (buckets: BucketTable, request: Request, index: number): MultiMasterBucket | undefined =>
-  isEmpty(request, index) || !isInFirstDatabase(request, index)
-    ? undefined
-    : buckets.multiMasterOf(request.keyBytes(index), request.keyStart(index), request.keyEnd(index))
+export function bucketAt(buckets: BucketTable, request: Request, index: number): MultiMasterBucket | undefined {
+  const start = request.keyStart(index)
+  const end = request.keyEnd(index)
+  const bucket = buckets.multiMasterOf(request.keyBytes(index), start, end)
+  return bucket !== undefined && start < end && isInFirstDatabase(request, index) ? bucket : undefined
+}
 
 /**
  * Returns an error message if the request has keys in a multi-master bucket but is not supported there, otherwise

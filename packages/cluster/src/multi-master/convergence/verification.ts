@@ -57,9 +57,8 @@ export class Verification {
   }
 
   get wakeAtMs(): number {
-    const { unverified } = this.#deps
     if (this.#queue.length > 0 && this.#pulling.size < partitionsMax) return 0
-    return unverified.size > 0 || !unverified.isStored ? this.#checkAtMs : Number.POSITIVE_INFINITY
+    return this.#deps.unverified.isSettled ? Number.POSITIVE_INFINITY : this.#checkAtMs
   }
 
   /** The partitions in which a dead or damaged replica may have the only copy of an acknowledged write. */

@@ -41,6 +41,11 @@ export class UnverifiedPartitions {
     return this.#isStored
   }
 
+  /** Whether no partition is unverified, and the store says so too. */
+  get isSettled(): boolean {
+    return this.#isStored && this.#verified.size === 0
+  }
+
   get partitions(): number[] {
     return [...this.#verified.keys()]
   }
