@@ -59,6 +59,13 @@ export class ProbedNode implements AsyncDisposable {
     return (await response.json()) as Result
   }
 
+  /** The memtables of all the node's stores: an active one in each, and the full ones that wait for a flush. */
+  async memtables(): Promise<number> {
+    const headers = { authorization: `Bearer ${password}`, connection: 'close' }
+    const metrics = await (await fetch(`http://127.0.0.1:${this.ports.http}/metrics`, { headers })).text()
+    return Number(/^caskade_store_lsm_memtables (\d+)$/m.exec(metrics)?.[1])
+  }
+
   /** Stops the node's clock and timers. From now on, it runs only in `step`. */
   async pause(): Promise<void> {
     this.#program.child.send({})

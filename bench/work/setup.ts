@@ -38,6 +38,9 @@ export async function startSetup(server: string, name: SetupName, keyCount: numb
     else await enlargeMemtables(started[0]!)
     // Strong keys have a bucket beside them, so that each request has to look its key up.
     if (isCluster) await createBucket(started, name === 'lww' ? 'key:' : 'other:')
+    // While flushes are behind, a write waits for a timer, which a paused node never runs.
+    const stores = isCluster ? 2 : 1
+    for (const node of started) await node.until(async () => (await node.memtables()) === stores)
     await (isCluster ? untilBalanced(started) : delay(quietMs))
     await Promise.all(started.map((node) => node.pause()))
     const placed = isCluster ? await placementOf(started, keys) : { nodes: started, keysByNode: [keys] }
