@@ -2,7 +2,7 @@ import { hiddenKeys } from '@caskade/cluster'
 import { databasePrefixes } from '@caskade/engine'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { BucketTable } from './bucket-table.js'
+import { BucketTable, storeLayoutOf } from './bucket-table.js'
 import { isInRange, rangeUnder } from './keys.js'
 
 const replication = { number: 1, n: 3, r: 2, w: 2, resolution: { rule: 'lww' } } as const
@@ -66,4 +66,11 @@ test('while a bucket is being created, its keys are still stored in its parent',
   const table = tableOf('a*', 'ab+')
   const key = Buffer.from('abc')
   expect([table.of(key)?.prefix, table.stored.of(key)?.prefix]).toEqual(['ab', 'a'])
+})
+
+test('the store layout changes only with a bucket whose keys lie in another store than those around it', () => {
+  const layoutOf = (...names: string[]) => storeLayoutOf(tableOf(...names))
+  expect(layoutOf('a', 'ab')).toBe(layoutOf())
+  expect(layoutOf('a*', 'ab', 'abc')).toBe(layoutOf('a*', 'ab'))
+  expect(new Set([layoutOf(), layoutOf('a*'), layoutOf('a*', 'ab')]).size).toBe(3)
 })

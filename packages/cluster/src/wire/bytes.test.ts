@@ -44,3 +44,26 @@ test('a length beyond the end, a number that is too large and leftover bytes are
   reader.u8()
   expect(() => reader.expectEnd()).toThrow(/1 unexpected bytes/)
 })
+
+test('a read stops at the end of its frame, even if the buffer goes on', () => {
+  const reader = new ByteReader()
+  const buffer = Uint8Array.of(9, 0x81, 0x81, 1)
+  reader.reset(buffer, 0, 1)
+  expect(reader.u8()).toBe(9)
+  expect(() => reader.u8()).toThrow('1 bytes expected, 0 left')
+  reader.reset(buffer, 1, 3)
+  expect(() => reader.varint()).toThrow(MalformedFrameError)
+})
+
+test.each([
+  [[2, 3], true, 3],
+  [[2, 4], false, 1],
+  [[2, 3, 4], false, 1],
+])('skipSame(%j) returns %s, and leaves the position %i', (other, isSame, position) => {
+  const reader = new ByteReader()
+  reader.reset(Uint8Array.of(1, 2, 3, 4), 1, 3)
+  expect([reader.skipSame(Uint8Array.of(0, ...other), 1, 1 + other.length), reader.position]).toEqual([
+    isSame,
+    position,
+  ])
+})

@@ -132,6 +132,33 @@ test('reads share a result only at the same level, and up to a size', async () =
   expect(counts().reads - before).toBe(2)
 })
 
+test.each([
+  ['lww:', 'SET', { hasContext: false, replacesAll: false }],
+  ['lww:', 'DEL', { hasContext: true, replacesAll: false }],
+  ['siblings:', 'SET', { hasContext: false, replacesAll: true }],
+  ['siblings:', 'DEL', { hasContext: false, replacesAll: true }],
+])('in %s, combined writes that end with %s are replicated as %j', async (prefix, name, expected) => {
+  const { all, writes } = await connect()
+  const key = `${prefix}last-${name}`
+  await all(`SET ${key} a`)
+  await all(`GET ${key}`, `SET ${key} b`, name === 'SET' ? `SET ${key} c` : `DEL ${key}`)
+  const sent = writes.mock.calls.slice(1).map(([, , write]) => ({
+    hasContext: write.context !== undefined,
+    replacesAll: write.replacesAll,
+  }))
+  expect(sent).toEqual([expected])
+})
+
+test('under lww, each read in combined writes returns the context of the replicated write', async () => {
+  const { raw } = await connect()
+  const key = 'lww:contexts'
+  raw.send(pipelineOf([['GET', key], ['SET', key, 'a'], clientRead(key), ['SET', key, 'b'], clientRead(key)]))
+  const replies = await raw.replies(5)
+  const [early, late] = [recordOf(replies[2]!).context, recordOf(replies[4]!).context]
+  expect(late.length).toBeGreaterThan(0)
+  expect(early).toEqual(late)
+})
+
 test('with keyspace events, every write is made', async () => {
   const { all, raw, counts } = await connect()
   await raw.call('CONFIG', 'SET', 'notify-keyspace-events', 'KA')
