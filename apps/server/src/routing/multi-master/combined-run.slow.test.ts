@@ -159,6 +159,17 @@ test('under lww, each read in combined writes returns the context of the replica
   expect(early).toEqual(late)
 })
 
+test('writes with a context are not combined, so each leaves its own sibling', async () => {
+  const { raw, read, counts } = await connect()
+  const key = 'siblings:concurrent'
+  raw.send(
+    pipelineOf([['GET', key], ...['a', 'b', 'c'].map((each) => clientWrite(key, '1', each, { condition: '@' }))]),
+  )
+  await read(4)
+  expect(counts().writes).toBe(3)
+  expect((await bucketClient(cluster.node(2)).get(key)).body.siblings).toHaveLength(3)
+})
+
 test('with keyspace events, every write is made', async () => {
   const { all, raw, counts } = await connect()
   await raw.call('CONFIG', 'SET', 'notify-keyspace-events', 'KA')
