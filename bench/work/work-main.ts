@@ -1,7 +1,7 @@
 import { join } from 'node:path'
+import { builtCommit, commitNamed } from '@caskade/server/processes'
 import { root } from '../report/results.js'
 import { option, rounded, startBench } from '../runner/index.js'
-import { builtCommit, commitNamed } from './built-commit.js'
 import { changesBetween } from './comparison.js'
 import { labelOf, totalOf } from './function-work.js'
 import { allRows, rowsMatching } from './rows.js'

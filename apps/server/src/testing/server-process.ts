@@ -5,6 +5,7 @@ import { freePorts } from '@caskade/loadgen/testing'
 import { nodeFlags } from '../node-flags.js'
 import { Program } from './program.js'
 
+export { builtCommit, commitNamed } from './built-commit.js'
 export { nodeFlags, Program }
 
 /** Path of the compiled `caskade` command. */

@@ -1,9 +1,11 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { openStore } from '@caskade/engine'
-import { Program } from '@caskade/server/processes'
-import { root } from '../report/results.js'
+import { Program } from './program.js'
+
+const root = fileURLToPath(new URL('../../../..', import.meta.url))
 
 /** The first eight digits of the commit with this name. `undefined`: the git history has none. */
 export function commitNamed(name: string): string | undefined {
@@ -17,13 +19,11 @@ async function run(command: readonly string[], options: { cwd: string; env?: Nod
   if ((await program.ended) !== 0) throw new Error(`"${command.join(' ')}" has failed:\n${program.output}`)
 }
 
-/**
- * Builds a commit once, and returns the directory of its server package. The directory, the lock and the mark are those
- * of `builtRelease` in test/support/released-program.ts, so that tests and benchmark share their builds.
- */
+/** Builds a commit from the git history, once, in `.tools/releases`. Returns the directory of its server package. */
 export async function builtCommit(commit: string): Promise<string> {
   const directory = join(root, '.tools/releases', commit)
   const mark = join(directory, 'built')
+  // Test files run at the same time. The lock of a store ends with its process, also if that is killed.
   await using _lock = await openStore(`${directory}-lock`, { lockWaitMs: Infinity })
   if (!existsSync(mark)) {
     rmSync(directory, { recursive: true, force: true })
@@ -35,9 +35,10 @@ export async function builtCommit(commit: string): Promise<string> {
     const { compilerOptions } = JSON.parse(readFileSync(settingsPath, 'utf8'))
     const unchecked = { ...compilerOptions, noCheck: true, declarationMap: false }
     writeFileSync(settingsPath, JSON.stringify({ compilerOptions: unchecked }))
-    // Saves fetching pnpm again.
+    // Saves fetching pnpm again, if the commit wants the same version.
     const tools = '.tools/node_modules'
     cpSync(join(root, tools), join(directory, tools), { recursive: true, verbatimSymlinks: true })
+    // Installs and compiles what the server needs, with the compiler's settings of scripts/build.mjs.
     const env = { GOGC: '800', GOMEMLIMIT: '1GiB' }
     await run([process.execPath, 'scripts/run.mjs', 'caskade', '--version'], { cwd: directory, env })
     writeFileSync(mark, '')
