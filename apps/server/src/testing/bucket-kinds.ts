@@ -1,0 +1,103 @@
+import { expect } from 'vitest'
+
+/** One way in which a call means something else in a multi-master bucket than in a strong one. */
+interface Difference {
+  /** The first cell of its row in the comparison of docs/guides/buckets.md. */
+  readonly row: string
+  /** Whether the call gets `CASKADE_WRONG_BUCKET_KIND` without effect, instead of another result. */
+  readonly isRefused?: true
+  readonly reason: string
+}
+
+/**
+ * All differences that a test in both kinds of bucket may allow for. Anything else that differs is a bug.
+ * test/bucket-differences.test.ts checks the list against the manual, and that each entry is used.
+ */
+export const bucketDifferences = {
+  transactions: {
+    row: 'transactions, `WATCH` and atomic batches of several keys',
+    isRefused: true,
+    reason: 'Plain writes pass no leader, so nothing can isolate several keys from them.',
+  },
+  scripts: {
+    row: 'scripts and `MULTI`',
+    isRefused: true,
+    reason: 'They run in the store of a leader, which has only the strong keys.',
+  },
+  collections: {
+    row: 'collections',
+    isRefused: true,
+    reason: 'A collection has many records, which replicas would merge one by one.',
+  },
+  indexes: {
+    row: 'secondary indexes',
+    isRefused: true,
+    reason: 'Index entries are written in the journal of a strong partition.',
+  },
+  strongConsistency: {
+    row: 'the consistency level `strong`',
+    isRefused: true,
+    reason: 'Quorum reads are not linearizable while a write is in progress.',
+  },
+  liveWatch: {
+    row: '`watch` without `since`',
+    isRefused: true,
+    reason: 'No node sees all writes of a key. Only the history has them, once they are published.',
+  },
+  reverseListing: {
+    row: 'reverse listings without a limit',
+    isRefused: true,
+    reason: 'Keys are stored by partition, so all of them would have to be sorted in memory.',
+  },
+  listingOrder: {
+    row: 'order of other listings',
+    reason: 'Keys are stored by partition, and only a limited range can be sorted in bounded memory.',
+  },
+  versions: {
+    row: 'versions',
+    reason: 'A version is a hash of the siblings, because no node orders all writes of a key.',
+  },
+  streamedStates: {
+    row: 'change streams',
+    reason: 'Replicas publish the states of a key after its writes, so quick writes merge and a retry repeats one.',
+  },
+  sizeLimits: {
+    row: 'largest key and value',
+    reason: 'A record has all its siblings, and the marks for repair and publication contain its key.',
+  },
+} as const satisfies Record<string, Difference>
+
+type Differences = typeof bucketDifferences
+type Refused = {
+  [Name in keyof Differences]: Differences[Name] extends { isRefused: true } ? Name : never
+}[keyof Differences]
+
+/** The kind of the default bucket in which a test runs. */
+export interface BucketKind {
+  readonly name: 'strong' | 'multi-master'
+  /** Whether the test must allow for that difference. */
+  differs(name: keyof Differences): boolean
+  /** Runs a part of a test. In a multi-master bucket, it must reject with `CASKADE_WRONG_BUCKET_KIND` or `WRONGBUCKET`. */
+  unlessRefused(name: Refused, run: () => unknown): Promise<void>
+}
+
+export const strongKind: BucketKind = {
+  name: 'strong',
+  differs: () => false,
+  unlessRefused: async (_name, run) => void (await run()),
+}
+
+export const multiMasterKind: BucketKind = {
+  name: 'multi-master',
+  differs: (name) => name in bucketDifferences,
+  async unlessRefused(name, run) {
+    expect(bucketDifferences[name].isRefused).toBe(true)
+    const outcome = await (async () => run())().then(
+      () => 'no error',
+      ({ code, message }) => `${code} ${message}`,
+    )
+    expect(outcome).toMatch(/CASKADE_WRONG_BUCKET_KIND|WRONGBUCKET/)
+  },
+}
+
+export const bucketKinds: readonly BucketKind[] = [strongKind, multiMasterKind]
