@@ -466,6 +466,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     signal?.throwIfAborted()
     try {
       await deleteOrphans(envOf(this.#store), this.#collector, signal)
+      // The store accepts a compaction until its `close` has flushed.
+      this.#checkOpen()
       await this.#store.compactRange({ signal })
       await threadTurn.spend(1)
     } catch (error) {
