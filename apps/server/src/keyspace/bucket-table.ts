@@ -165,8 +165,14 @@ export const bucketLabel = ({ prefix }: Pick<KeyBucket, 'prefix'>): string =>
 /** Ends the errors of requests that need a strong bucket. */
 export const strongBucketAdvice = 'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong"'
 
-export const needsStrongMessage = (what: string, bucket: KeyBucket): string =>
-  `${what} needs a strong bucket, but the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`
+/** The other way out for Redis clients. The package and HTTP reach only database 0. */
+export const databaseAdvice = 'use one of the Redis databases 1 to 15, which are always strong'
+/** The other way out of a request with the consistency level `strong`. */
+export const quorumAdvice = 'use the consistency quorum, which sees every acknowledged write if r + w > n'
+
+export const needsStrongMessage = (what: string, bucket: KeyBucket, alternative?: string): string =>
+  `${what} needs a strong bucket, but the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}` +
+  (alternative === undefined ? '' : `, or ${alternative}`)
 
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)

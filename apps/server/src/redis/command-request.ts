@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { Transaction } from '@caskade/cluster'
-import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
+import { bucketLabel, databaseAdvice, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
 import type { Request } from '../routing/request/request.js'
@@ -118,11 +118,11 @@ export class CommandRequest implements Request {
     const { name, group, script, recordSpec, merge } = this.command
     // The arguments of pub/sub commands are channels, not keys.
     if (group === 'pubsub') return undefined
-    if (this.#isQueued) return needsStrongMessage('MULTI', bucket)
-    if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket)
+    if (this.#isQueued) return needsStrongMessage('MULTI', bucket, databaseAdvice)
+    if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket, databaseAdvice)
     // CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
     if (recordSpec !== undefined) return undefined
-    if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket)
+    if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket, databaseAdvice)
     if (!hasStrongKeys || merge !== undefined) return undefined
     return (
       `${name.toUpperCase()} cannot combine keys of a strong bucket and of the multi-master ` +

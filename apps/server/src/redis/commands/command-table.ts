@@ -110,6 +110,7 @@ class AllFields {
   sessionAclChecks: unknown
   runAsync: unknown
   isWholeKeyspace: unknown
+  listedPrefix: unknown
   neverQueued: unknown
   subcommands: unknown
 }

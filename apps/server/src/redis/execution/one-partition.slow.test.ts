@@ -133,3 +133,32 @@ test('the setting takes a power of two', async () => {
   expect(await read('1')).toMatchObject({ partitions: 1, needsHighestProtocol: true })
   await expect(read('3')).rejects.toThrow('a power of two')
 })
+
+test('scripts and EXEC refuse a listing that would omit multi-master keys, without effect', async () => {
+  await using buckets = await createTestCluster({ partitions: 1, defaultBucket: 'multi-master' })
+  const headers = { 'content-type': 'application/json' }
+  await fetch(`${buckets.url}/api/v1/buckets/job:`, { method: 'PUT', headers, body: '{"kind": "strong"}' })
+  const client = await connect(buckets.node(1).server)
+  const ways =
+    /^WRONGBUCKET \w+ in a script or MULTI would omit.*default bucket: send it by itself.*--kind strong.*1 to 15/
+  const script = "redis.call('incr', KEYS[1]) return redis.pcall(unpack(ARGV))"
+  const repliesTo = async (...command: string[]) => {
+    const replies = await client.pipeline(
+      ['MULTI'],
+      ['INCR', 'job:count'],
+      command,
+      ['EXEC'],
+      ['EVAL', script, '1', 'job:count', ...command],
+    )
+    return replies.slice(-2).map((reply) => (reply[0] === '-' ? reply.slice(1) : stringsIn(reply).join()))
+  }
+  await client.call('SET', 'page:1', '1')
+  expect(await client.call('EVAL', "return redis.call('randomkey')", '0')).toMatch(/WRONGBUCKET/)
+  for (const command of ['KEYS *', 'KEYS job*', 'KEYS page:*', 'DBSIZE', 'SCAN 0', 'SCAN 0 MATCH job:* MATCH *'])
+    for (const reply of await repliesTo(...command.split(' '))) expect(reply, command).toMatch(ways)
+  expect(await client.call('GET', 'job:count')).toBe('$-1\r\n')
+  for (const command of ['KEYS job:*', 'SCAN 0 MATCH job:*', 'RANDOMKEY'])
+    for (const reply of await repliesTo(...command.split(' '))) expect(reply, command).toMatch(/job:count$/)
+  await client.call('SELECT', '1')
+  expect(await repliesTo('KEYS', '*')).toEqual(['job:count', 'job:count'])
+})

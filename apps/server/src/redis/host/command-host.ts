@@ -32,7 +32,7 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
   readonly localMember:
-    | (Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember'> & {
+    | (Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember' | 'buckets'> & {
         readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
       })
     | undefined

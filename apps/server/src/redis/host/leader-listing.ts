@@ -2,8 +2,13 @@ import { type PartitionStore, unappliedKeys } from '@caskade/cluster'
 import { firstIndex } from '@caskade/cluster/internal'
 import { compareBytes, type Entry, type ScanOptions, scanRange } from '@caskade/engine'
 import { listing, Pause } from '@caskade/engine/internal'
+import { bucketLabel, databaseAdvice, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { rangeUnder } from '../../keyspace/keys.js'
+import { RequestError } from '../../keyspace/request-error.js'
+import { limitReply } from '../caskade-limits.js'
 import type { Command } from '../command.js'
+import { errorReply } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { runKeyless } from './body-run.js'
 import type { CommandHost } from './command-host.js'
@@ -34,7 +39,7 @@ export const wholeKeyspaceInMultiError = ({ name, isWrite }: Command): string =>
 
 /**
  * Runs a read of the whole keyspace, such as KEYS or SCAN, inside the script or EXEC that the leader is running. The
- * command must satisfy `listsAtLeader`.
+ * command must satisfy `listsAtLeader`. If its reply would omit multi-master keys, the script or EXEC is rolled back.
  */
 export function listAtLeader(
   node: CommandHost,
@@ -43,9 +48,30 @@ export function listAtLeader(
   args: CommandArguments,
   out: ReplyWriter,
 ): void {
+  const refusal = database === 0 ? omissionError(node, command, args) : undefined
+  // Any key is a right reply to RANDOMKEY, but "no key" is not.
+  if (refusal !== undefined && command.name !== 'randomkey') {
+    limitReply(out, refusal)
+    return
+  }
+  const start = out.length
   const { capabilities } = node.store
   const store = { capabilities, scan: scanWithPendingWrites(node, node.leader!.runningStore!) }
   runKeyless(node, command, { node: { ...node, store }, database, inExecOrScript: true }, args, out)
+  if (refusal === undefined || !/^(_|\$-)/.test(out.bytes.toString('latin1', start, start + 2))) return
+  out.cut(start)
+  limitReply(out, refusal)
+}
+
+/** Returns the error reply if the command can match keys of a multi-master bucket, which the leader's store lacks. */
+function omissionError({ localMember }: CommandHost, command: Command, args: CommandArguments): string | undefined {
+  const [bucket] =
+    localMember?.buckets?.multiMasterIn(rangeUnder(command.listedPrefix?.(args) ?? new Uint8Array())) ?? []
+  if (bucket === undefined) return undefined
+  const message =
+    `${command.fullName.toUpperCase().replace('|', ' ')} in a script or MULTI would omit the keys of the multi-master ` +
+    `${bucketLabel(bucket)}: send it by itself, ${strongBucketAdvice}, or ${databaseAdvice}`
+  return errorReply(new RequestError('CASKADE_WRONG_BUCKET_KIND', message))
 }
 
 /** Yields the keys of `sorted` that lie in `range`, in the range's direction. */

@@ -5,7 +5,7 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { databaseOf, inDatabase } from '../../../keyspace/key-view.js'
 import { keysOf, withoutDatabasePrefix } from '../../../keyspace/keys.js'
 import type { EntryPage } from '../../../routing/multi-master/bucket-listing.js'
-import { type AclCheck, keysMatching, readsAllKeys } from '../../acl-checks.js'
+import { keysMatching, readsAllKeys } from '../../acl-checks.js'
 import { limitReply } from '../../caskade-limits.js'
 import type { KeyCommandSpec, Reply } from '../../command.js'
 import type { CommandContext, KeylessContext } from '../../command-context.js'
@@ -170,11 +170,11 @@ function scanOptions(args: CommandArguments, out: ReplyWriter): ScanOptions | un
   return options
 }
 
-/** Returns the ACL check for SCAN's pattern. If MATCH is repeated, the last one applies. */
-function scanAclChecks(args: CommandArguments): AclCheck[] {
+/** Returns SCAN's pattern. If MATCH is repeated, the last one applies. */
+function scanPattern(args: CommandArguments): Uint8Array {
   let pattern: Uint8Array = new Uint8Array()
   for (let i = 2; i + 1 < args.count; i += 2) if (args.is(i, 'match')) pattern = args.view(i + 1)
-  return [keysMatching(pattern)]
+  return pattern
 }
 
 const coveredByPattern =
@@ -519,6 +519,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of keys; other clients are served meanwhile.',
     summary: 'Find all keys that match a pattern',
     aclChecks: (args) => [keysMatching(args.view(1))],
+    listedPrefix: (args) => literalStart(args.view(1)).start,
     differs: coveredByPattern,
     runWithoutSession: keysNow,
     isWholeKeyspace: true,
@@ -532,7 +533,8 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '2.8.0',
     complexity: 'O(COUNT) per call, O(N) for the whole iteration, where N is the number of keys.',
     summary: 'Iterate over the keys',
-    aclChecks: scanAclChecks,
+    aclChecks: (args) => [keysMatching(scanPattern(args))],
+    listedPrefix: (args) => literalStart(scanPattern(args)).start,
     differs: coveredByPattern,
     runWithoutSession: scan,
     isWholeKeyspace: true,
