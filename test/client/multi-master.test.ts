@@ -1,5 +1,5 @@
 import { createTestCluster } from '@caskade/server/testing'
-import { open } from 'caskade'
+import { open, type RequestOptions, type UpdateOptions } from 'caskade'
 import { Redis } from 'ioredis'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { FaultyProxy } from './faulty-proxy.js'
@@ -10,8 +10,9 @@ const cluster = await createTestCluster({
   nodes: 3,
   config: { advertiseResp: '127.0.0.1:1', requestTimeoutMs: 30_000 },
 })
-for (const [prefix, rule] of Object.entries({ 'cart:': 'siblings', 'seen:': 'lww' })) {
-  const body = JSON.stringify({ kind: 'multi-master', rule })
+const buckets = { 'cart:': { rule: 'siblings' }, 'seen:': {}, 'likes:': { r: 1, w: 1 }, 'read:': { r: 1, w: 3 } }
+for (const [prefix, settings] of Object.entries(buckets)) {
+  const body = JSON.stringify({ kind: 'multi-master', ...settings })
   const answer = await fetch(`${cluster.url}/api/v1/buckets/${prefix}`, {
     method: 'PUT',
     headers: { 'content-type': 'application/json' },
@@ -50,6 +51,7 @@ test('what needs a strong bucket is refused', async () => {
     () => db.keys({ reverse: true }).toArray(),
   ]
   for (const call of calls) await expect(call()).rejects.toMatchObject(withCode('WRONG_BUCKET_KIND'))
+  await expect(calls[2]!()).rejects.toThrow(/--kind strong", or for a single call use the consistency quorum/)
   await expect(db.with({ consistency: 4 }).put('cart:x', 1)).rejects.toMatchObject(withCode('BAD_REQUEST'))
   expect(await db.getMany(['x', 'cart:x'])).toEqual([undefined, undefined])
   // `watch` would need the advertised addresses.
@@ -57,23 +59,44 @@ test('what needs a strong bucket is refused', async () => {
   await expect(redis.call('CASKADE.WATCH', 'cart:', 0).finally(() => redis.disconnect())).rejects.toThrow('WRONGBUCKET')
 })
 
-test('concurrent updates retry beyond siblingsMax and lose nothing, and under lww they overwrite each other', async () => {
+test('concurrent updates retry beyond siblingsMax and lose nothing', async () => {
   const items = Array.from({ length: 40 }, (_, i) => `${i}`)
   await Promise.all(items.map((item) => db.with({ merge }).update('cart:hot', adding(item))))
   expect(await db.with({ merge }).get('cart:hot')).toEqual(expect.arrayContaining(items))
+})
 
-  // All read before the first one writes.
-  let release = () => {}
-  const allHaveRead = new Promise<void>((resolve) => {
-    release = resolve
-  })
-  let reads = 0
-  const increment = (count = 0) => {
-    if (++reads === 30) release()
-    return allHaveRead.then(() => count + 1)
+test.each<[string, string, RequestOptions, UpdateOptions, isConditional: boolean]>([
+  ['by default', 'seen:', {}, {}, true],
+  ['under siblings', 'cart:', {}, {}, true],
+  ['with merge under lww', 'seen:', { merge }, {}, true],
+  ['with the level all', 'seen:', { consistency: 'all' }, {}, true],
+  ['with 2 replicas', 'seen:', { consistency: 2 }, {}, true],
+  ['with R = 1 and W = 3', 'read:', {}, {}, true],
+  ['with a majority in a bucket with R = W = 1', 'likes:', { consistency: 2 }, {}, true],
+  ['with conditional: true and the level one', 'seen:', { consistency: 'one' }, { conditional: true }, true],
+  ['with conditional: false', 'seen:', {}, { conditional: false }, false],
+  ['with merge under siblings', 'cart:', { merge }, {}, false],
+  ['with the level one', 'seen:', { consistency: 'one' }, {}, false],
+  ['with the level eventual', 'seen:', { consistency: 'eventual' }, {}, false],
+  ['with 1 replica', 'seen:', { consistency: 1 }, {}, false],
+  ['with R = W = 1', 'likes:', {}, {}, false],
+])('whether an update notices a write after its read: %s', async (name, prefix, call, options, isConditional) => {
+  for (const [key, first] of [[`${prefix}${name}, new`], [`${prefix}${name}, old`, ['first']]] as [
+    string,
+    string[]?,
+  ][]) {
+    const everywhere = db.with({ consistency: 'all' })
+    if (first !== undefined) await everywhere.put(key, first)
+    const seen: unknown[] = []
+    const change = async (items?: string[]) => {
+      if (seen.push(items) === 1) await everywhere.put(key, ['other'])
+      return [...(items ?? []), 'own']
+    }
+    await db.with(call).update(key, change, options)
+    expect(seen).toEqual(isConditional ? [first, ['other']] : [first])
+    if (isConditional) expect(await db.get(key)).toEqual(['other', 'own'])
+    await everywhere.del(key)
   }
-  await Promise.all(Array.from({ length: 30 }, () => db.update<number>('seen:count', increment)))
-  expect(await db.get('seen:count')).toBe(1)
 })
 
 test.each(['cart:', 'seen:'])('%s has conditions and expire', async (prefix) => {

@@ -12,7 +12,7 @@ import type { Condition, ContextOption, KeyRange, StreamOptions } from './databa
 // Argument checks shared by embedded and remote databases. They run before anything is read or written.
 
 const range = ['prefix', 'gt', 'gte', 'lt', 'lte']
-const scan = [...range, 'reverse', 'limit']
+const scan = [...range, 'reverse', 'limit', 'unordered']
 
 const optionNames = {
   get: ['encoding'],
@@ -117,7 +117,7 @@ function checkOption(call: string, names: readonly string[], name: string, value
   if (name === 'ttl') expiryAfter(value as number, 0)
   else if (name === 'encoding' && value !== 'bytes')
     throw new TypeError(`encoding must be 'bytes' or undefined, got ${describeValue(value)}`)
-  else if (name === 'reverse' || name === 'conditional' || name === 'multiMaster') checkBoolean(name, value)
+  else if (['reverse', 'unordered', 'conditional', 'multiMaster'].includes(name)) checkBoolean(name, value)
   else if (name === 'context' && !(typeof value === 'string' && /^[\w-]*$/.test(value)))
     throw new TypeError(
       `the option "context" must be the "context" string of an event from watch(), got ${describeValue(value)}`,

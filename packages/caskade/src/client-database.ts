@@ -12,7 +12,7 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
-import { clientOptionNames, defaultTimeoutMs, refuseUnknown } from '@caskade/client/internal'
+import { clientOptionNames, defaultTimeoutMs, isUnordered, refuseUnknown } from '@caskade/client/internal'
 import {
   checkOptionsObject,
   expiryAfter,
@@ -242,10 +242,10 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
         )
       refuseCollection('update', record)
       const value = await change(this.#value(record) as T | undefined)
-      const basis = options?.conditional ? { ifVersion: record?.version ?? 0 } : { replaces: record ?? null }
       try {
-        if (await this.#commit([{ ...putOf(key, value), ttlMs, ...basis }], conflicts)) return value
-        conflicts++
+        if ((await this.#replace(record, { ...putOf(key, value), ttlMs }, options?.conditional)) !== undefined)
+          return value
+        await backOff(conflicts++)
       } catch (error) {
         // Since the read, concurrent writes have brought the key to its maximum number of siblings. This write was not
         // applied, so a retry is safe.
@@ -253,6 +253,18 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
         await backOff(++refusals)
       }
     }
+  }
+
+  /** Writes the result of `update`. Resolves to `undefined` after a conflict. */
+  #replace(
+    record: StoredRecord | undefined,
+    put: Operation,
+    conditional: boolean | undefined,
+  ): Promise<number | undefined> {
+    if (conditional) return this.#client.write([{ ...put, ifVersion: record?.version ?? 0 }], this.#call)
+    const replacing = { ...put, replaces: record ?? null }
+    if (conditional === false) return this.#client.write([replacing], this.#call)
+    return this.#client.rawUpdate(replacing, this.#call.merge !== undefined, this.#call)
   }
 
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
@@ -309,11 +321,17 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   #results<T>(
-    { reverse, limit, ...range }: ScanOptions = {},
+    { reverse, limit, unordered, ...range }: ScanOptions = {},
     keysOnly: boolean,
     toResult: (record: StoredRecord) => T,
   ): Results<T> {
-    const options = { ...encodeRange(range), reverse, limit, keysOnly }
+    const options = {
+      ...encodeRange(range),
+      reverse,
+      limit,
+      unordered: unordered ?? isUnordered(range, reverse),
+      keysOnly,
+    }
     const pages = () => this.#client.pages(options, this.#call)
     return {
       async *[Symbol.asyncIterator]() {
@@ -333,7 +351,8 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     checkWatch(options)
     const { prefix = '', signal = this.#call.signal } = options
     const call = { ...this.#call, signal }
-    if (!('since' in options)) return this.#changes(this.#client.watch(encodeKey(prefix), call))
+    if (!('since' in options))
+      return this.#changes(this.#client.watch(encodeKey(prefix), call, { multiMaster: options.multiMaster }))
     const records = (prefix: Uint8Array, atMajority: boolean) =>
       listed(this.#client.pages({ prefix, atMajority }, call))
     return changeStream(this.rawHistory, records, this.#decoder, { ...options, signal }, (record) =>

@@ -22,9 +22,10 @@ export interface PutOptions {
 /** Options of `update`. */
 export interface UpdateOptions extends PutOptions {
   /**
-   * Makes `update` detect conflicts in a multi-master bucket too, by writing with `ifVersion`. It then needs the key's
+   * Whether `update` detects conflicts in a multi-master bucket, by writing with `ifVersion`. It then needs the key's
    * leader and a majority of its replicas. Everywhere else, `update` always detects conflicts.
-   * @default false
+   * @default true, unless the quorums of the call or the bucket need no majority, or `merge` is set and the bucket keeps
+   * siblings
    */
   conditional?: boolean | undefined
 }
@@ -88,15 +89,23 @@ export interface KeyRange {
 /** The key range, direction and limit of `keys`, `entries` and `scan`. */
 export interface ScanOptions extends KeyRange {
   /**
-   * Iterates in descending key order. Multi-master buckets reject this option with `CASKADE_WRONG_BUCKET_KIND`.
+   * Iterates in descending key order. Without `limit`, multi-master buckets reject this option with
+   * `CASKADE_WRONG_BUCKET_KIND`.
    * @default false
    */
   reverse?: boolean
   /**
-   * Maximum number of records to return.
+   * Maximum number of records to return. With a bound, a prefix or `reverse`, they are the first in key order also in a
+   * multi-master bucket, which the nodes scan to find them. Otherwise the keys of such a bucket are in no order.
    * @default Infinity
    */
   limit?: number
+  /**
+   * Accepts any `limit` keys of a multi-master bucket, so that the scan ends once it has found them. It changes nothing
+   * for strong keys and embedded stores.
+   * @default false if there is a bound, a prefix or `reverse`
+   */
+  unordered?: boolean | undefined
 }
 
 /** A record with its key, value, version and expiry time. */
@@ -154,13 +163,19 @@ export interface WatchOptions {
    * @default none, or the `signal` of a remote database
    */
   signal?: AbortSignal
+  /**
+   * Asks for only the strong keys. Without `since`, the keys of multi-master buckets cannot be included: by default, a
+   * prefix that lies in such a bucket is refused, and one that covers such a bucket causes a process warning.
+   * @default undefined
+   */
+  multiMaster?: false | undefined
 }
 
 /**
  * Options of `Database.watch` for a resumable change stream, which requires the change history to be on (see
  * `Database.history`).
  */
-export interface StreamOptions extends WatchOptions {
+export interface StreamOptions extends Omit<WatchOptions, 'multiMaster'> {
   /**
    * Where the stream starts:
    * - the `cursor` of an event: directly after that event.
@@ -170,8 +185,8 @@ export interface StreamOptions extends WatchOptions {
   since: string | Date
   /**
    * Includes the keys of multi-master buckets. Their changes arrive at least once, and quick writes to a key may merge
-   * into one change.
-   * @default false, unless only multi-master keys can have the prefix
+   * into one change. They are always included if no other keys can have the prefix.
+   * @default true if the prefix lies in a multi-master bucket. Otherwise such keys are omitted, with a process warning
    */
   multiMaster?: boolean | undefined
 }
@@ -579,11 +594,11 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * receives `undefined` if the key does not exist, and is called again with the newer value after a conflicting write.
    * The record keeps its expiry unless `ttl` is given.
    *
-   * In a multi-master bucket, conflicts are detected only with the option `conditional`. Without it, a concurrent write
-   * becomes a sibling, or the last write wins.
+   * In a multi-master bucket it is a conditional write, unless you have chosen availability: see
+   * `UpdateOptions.conditional`. A concurrent update then becomes a sibling, or the last one wins.
    * @throws `TypeError` if the new value is invalid, the key holds a Redis collection, or the record has siblings and
    * the `merge` option is not set.
-   * @throws `CASKADE_UPGRADE_NEEDED` for `conditional` in a multi-master bucket, until a cluster of 0.4.0 has finished
+   * @throws `CASKADE_UPGRADE_NEEDED` for `conditional: true` in a multi-master bucket, until a cluster of 0.4.0 has finished
    * its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
@@ -705,8 +720,8 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * cluster, changes are ordered only per key. For a resumable stream, pass `since`.
    * @throws `CASKADE_TOO_OLD` from the iteration if the reader falls so far behind that a change is lost. With a
    * server, a lost connection or a leader change also causes this error. Watch again, then reread the records.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix is in a multi-master bucket, which needs
-   * `since`.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix lies in a multi-master bucket, which needs
+   * `since`. See `WatchOptions.multiMaster`.
    * @example
    * ```ts
    * const changes = db.watch({ prefix: 'user:' })

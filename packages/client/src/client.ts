@@ -3,13 +3,9 @@ import {
   CaskadeError,
   checkDeletedBounds,
   checkKey,
-  checkScan,
   type KeyRange,
-  keysWithin,
-  type ScanOptions,
   type StoreHistory,
   type StoreIndexes,
-  scanRange,
   slotCount,
   slotOfKey,
 } from '@caskade/engine'
@@ -20,8 +16,10 @@ import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-cal
 import { closed, hasCode } from './errors.js'
 import { HistoryRequests } from './history.js'
 import { indexRequests } from './indexes.js'
+import { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, type ClientOptions, checkCall, checkClientOptions, parseUrl, withTlsOf } from './options.js'
 import { PendingRequests } from './pending-requests.js'
+import { boundsOf, type PageOptions, RangeScan } from './range-scan.js'
 import {
   type Change,
   checkOperations,
@@ -40,7 +38,7 @@ type MaybeRecord = StoredRecord | undefined
 
 /** Maximum number of keys that `getMany` reads atomically, in one command. */
 const atomicReadKeysMax = 100
-/** Maximum number of records in a scan page, and of in-flight reads of a non-atomic `getMany`. */
+/** Maximum number of in-flight reads of a non-atomic `getMany`. */
 const batchRecordsMax = 1000
 /** Maximum number of operations in a write. Each takes five arguments, and a node accepts about a million. */
 const operationsMax = 200_000
@@ -90,13 +88,14 @@ export class Client implements AsyncDisposable {
   readonly #lanes: WriteLanes | undefined
   readonly #watches = new Set<Watch>()
   readonly #clears = new ClusterClears()
+  readonly #omissions = new OmittedBuckets()
   readonly #history: HistoryRequests
   #closing: Promise<void> | undefined
 
   /** Not for direct use: call `connect` to create a client. */
   constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
     this.#map = map
-    this.#history = new HistoryRequests(map)
+    this.#history = new HistoryRequests(map, this.#omissions)
     this.#requests = new PendingRequests(map, pendingBytesMax)
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
@@ -199,10 +198,29 @@ export class Client implements AsyncDisposable {
     }
   }
 
+  /**
+   * Writes the result of a read-modify-write, for the `update` of the `caskade` package. In a multi-master bucket, it
+   * is conditional on the version of `put.replaces` too, unless the call's or the bucket's quorums need no majority, the
+   * caller `merges` the bucket's siblings, or the node cannot run conditional writes.
+   */
+  async rawUpdate(put: Operation, merges: boolean, call: CallOptions = {}): Promise<number | undefined> {
+    if (put.replaces === null || put.replaces?.context !== undefined) {
+      const level = `${levelOf(call)} IFVERSION ${put.replaces?.version ?? 0}${merges ? ' MERGES' : ''}`
+      try {
+        return await this.#write([put], call, this.#lanes, level)
+      } catch (error) {
+        // A node of release 0.5.0 or earlier rejects that level.
+        if (!hasCode(error, 'CASKADE_BAD_REQUEST') || !(error as Error).message.includes(' IFVERSION ')) throw error
+      }
+    }
+    return this.write([put], call)
+  }
+
   #write(
     operations: readonly Operation[],
     call: CallOptions,
     lanes: WriteLanes | undefined,
+    level: string | number = levelOf(call),
   ): Promise<number | undefined> {
     const { valueBytesMax, commandBytesMax } = this.#map.hello
     if (operations.length > operationsMax)
@@ -216,7 +234,7 @@ export class Client implements AsyncDisposable {
     }
     const writes = operations.some(({ type }) => type !== 'check')
     const token = writes ? lanes?.acquire(slot) : undefined
-    args.push(levelOf(call), call.session ? 0 : '', token?.lane ?? '', token?.serial ?? '', 0)
+    args.push(level, call.session ? 0 : '', token?.lane ?? '', token?.serial ?? '', 0)
     const command = encodeCommand(args)
     checkLength('a write', command, commandBytesMax)
     const kind = token ? 'write with token' : writes ? 'write' : 'read'
@@ -241,6 +259,8 @@ export class Client implements AsyncDisposable {
   /**
    * Scans a key range, and yields its records in pages of up to 1,000 records or about 1 MiB. The bounds are bytes. The
    * scan is not a snapshot: it can see writes that are made between two pages. `timeoutMs` applies to each page.
+   *
+   * The keys of a multi-master bucket are in key order only with a `limit`, and a bound, a prefix or `reverse`.
    * @throws `TypeError` or `RangeError` if a bound or an option is invalid.
    * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
@@ -253,36 +273,10 @@ export class Client implements AsyncDisposable {
    * }
    * ```
    */
-  async *pages(
-    options: Omit<ScanOptions, 'after' | 'onDamage'> & {
-      /**
-       * Reads multi-master buckets at a majority or more, and so sees every state that a change stream has delivered.
-       * It needs nodes of a release after 0.4.0.
-       * @default false
-       */
-      readonly atMajority?: boolean | undefined
-    } = {},
-    call: CallOptions = {},
-  ): AsyncGenerator<StoredRecord[], undefined> {
+  async *pages(options: PageOptions = {}, call: CallOptions = {}): AsyncGenerator<StoredRecord[], undefined> {
     checkCall(call)
-    const bounds = boundsOf(options)
-    const form = [options.reverse ? 'reverse' : 'forward', options.keysOnly ? 'keys' : 'values']
-    if (options.atMajority) form.push('MAJORITY')
-    let left = Math.ceil(options.limit ?? Number.POSITIVE_INFINITY)
-    for (let after: Argument = ''; bounds !== undefined && left > 0; ) {
-      const reply = await this.#request(
-        ['CASKADE.SCAN', ...bounds, after, Math.min(left, batchRecordsMax), ...form],
-        'read',
-        call,
-      )
-      const [last, ...entries] = reply as [Buffer, ...[Buffer, Reply][]]
-      const records = entries.slice(0, left).map(([key, record]) => recordOf(key, record)!)
-      for (const { key, version, context } of records)
-        if (context === undefined) call.session?.saw(slotOf(key), version)
-      yield records
-      left = last.length === 0 ? 0 : left - records.length
-      after = last
-    }
+    const send = (args: readonly Argument[], slot?: number) => this.#request(args, 'read', call, slot)
+    yield* new RangeScan(this.#map, send, options, call.session).pages()
   }
 
   /**
@@ -365,6 +359,10 @@ export class Client implements AsyncDisposable {
    * Streams all future changes to keys that start with `prefix`, until the client is closed. In a cluster, changes are
    * ordered only per key. Later reads and writes of this client wait until all leaders are collecting changes, for up
    * to half of `timeoutMs`.
+   *
+   * The keys of multi-master buckets are omitted, with a process warning unless `multiMaster` is false.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix lies in a multi-master bucket, unless
+   * `multiMaster` is false and strong keys can have the prefix.
    * @throws `CASKADE_TOO_OLD` from the iteration if changes may be missing: a leader has changed, a connection was
    * lost, or the reader is 16 MiB behind. Watch again, then reread the records.
    * @throws `CASKADE_UNAVAILABLE` from the iteration if a leader cannot be reached at the start.
@@ -379,11 +377,21 @@ export class Client implements AsyncDisposable {
    * }
    * ```
    */
-  watch(prefix: Key = '', call: CallOptions = {}): AsyncIterable<Change> {
+  watch(
+    prefix: Key = '',
+    call: CallOptions = {},
+    { multiMaster }: { multiMaster?: false | undefined } = {},
+  ): AsyncIterable<Change> {
     if (!isData(prefix)) throw typeError('prefix', 'a string or a Uint8Array', prefix)
     checkCall(call)
     if (this.#closing !== undefined) throw closed()
-    const watch: Watch = new Watch(this.#map, Buffer.from(prefix), call, () => this.#watches.delete(watch))
+    const watch: Watch = new Watch(
+      this.#map,
+      Buffer.from(prefix),
+      call,
+      multiMaster === false ? undefined : this.#omissions,
+      () => this.#watches.delete(watch),
+    )
     this.#watches.add(watch)
     this.#requests.holdUntil(watch.ready)
     return watch
@@ -498,13 +506,6 @@ function unwrapSessionReply(reply: Reply, slots: readonly number[], { session }:
   if (session === undefined || !Array.isArray(reply) || typeof reply[0] !== 'number') return reply
   for (const slot of slots) session.saw(slot, reply[0])
   return reply[1]!
-}
-
-/** Converts a range to the `gte` and `lt` arguments of a command. Returns `undefined` if the range is empty. */
-function boundsOf(range: KeyRange): Argument[] | undefined {
-  checkScan(range)
-  const interval = keysWithin(scanRange(range))
-  return interval && [interval.lower, interval.upper ?? '']
 }
 
 /**

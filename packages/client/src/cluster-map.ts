@@ -18,6 +18,8 @@ interface Hello {
    * topology of this epoch.
    */
   readonly owners?: readonly (readonly number[])[]
+  /** Whether the cluster has multi-master buckets. Absent in release 0.5.0 and earlier. */
+  readonly hasMultiMaster?: boolean
 }
 
 /** Interval between topology refreshes while requests are pending. */

@@ -32,6 +32,10 @@ export function errorOf({ text }: ErrorReply): CaskadeError {
 export const hasCode = (error: unknown, code: ErrorCode): boolean =>
   error instanceof CaskadeError && error.code === code
 
+/** Whether a node of an earlier release has rejected an optional argument that it does not know. */
+export const isUnknownForm = (error: unknown): boolean =>
+  /^(wrong number of arguments|syntax error|CASKADE.HISTORY takes)/.test((error as Error).message)
+
 export const unavailable = (message: string, cause?: unknown): CaskadeError =>
   new CaskadeError('CASKADE_UNAVAILABLE', message, cause === undefined ? undefined : { cause })
 

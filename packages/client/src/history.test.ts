@@ -3,13 +3,14 @@ import { expect, test } from 'vitest'
 import type { ClusterMap } from './cluster-map.js'
 import { errorOf } from './errors.js'
 import { HistoryRequests } from './history.js'
+import { OmittedBuckets } from './omitted-buckets.js'
 import { type Argument, ErrorReply } from './resp.js'
 
 const page = { id: 'ab'.repeat(16), changes: [], end: { time: 5, order: 0 }, latest: 5, isNewest: true }
 
 function historyWith(request: (name: string, ...args: Argument[]) => Promise<unknown>) {
   const map = { refreshIfDue() {}, leaderOf: () => ({ open: () => ({ request, close() {} }) }) }
-  return new HistoryRequests(map as unknown as ClusterMap).with({})
+  return new HistoryRequests(map as unknown as ClusterMap, new OmittedBuckets()).with({})
 }
 
 /** Returns the history of a node that replies to the form with MULTIMASTER with an error, and its received commands. */
@@ -27,10 +28,13 @@ test('a node of release 0.4.0 is asked again without multi-master changes, excep
   const { commands, history } = historyOfNode("ERR wrong number of arguments for 'caskade.history|read' command")
   expect(await history.read({ since: 1, multiMaster: true })).toEqual(page)
   expect(await history.read({ since: 2, database: 0 })).toEqual(page)
+  expect(await history.read({ since: 3, database: 0, multiMaster: false })).toEqual(page)
   expect(commands.map((command) => command.replace('CASKADE.HISTORY READ ', ''))).toEqual([
     '1    0 MULTIMASTER',
     '1    0',
+    '2  0  0 AUTO',
     '2  0  0',
+    '3  0  0',
   ])
   await expect(history.read({ database: 0, multiMaster: true })).rejects.toMatchObject({
     code: 'CASKADE_UPGRADE_NEEDED',

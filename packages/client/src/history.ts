@@ -4,12 +4,14 @@ import {
   CursorTooOldError,
   checkHistorySettings,
   decodeHistoryPage,
+  type HistoryPage,
   type StoreHistory,
   slotCount,
 } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
 import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
-import { closed, hasCode } from './errors.js'
+import { closed, hasCode, isUnknownForm } from './errors.js'
+import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
 
@@ -24,9 +26,6 @@ const sending =
   (args: readonly Argument[]): Send =>
   (connection) =>
     connection.request('CASKADE.HISTORY', ...args)
-
-const isUnknownForm = (error: unknown): boolean =>
-  /^wrong number of arguments|^CASKADE.HISTORY takes/.test((error as Error).message)
 
 /** A node of release 0.5.0 or earlier takes no prefix. It is asked again without, and reports the lag of all buckets. */
 async function statusOf(connection: Connection, prefix: Uint8Array | undefined): Promise<Reply> {
@@ -55,17 +54,29 @@ async function readMultiMaster(connection: Connection, args: Argument[], databas
   }
 }
 
+/** Sends a read for which the node decides whether it includes multi-master changes. One of 0.5.0 or earlier does not. */
+async function readAuto(connection: Connection, args: Argument[]): Promise<Reply> {
+  try {
+    return await sending([...args, 'AUTO'])(connection)
+  } catch (error) {
+    if (!isUnknownForm(error)) throw error
+    return sending(args)(connection)
+  }
+}
+
 /**
  * Sends the commands that configure and read the change history to any node. A read may long-poll, so each in-flight
  * request has its own connection.
  */
 export class HistoryRequests {
   readonly #map: ClusterMap
+  readonly #omissions: OmittedBuckets
   readonly #idle: Connection[] = []
   readonly #busy = new Set<Connection>()
   #isClosed = false
 
-  constructor(map: ClusterMap) {
+  constructor(map: ClusterMap, omissions: OmittedBuckets) {
+    this.#omissions = omissions
     this.#map = map
   }
 
@@ -90,10 +101,20 @@ export class HistoryRequests {
         // An empty argument means "no cursor". Send an empty `since` as a space, so that the node rejects it as a bad
         // cursor.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
-        const send: Send = multiMaster ? (connection) => readMultiMaster(connection, args, database) : sending(args)
-        return decodeHistoryPage((await this.#request(send, { ...call, signal }).catch(withOldest)) as Buffer)
+        const send: Send = (connection) => {
+          if (multiMaster) return readMultiMaster(connection, args, database)
+          return multiMaster === undefined && database === 0 ? readAuto(connection, args) : sending(args)(connection)
+        }
+        return this.#pageOf(await this.#request(send, { ...call, signal }).catch(withOldest))
       },
     }
+  }
+
+  #pageOf(reply: Reply): HistoryPage {
+    if (!Array.isArray(reply)) return decodeHistoryPage(reply as Buffer)
+    const [page, hasMultiMaster, ...omitted] = reply as [Buffer, number, ...Buffer[]]
+    for (const prefix of omitted) this.#omissions.add(prefix)
+    return { ...decodeHistoryPage(page), ...(hasMultiMaster === 1 && { hasMultiMaster: true }) }
   }
 
   /**

@@ -8,5 +8,6 @@ export {
   checkCallOptions,
   type TlsOptions,
 } from './options.js'
+export type { PageOptions } from './range-scan.js'
 export type { Change, Operation, Sibling, StoredRecord } from './records.js'
 export { Session } from './session.js'

@@ -2,7 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CaskadeError } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
 import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
-import { closed, hasCode, unavailable } from './errors.js'
+import { closed, hasCode, isUnknownForm, unavailable } from './errors.js'
+import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import { type Change, changeOf } from './records.js'
 import type { Reply } from './resp.js'
@@ -19,6 +20,8 @@ export class Watch implements AsyncIterable<Change> {
   /** Resolves once all leaders are collecting changes. */
   readonly ready: Promise<void>
   readonly #signal: AbortSignal | undefined
+  /** `undefined` if the caller has chosen to omit multi-master keys. */
+  readonly #omissions: OmittedBuckets | undefined
   readonly #onEnd: () => void
   #connections: Connection[] = []
   /** Poll replies that the reader has not reached yet, at most one per connection. */
@@ -30,8 +33,10 @@ export class Watch implements AsyncIterable<Change> {
     map: ClusterMap,
     prefix: Uint8Array,
     { signal, timeoutMs = defaultTimeoutMs }: CallOptions,
+    omissions: OmittedBuckets | undefined,
     onEnd: () => void,
   ) {
+    this.#omissions = omissions
     this.#signal = signal
     this.#onEnd = onEnd
     signal?.addEventListener('abort', this.end)
@@ -46,9 +51,7 @@ export class Watch implements AsyncIterable<Change> {
         const { leaders, hello } = map
         if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
         this.#connections = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
-        await Promise.all(
-          this.#connections.map((connection) => connection.request('CASKADE.WATCH', prefix, hello.epoch)),
-        )
+        await Promise.all(this.#connections.map((connection) => this.#subscribe(connection, prefix, hello.epoch)))
         for (const connection of this.#connections) this.#poll(connection)
         return
       } catch (error) {
@@ -59,6 +62,15 @@ export class Watch implements AsyncIterable<Change> {
         await sleep(retryMs)
       }
     }
+  }
+
+  async #subscribe(connection: Connection, prefix: Uint8Array, epoch: number): Promise<Reply> {
+    try {
+      if (this.#omissions !== undefined) return await connection.request('CASKADE.WATCH', prefix, epoch, 'AUTO')
+    } catch (error) {
+      if (!isUnknownForm(error)) throw error
+    }
+    return connection.request('CASKADE.WATCH', prefix, epoch)
   }
 
   #poll(connection: Connection): void {
@@ -80,7 +92,11 @@ export class Watch implements AsyncIterable<Change> {
           throw new CaskadeError('CASKADE_TOO_OLD', message, { cause: reply })
         } else {
           this.#poll(from!)
-          for (const change of reply) if (this.#isActive()) yield changeOf(change)
+          for (const item of reply) {
+            const [type, prefix] = item as [string, Buffer]
+            if (type === 'omitted') this.#omissions!.add(prefix)
+            else if (this.#isActive()) yield changeOf(item)
+          }
         }
       }
     } finally {

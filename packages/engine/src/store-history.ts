@@ -77,8 +77,8 @@ export interface HistoryRequest {
    */
   readonly database?: number | undefined
   /**
-   * Also returns the changes of keys in multi-master buckets.
-   * @default false
+   * Also returns the changes of keys in multi-master buckets. With `false`, a prefix that has no other keys is refused.
+   * @default true if `prefix` lies in a multi-master bucket and `database` is 0
    */
   readonly multiMaster?: boolean | undefined
   /**
@@ -110,6 +110,8 @@ export interface HistoryPage {
   readonly latest: number
   /** Whether the page reaches the current end of the history. */
   readonly isNewest: boolean
+  /** True if the request had no `multiMaster`, and the page includes such keys because its prefix lies in their bucket. */
+  readonly hasMultiMaster?: boolean | undefined
 }
 
 /** How far the history lags behind the writes to multi-master buckets, which it receives asynchronously. */

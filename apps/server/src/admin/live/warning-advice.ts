@@ -132,6 +132,11 @@ export const adviceByEvent: [event: RegExp, text: string, advice: string][] = [
     'To remove this warning, set maxmemory-policy to allkeys-lru or volatile-lru.',
   ],
   [
+    /^stream-omits-buckets$/,
+    'A consumer of a change stream does not get the keys of a multi-master bucket under its prefix.',
+    'If it needs them, set its option multiMaster, or with a Redis client read __all_changes__:PREFIX.',
+  ],
+  [
     /^scrub-not-noted$/,
     'The node could not save the progress of the scrub.',
     'Check the free space and the permissions of the data directory.',

@@ -137,15 +137,16 @@ export const watch: Command = async (context) => {
       else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
       if (type !== 'progress' && --remaining === 0) controller.abort()
     }
+    const multiMaster = config.isGiven('multi-master') ? `&multiMaster=${config.boolean('multi-master')}` : ''
     let omitted: unknown
     const onHeaders = ({ 'caskade-omitted-buckets': buckets }: IncomingHttpHeaders) => {
-      if (buckets === undefined || buckets === omitted) return
+      if (buckets === undefined || buckets === omitted || multiMaster !== '') return
       omitted = buckets
       const names = String(buckets).replace('""', '(default)')
       warn(err, [`this stream omits the keys of the multi-master buckets ${names}: add --multi-master to include them`])
     }
     while (remaining > 0) {
-      const path = `/api/v1/changes?prefix=${prefix}${config.boolean('multi-master') ? '&multiMaster=true' : ''}${since === undefined ? '' : `&since=${since}`}`
+      const path = `/api/v1/changes?prefix=${prefix}${multiMaster}${since === undefined ? '' : `&since=${since}`}`
       await client
         .ask({ path, onLine, onHeaders, signal: controller.signal, accept: state === 'new' ? [] : [503] })
         .catch((error) => {

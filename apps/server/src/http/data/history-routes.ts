@@ -74,7 +74,7 @@ const ChangesQuery = Type.Object(
       'Where the stream starts: a cursor, a time in Unix milliseconds, or `snapshot`, which delivers all existing records first. Default: now.',
     ),
     multiMaster: optionalFlag(
-      'If true, the keys of multi-master buckets are included. This is implied if `prefix` covers no strong keys.',
+      'Whether the keys of multi-master buckets are included. Default: true if `prefix` lies in such a bucket. They are always included if `prefix` covers no strong keys.',
     ),
   },
   { additionalProperties: false },
@@ -205,7 +205,8 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           controller.abort()
         })
         if (port.isClosing || response.destroyed) controller.abort()
-        const multiMaster = request.query.multiMaster === true || history.hasOnlyMultiMaster(prefix)
+        const asked = request.query.multiMaster
+        const multiMaster = history.enclosingBucket(prefix, asked) === undefined ? asked : true
         const selection = { prefix, database: 0, multiMaster }
         const records = (hasMultiMaster: boolean) => snapshotRecords(router, prefix, hasMultiMaster)
         const batches = followHistory(history, { ...selection, since, signal, records }, env.runtime)
@@ -216,7 +217,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           const first =
             since === undefined ? (await batches.next()).value : await checkCanStream(router, since, selection)
           reply.hijack()
-          const omitted = multiMaster ? [] : history.omittedBuckets(prefix)
+          const omitted = history.omittedBuckets(prefix, multiMaster)
           if (omitted.length > 0) response.setHeader('caskade-omitted-buckets', omittedText(omitted))
           const type = isEvents ? eventsType : ndjsonType
           // Without `x-accel-buffering`, nginx would buffer the changes.

@@ -40,13 +40,12 @@ const typeNames = { put: 'put', delete: 'del', deleteRange: 'clear', reset: 'res
  * Builds the request that reads the change stream named in argument `at`. The name `__changes__:PREFIX` selects the
  * changes to keys with that prefix in the session's database.
  */
-function selectionOf({ database, node }: Session, args: CommandArguments, at: number): HistoryRequest {
+function selectionOf({ database }: Session, args: CommandArguments, at: number): HistoryRequest {
   const name = streamNameAt(args, at)
   if (name === undefined)
     throw new RangeError(`one XREAD must not mix ordinary stream keys with change streams (${streamName}PREFIX)`)
   const prefix = storedKey(database, args.view(at), name.length)
-  const multiMaster = database === 0 && (name === wideStreamName || node.router.history.hasOnlyMultiMaster(prefix))
-  return { database, prefix, multiMaster }
+  return { database, prefix, multiMaster: database === 0 && name === wideStreamName ? true : undefined }
 }
 
 function integerAt(args: CommandArguments, at: number): number {

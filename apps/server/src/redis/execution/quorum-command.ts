@@ -130,7 +130,7 @@ class QuorumCommand implements ExpiryRequest {
     for (let i = 1; bucket === undefined; i++) bucket = bucketAt(buckets, request, i)
     try {
       if (args.count !== -arity) throw wrongKind('a batch or a transaction', bucket)
-      const plan = recordSpec!.inBucket(args, bucket)
+      const plan = recordSpec!.inBucket(args, bucket, this.#node.router.clusterParts!.conditionalWrites.areSupported)
       if ('modifies' in plan) return this.#atLeader(plan)
       this.access = plan.access
       this.read = plan.read

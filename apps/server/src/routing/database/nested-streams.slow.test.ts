@@ -17,12 +17,12 @@ async function streamed(url: string, query: string, awaited = ['lock:z']): Promi
   return text.match(/(?<="key":")[^"]+/g)!
 }
 
-test('streams deliver the strong keys of their range, and multi-master keys on request or if it has no others', async () => {
+test('streams deliver multi-master keys if their prefix lies in such a bucket, or on request', async () => {
   const { server, http, redis, attempt } = await nestedCluster()
   const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
   const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
   onTestFinished(() => client.close())
-  const watched = client.watch('')[Symbol.asyncIterator]()
+  const watched = client.watch('', {}, { multiMaster: false })[Symbol.asyncIterator]()
   const first = watched.next()
   await expect.poll(() => redis.last('CLIENT LIST'), { timeout: 60_000 }).toContain('cmd=caskade.changes')
   for (const key of written) await redis.last(`SET ${key} 1`)
@@ -32,10 +32,11 @@ test('streams deliver the strong keys of their range, and multi-master keys on r
 
   for (const prefix of ['', 'l', 'lock:']) {
     for (const since of [oldest, 'snapshot'])
-      expect(await streamed(http.url, `prefix=${prefix}&since=${since}`), prefix).toEqual(strong)
-    const read = async () => (await redis.last(`XREAD STREAMS __changes__:${prefix} 0`)).match(/(?<= key )\S+/g)
-    await expect.poll(read, { timeout: 60_000 }).toEqual(strong)
+      expect(await streamed(http.url, `prefix=${prefix}&since=${since}&multiMaster=false`), prefix).toEqual(strong)
   }
+  expect(await streamed(http.url, `prefix=lock:&since=${oldest}`)).toEqual(strong)
+  const read = async () => (await redis.last('XREAD STREAMS __changes__:lock: 0')).match(/(?<= key )\S+/g)
+  await expect.poll(read, { timeout: 60_000 }).toEqual(strong)
   const expectAll = async (prefix: string, option: string, name: string) => {
     const keys = written.filter((key) => key.startsWith(prefix))
     for (const since of [oldest, 'snapshot'])
@@ -45,11 +46,17 @@ test('streams deliver the strong keys of their range, and multi-master keys on r
     )
   }
   for (const prefix of ['', 'l', 'lock:']) await expectAll(prefix, '&multiMaster=true', '__all_changes__')
-  expect((await attempt('watch --since snapshot --limit 1')).err).toContain(
-    'buckets (default), "a:", "lock:cart:": add',
-  )
-  for (const prefix of ['p', 'a:', 'lock:cart:']) {
+  for (const prefix of ['', 'l']) {
     await expectAll(prefix, '', '__changes__')
+    expect(await redis.last(`CASKADE.WATCH ${prefix} 0 AUTO`)).toMatch(
+      /^-WRONGBUCKET.*pass since, pass multiMaster: false/,
+    )
+  }
+  const warning = async (flags: string) => (await attempt(`watch --since snapshot --limit 1${flags}`)).err
+  expect(await warning(' --prefix lock:')).toContain('buckets "lock:cart:": add')
+  for (const flags of ['', ' --prefix lock: --no-multi-master']) expect(await warning(flags)).not.toContain('omits')
+  for (const prefix of ['p', 'a:', 'lock:cart:']) {
+    for (const option of ['', '&multiMaster=false']) await expectAll(prefix, option, '__changes__')
     expect(await redis.last(`CASKADE.HISTORY READ  ${prefix} 0  `)).toContain('needs a strong bucket')
     expect(await redis.last(`CASKADE.WATCH ${prefix} 0`)).toMatch(/^-WRONGBUCKET/)
   }

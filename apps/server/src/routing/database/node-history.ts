@@ -7,7 +7,7 @@ import {
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import { type MultiMasterBucket, needsStrongMessage } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
@@ -29,25 +29,18 @@ export interface NodeHistoryStats extends HistorySettings, HistoryFigures {
   readonly keptMs: number
 }
 
-/** Returns the multi-master bucket of a prefix of database 0, unless strong keys may have that prefix too. */
-export function enclosingBucket(
-  localMember: LocalMember | undefined,
-  prefix: Uint8Array,
-): MultiMasterBucket | undefined {
-  const table = localMember?.buckets?.stored
-  const bucket = table?.multiMasterOf(prefix)
-  return bucket === undefined || table!.hasStrongKeysIn(rangeUnder(prefix)) ? undefined : bucket
-}
-
 /**
  * Gives the Redis and HTTP ports access to the change history, in standalone or cluster mode. It converts errors to
- * `RequestError`, and rejects reads that would miss the multi-master keys that they ask for.
+ * `RequestError`, and decides which streams include the keys of multi-master buckets.
  */
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
   readonly #localMember: LocalMember | undefined
+  #warnOfOmission: ((message: string) => void) | undefined
 
-  constructor(env: NodeEnv, localMember: LocalMember | undefined) {
+  /** `warnOfOmission` is called once, for the first stream that omits multi-master keys without having asked for that. */
+  constructor(env: NodeEnv, localMember: LocalMember | undefined, warnOfOmission: (message: string) => void) {
+    this.#warnOfOmission = warnOfOmission
     this.#env = env
     this.#localMember = localMember
   }
@@ -74,16 +67,19 @@ export class NodeHistory implements StoreHistory {
   }
 
   /**
-   * Returns the multi-master buckets that a stream of database 0 omits unless it asks for them. A prefix without strong
-   * keys omits none.
+   * Returns the multi-master bucket in which a stream's prefix lies, if the stream must include its keys. With
+   * `multiMaster` set to false, it must only if no strong key can have the prefix.
    */
-  omittedBuckets(prefix: Uint8Array): MultiMasterBucket[] {
-    return this.hasOnlyMultiMaster(prefix) ? [] : this.#bucketsUnder(prefix)
+  enclosingBucket(prefix: Uint8Array, multiMaster: boolean | undefined): MultiMasterBucket | undefined {
+    const table = this.#localMember?.buckets?.stored
+    return multiMaster === false && table?.hasStrongKeysIn(rangeUnder(prefix))
+      ? undefined
+      : table?.multiMasterOf(prefix)
   }
 
-  /** Whether no strong key of database 0 can have the prefix. */
-  hasOnlyMultiMaster(prefix: Uint8Array): boolean {
-    return enclosingBucket(this.#localMember, prefix) !== undefined
+  /** Returns the multi-master buckets whose keys a stream of database 0 omits. */
+  omittedBuckets(prefix: Uint8Array, multiMaster: boolean | undefined): MultiMasterBucket[] {
+    return multiMaster || this.enclosingBucket(prefix, multiMaster) !== undefined ? [] : this.#bucketsUnder(prefix)
   }
 
   #bucketsUnder(prefix: Uint8Array): MultiMasterBucket[] {
@@ -91,10 +87,25 @@ export class NodeHistory implements StoreHistory {
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    const { prefix = new Uint8Array(), database, multiMaster } = request
+    const { prefix = new Uint8Array(), database } = request
+    if (database === 0 && request.multiMaster === undefined) {
+      if (this.enclosingBucket(prefix, undefined) !== undefined)
+        return { ...(await this.read({ ...request, multiMaster: true })), hasMultiMaster: true }
+      this.#warnIfOmitting(prefix)
+    }
     // The stored keys of the other databases, which backups follow too, begin with a zero byte.
-    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, multiMaster === true)
+    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, request.multiMaster === true)
     return this.#env.history.read(request).catch(asRequestError)
+  }
+
+  #warnIfOmitting(prefix: Uint8Array): void {
+    const bucket = this.#warnOfOmission && this.#bucketsUnder(prefix)[0]
+    if (bucket === undefined) return
+    this.#warnOfOmission!(
+      `a change stream omits the keys of the multi-master ${bucketLabel(bucket)}: to include them, read the stream ` +
+        '__all_changes__:PREFIX, or set the option multiMaster',
+    )
+    this.#warnOfOmission = undefined
   }
 
   #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
@@ -103,8 +114,11 @@ export class NodeHistory implements StoreHistory {
         requireGate(this.#localMember!, gates.publication, 'change streams over multi-master buckets')
       return
     }
-    const bucket = enclosingBucket(this.#localMember, prefix)
+    const bucket = this.enclosingBucket(prefix, false)
     if (bucket !== undefined)
-      throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('a change stream', bucket))
+      throw new RequestError(
+        'CASKADE_WRONG_BUCKET_KIND',
+        needsStrongMessage('a change stream without the option multiMaster', bucket),
+      )
   }
 }

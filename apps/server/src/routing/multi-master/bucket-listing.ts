@@ -1,6 +1,7 @@
 import type { PageRange } from '@caskade/cluster'
 import { compareBytes } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
+import { hasKeys, intersection } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { boundsOf, type KeySelection, rangeInBucket } from '../request/key-selection.js'
@@ -16,7 +17,7 @@ export interface EntryPage {
   readonly last: Uint8Array | undefined
 }
 
-type ListedPageRange = PageRange & Pick<ListedRange, 'atMajority'>
+type ListedPageRange = PageRange & Pick<ListedRange, 'atMajority' | 'within'>
 
 const noBytes = new Uint8Array()
 const noEntries: EntryPage = { entries: [], last: undefined }
@@ -55,16 +56,17 @@ export class BucketListing {
     if (listed.partitions?.size === 0) return { entries: [], last: undefined }
     const range = { ...fullRange, ...listed }
     const listStrong = (after: Uint8Array): Promise<EntryPage> => this.#deps.scans.page({ ...listed, after }, deadline)
-    const buckets = this.bucketsIn(range)
-    if (buckets.length === 0) return listStrong(range.after)
+    const buckets = range.only === 'strong' ? [] : this.bucketsIn(range)
+    const skipsStrong = range.only === 'multi-master'
+    if (buckets.length === 0) return skipsStrong ? noEntries : listStrong(range.after)
     if (range.reverse)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
         `the multi-master ${bucketLabel(buckets[0]!)} cannot be listed in reverse, because its keys are not ` +
-          `sorted across partitions: ${strongBucketAdvice}`,
+          `sorted across partitions: with the package, pass a limit, or ${strongBucketAdvice}`,
       )
     const table = this.#localMember.buckets!.stored
-    const hasStrongKeys = this.hasStrongKeys(range)
+    const hasStrongKeys = !skipsStrong && this.hasStrongKeys(range)
     const current = table.multiMasterOf(range.after)
     if (current !== undefined && buckets.includes(current)) {
       const page = await this.#pageOf(current, range, range.after.length === 0 ? undefined : range.after, deadline)
@@ -98,11 +100,14 @@ export class BucketListing {
     after: Uint8Array | undefined,
     deadline?: Deadline,
   ): Promise<EntryPage> {
-    const { limit, bytesMax, keysOnly, atMajority } = range
+    const { limit, bytesMax, keysOnly, atMajority, within } = range
+    // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
+    // keys even if none matches. The caller filters the result.
+    const bounds = rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes)
+    const narrowed = within === undefined ? bounds : intersection(bounds, within)
+    if (within !== undefined && !hasKeys(narrowed)) return noEntries
     const scanned = {
-      // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
-      // keys even if none matches. The caller filters the result.
-      ...rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes),
+      ...narrowed,
       partitions: [...(range.partitions ?? Array(this.#localMember.partitionCount).keys())].sort((a, b) => a - b),
       limit,
       bytesMax,

@@ -2,7 +2,7 @@ import { type ListedPage, type PageRange, WriteCursor } from '@caskade/cluster'
 import { databasePrefixes, type Entry } from '@caskade/engine'
 import { isListedIn, type RecordPurpose } from '@caskade/engine/internal'
 import { entryAt } from '../../keyspace/forwarded-command-format.js'
-import { continuation } from '../../keyspace/keys.js'
+import { continuation, type KeyRange } from '../../keyspace/keys.js'
 import type { LocalMember } from '../member/local-member.js'
 import { partitionError } from '../request/partition-error.js'
 import type { Deadline } from '../request/request-timeouts.js'
@@ -14,6 +14,13 @@ export interface ListedRange extends Partial<PageRange> {
   readonly purpose?: RecordPurpose
   /** Whether multi-master buckets are read at a majority or more, as the snapshot of a change stream needs. */
   readonly atMajority?: boolean
+  /** Lists the keys of only one kind of bucket. */
+  readonly only?: 'strong' | 'multi-master'
+  /**
+   * Leaves out the multi-master keys outside this range. Unlike the bounds, it may change between pages, because it does
+   * not affect the order in which buckets are listed.
+   */
+  readonly within?: KeyRange | undefined
 }
 
 const noBytes = new Uint8Array()

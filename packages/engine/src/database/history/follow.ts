@@ -21,7 +21,10 @@ export interface FollowOptions extends Pick<HistoryRequest, 'prefix' | 'database
    * records followed by their changes. `undefined` starts at the present.
    */
   readonly since: string | number | undefined
-  /** Also follows the keys of multi-master buckets. A prefix that has no other keys always does. */
+  /**
+   * Also follows the keys of multi-master buckets. A prefix that has no other keys always does, and by default so does
+   * any prefix that lies in such a bucket. Once a stream includes them, no change of the buckets ends that.
+   */
   readonly multiMaster?: boolean | undefined
   /**
    * Lists the records under the prefix, page by page, for `'snapshot'`. It must not hold any resources between pages.
@@ -45,7 +48,7 @@ const noBytes = new Uint8Array()
  */
 export async function* followHistory(
   history: Pick<StoreHistory, 'read'> & Partial<Pick<StoreHistory, 'status'>>,
-  { since, prefix, database, signal, records, multiMaster = false }: FollowOptions,
+  { since, prefix, database, signal, records, multiMaster }: FollowOptions,
   runtime: Runtime = realRuntime,
 ): AsyncGenerator<StreamEvent[], undefined> {
   const retrying = async <T>(call: () => Promise<T>): Promise<T> => {
@@ -61,8 +64,11 @@ export async function* followHistory(
       }
     }
   }
-  const read = (from: string | number | undefined, waitMs: number): Promise<HistoryPage> =>
-    retrying(() => history.read({ since: from, prefix, database, multiMaster, waitMs, signal }))
+  const read = async (from: string | number | undefined, waitMs: number): Promise<HistoryPage> => {
+    const page = await retrying(() => history.read({ since: from, prefix, database, multiMaster, waitMs, signal }))
+    if (page.hasMultiMaster) multiMaster = true
+    return page
+  }
   const status = () => retrying(async () => history.status?.(prefix))
   try {
     let from = since
@@ -70,7 +76,7 @@ export async function* followHistory(
     if (since === 'snapshot') {
       const snapshot = { read: (cursor?: string) => read(cursor, 0), status, runtime, signal, from: from as string }
       const run = new SnapshotRun(snapshot)
-      for await (const changes of run.changes(records(multiMaster), multiMaster))
+      for await (const changes of run.changes(records(multiMaster === true), multiMaster === true))
         yield changes.map((change) => eventOf(change.type ?? 'put', change, since, false))
       from = run.cursor
     }

@@ -1,5 +1,6 @@
 import { type Change, isChangeUnder, isDerivedChange, isOfCollection, versionMin } from '@caskade/engine'
 import { type Cancel, every } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keyProblem } from '../../../keyspace/keys.js'
 import type { Session } from '../../sessions/session.js'
 
@@ -22,12 +23,14 @@ const checkEveryMs = 250
  * drains it with `take`. In a cluster, it collects only the changes of partitions that this node leads.
  *
  * The collector ends, and sets `endReason`, as soon as a change could be missed: when a partition's leader or replicas
- * change, the client reads too slowly, or the connection closes.
+ * change, the prefix moves into a multi-master bucket, the client reads too slowly, or the connection closes.
  */
 export class ChangeCollector {
   endReason: string | undefined
   readonly prefix: Uint8Array
   readonly #session: Session
+  /** Whether the client has left it to the node what happens with multi-master keys, instead of omitting them. */
+  readonly #isAuto: boolean
   readonly #stop = new AbortController()
   readonly #cancelTimer: Cancel
   /**
@@ -40,11 +43,14 @@ export class ChangeCollector {
   /** Latest write version on a standalone node. */
   #latest: number
   #epoch: number | undefined
+  /** The topology epoch in which the client was last told of the omitted buckets. */
+  #reportedEpoch: number | undefined
   #collected: VersionedChange[] = []
   #wake: (() => void) | undefined
 
-  constructor(session: Session, prefix: Uint8Array) {
+  constructor(session: Session, prefix: Uint8Array, isAuto: boolean) {
     this.#session = session
+    this.#isAuto = isAuto
     this.prefix = prefix
     this.#cancelTimer = every(session.node.router.runtime, checkEveryMs, () => this.#check())
     this.#latest = session.node.store.catalog?.latest ?? 0
@@ -64,6 +70,13 @@ export class ChangeCollector {
       })
     this.#session.setPendingBytes(0)
     return this.#collected.splice(0)
+  }
+
+  /** Returns the multi-master buckets under the prefix, if the client wants to know them and they may have changed. */
+  takeOmittedBuckets(): MultiMasterBucket[] {
+    if (!this.#isAuto || this.#reportedEpoch === this.#epoch) return []
+    this.#reportedEpoch = this.#epoch
+    return this.#session.node.router.history.omittedBuckets(this.prefix, undefined)
   }
 
   async #collect(prefix: Uint8Array): Promise<void> {
@@ -130,6 +143,8 @@ export class ChangeCollector {
   #check(): void {
     if (this.#session.closed) this.#end('the connection is closed')
     else if (this.#sumOfTerms() !== this.#terms) this.#end('the leader or the replicas of a partition have changed')
+    else if (this.#session.node.router.history.enclosingBucket(this.prefix, this.#isAuto ? undefined : false))
+      this.#end('the prefix now lies in a multi-master bucket')
     this.#wakeSoon()
   }
 

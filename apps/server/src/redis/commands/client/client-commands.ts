@@ -112,7 +112,7 @@ export const clientCommands: readonly CommandSpec[] = [
     runInCluster: clearInCluster,
   },
   {
-    ...baseSpec('watch', 3, 'readonly', 'Begin to collect the changes of keys with a prefix'),
+    ...baseSpec('watch', -3, 'readonly', 'Begin to collect the changes of keys with a prefix'),
     actsAs: ['get'],
     aclChecks: (args) => [keysUnder(args.view(1))],
     run: watch,

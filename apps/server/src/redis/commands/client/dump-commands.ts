@@ -21,7 +21,7 @@ import type { Router } from '../../../routing/router.js'
 import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
-import { wholeNumber } from './record-arguments.js'
+import { partitionsIn, wholeNumber } from './record-arguments.js'
 
 const loadSchemaChecks = lazyImport(() => import('typebox/value'))
 
@@ -62,14 +62,6 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition | ' +
       'KEYS prefix | SIBLINGS keys]. All but FRACTION need a cluster, and BUCKET needs protocol 9',
   )
-}
-
-function partitionsIn(digits: Buffer, count: number): Set<number> {
-  if (digits.length !== count || !/^0*1[01]*$/.test(digits.toString('latin1')))
-    throw new RangeError(
-      `PARTITIONS must be a string of ${count} digits, each 0 or 1, that selects at least one partition`,
-    )
-  return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
 }
 
 /** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition | KEYS prefix | SIBLINGS keys] */

@@ -18,6 +18,7 @@ export function hello({ node, link, isTls }: Session, args: CommandArguments, ou
     valueBytesMax: node.valueBytesMax,
     commandBytesMax: node.limits.queryBytesMax,
     epoch,
+    hasMultiMaster: node.localMember?.buckets?.multiMaster.length ? true : undefined,
     nodes: members
       .filter(({ state }) => state !== 'removed')
       .map(({ number, id, zone, clientAddresses }) => ({

@@ -23,7 +23,7 @@ export async function readHistory(session: Session, { waitMs = 0, ...request }: 
 const optional = (args: CommandArguments, at: number, name: string, max = Number.MAX_SAFE_INTEGER) =>
   args.start(at) === args.end(at) ? undefined : wholeNumber(args, at, name, max)
 
-/** CASKADE.HISTORY STATUS [prefix] | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER] */
+/** CASKADE.HISTORY STATUS [prefix] | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER | AUTO] */
 export const history = (session: Session, args: CommandArguments): Promise<Reply> =>
   runHistory(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
 
@@ -31,16 +31,25 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
   const { history } = session.node.router
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   const multiMaster = is('read', 8) && args.is(7, 'multimaster')
-  if (is('read', 7) || multiMaster) {
+  const isAuto = is('read', 8) && args.is(7, 'auto')
+  if (is('read', 7) || multiMaster || isAuto) {
+    const prefix = Uint8Array.from(args.view(3))
     const page = await readHistory(session, {
       since: args.text(2) || undefined,
-      prefix: Uint8Array.from(args.view(3)),
+      prefix,
       database: optional(args, 4, 'the database', databaseCount - 1),
       limit: optional(args, 5, 'the limit', 10_000) || undefined,
       waitMs: optional(args, 6, 'the wait'),
-      multiMaster,
+      multiMaster: isAuto ? undefined : multiMaster,
     })
-    return (out) => out.bulkBytes(encodeHistoryPage(page))
+    if (!isAuto) return (out) => out.bulkBytes(encodeHistoryPage(page))
+    const omitted = history.omittedBuckets(prefix, page.hasMultiMaster)
+    return (out) => {
+      out.array(2 + omitted.length)
+      out.bulkBytes(encodeHistoryPage(page))
+      out.integer(page.hasMultiMaster ? 1 : 0)
+      for (const { bytes } of omitted) out.bulkBytes(bytes)
+    }
   }
   if (is('status', 2) || is('status', 3)) {
     const status = JSON.stringify(await history.status(args.count === 3 ? Uint8Array.from(args.view(2)) : undefined))
@@ -53,7 +62,7 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
   else
     throw new RangeError(
       'syntax error, expected CASKADE.HISTORY STATUS [<prefix>] | ON [<keep-ms> <bytes-max>] | OFF | READ <since> ' +
-        '<prefix> <database> <limit> <wait-ms> [MULTIMASTER]',
+        '<prefix> <database> <limit> <wait-ms> [MULTIMASTER | AUTO]',
     )
   return (out) => out.ok()
 }

@@ -4,12 +4,13 @@ import { type KeyRange, visibleRanges } from '../../../keyspace/keys.js'
 import { leaseWaitMs } from '../../../routing/database/ranges/leased-work.js'
 import type { EntryPage } from '../../../routing/multi-master/bucket-listing.js'
 import { pageBytesMax } from '../../../routing/request/response-limits.js'
+import type { ListedRange } from '../../../routing/strong/cluster-scans.js'
 import type { Reply } from '../../command.js'
 import { syntaxError } from '../../command-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 import { failureReply } from './failure-reply.js'
-import { checkDatabase, wholeNumber } from './record-arguments.js'
+import { checkDatabase, partitionsIn, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
 const pageRecordsMax = 1000
@@ -35,7 +36,25 @@ function rangesOf(args: CommandArguments): KeyRange[] {
   })
 }
 
-/** CASKADE.SCAN gte lt after limit forward|reverse keys|values [MAJORITY] */
+/** Parses the optional arguments of CASKADE.SCAN. */
+function scanOptions(
+  { node }: Session,
+  args: CommandArguments,
+): Pick<ListedRange, 'atMajority' | 'only' | 'partitions' | 'within'> {
+  const atMajority = args.count > 7 && args.is(7, 'majority')
+  const at = atMajority ? 8 : 7
+  if (args.count === at) return { atMajority }
+  if (args.count === at + 1 && args.is(at, 'strong')) return { atMajority, only: 'strong' }
+  if (args.count !== at + 4 || !args.is(at, 'multimaster') || node.router.strong === undefined)
+    throw new RangeError(
+      'syntax error, the optional arguments of CASKADE.SCAN are [MAJORITY] [STRONG | MULTIMASTER digits gte lt], and MULTIMASTER needs a cluster',
+    )
+  const [digits, gte, lt] = [1, 2, 3].map((i) => Buffer.from(args.view(at + i))) as [Buffer, Buffer, Buffer]
+  const partitions = partitionsIn(digits, node.localMember!.partitionCount)
+  return { atMajority, only: 'multi-master', partitions, within: { gte, lt: lt.length > 0 ? lt : undefined } }
+}
+
+/** CASKADE.SCAN gte lt after limit forward|reverse keys|values [MAJORITY] [STRONG | MULTIMASTER digits gte lt] */
 export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.scan', error))
 
@@ -43,14 +62,14 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const { node, database, user } = session
   checkDatabase(database)
   const limit = Math.max(1, wholeNumber(args, 4, 'the limit', pageRecordsMax))
-  const atMajority = args.count === 8 && args.is(7, 'majority')
-  if (args.count > 7 && !atMajority)
-    throw new RangeError('syntax error, the only optional last argument of CASKADE.SCAN is MAJORITY')
-  const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), atMajority }
+  const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), ...scanOptions(session, args) }
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
   // The keys of a multi-master bucket have no order, and those of the default bucket lie in all parts.
-  const isUnordered = bounds !== undefined && (node.router.clusterParts?.listing.bucketsIn(bounds).length ?? 0) > 0
+  const isUnordered =
+    bounds !== undefined &&
+    options.only !== 'strong' &&
+    (node.router.clusterParts?.listing.bucketsIn(bounds).length ?? 0) > 0
   const ranges: KeyRange[] = isUnordered ? [bounds] : options.reverse ? parts.reverse() : parts
   const after = args.view(3)
   const first =
@@ -69,7 +88,8 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
     while (endsOutside(page) && page.entries.length === 0) {
       if (session.closed) throw new RangeError('the connection is closed')
       await session.node.router.runtime.nextTurn()
-      page = await node.router.list({ ...range, after: page.last, bytesMax: pageBytesMax })
+      // Few keys may lie in `within`, so look for any key of the range.
+      page = await node.router.list({ ...range, within: undefined, after: page.last, bytesMax: pageBytesMax })
     }
     entries.push(...page.entries)
     last = endsOutside(page) ? page.entries.at(-1)!.key : page.last

@@ -26,6 +26,15 @@ export function wholeNumber(
   throw new RangeError(`${what} must be an integer from 0 to ${max}, got '${args.printable(index, 32)}'`)
 }
 
+/** Parses an argument that selects partitions, with one digit for each. */
+export function partitionsIn(digits: Buffer, count: number): Set<number> {
+  if (digits.length !== count || !/^0*1[01]*$/.test(digits.toString('latin1')))
+    throw new RangeError(
+      `PARTITIONS must be a string of ${count} digits, each 0 or 1, that selects at least one partition`,
+    )
+  return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
+}
+
 export function checkDatabase(database: number): void {
   if (database !== 0) throw new RangeError('this command works only in database 0')
 }

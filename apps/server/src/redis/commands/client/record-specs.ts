@@ -1,5 +1,6 @@
 import type { Level } from '@caskade/cluster'
-import { type MultiMasterBucket, needsStrongMessage } from '../../../keyspace/bucket-table.js'
+import { majority } from '@caskade/cluster/internal'
+import { type MultiMasterBucket, needsStrongMessage, quorumAdvice } from '../../../keyspace/bucket-table.js'
 import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { loadOperations } from '../../../keyspace/key-loading.js'
@@ -9,19 +10,16 @@ import type { ConditionalWrite } from '../../../routing/multi-master/conditions/
 import { entryOf, type ReadOptions, readBefore } from '../../../routing/multi-master/multi-master.js'
 import type { QuorumOptions } from '../../../routing/multi-master/quorum-run.js'
 import type { RecordCommandSpec } from '../../command.js'
-import {
-  argumentsPerOperation,
-  field,
-  readTail,
-  tail,
-  WriteArguments,
-  wholeNumber,
-  writeTail,
-} from './record-arguments.js'
+import { argumentsPerOperation, field, readTail, tail, WriteArguments, writeTail } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
 const levels: readonly Level[] = ['one', 'quorum', 'all', 'eventual']
 const contextPrefix = 0x40
+/**
+ * The `level` of an update, followed by the version that it has read. Strong partitions ignore that argument, so their
+ * leaders may be of any release.
+ */
+const updateLevel = /^(\w*) IFVERSION (\d+)( MERGES)?$/i
 const scratchOperations = new WriteArguments()
 
 const usualRead: QuorumOptions = { access: 'read', read: { isPlain: true }, returnsContext: true }
@@ -37,7 +35,7 @@ export const readSpec: RecordCommandSpec = {
   },
   repliesWithVersion: (args) => args.length(args.count - readTail + tail.since) > 0,
   inBucket(args, bucket) {
-    const quorum = quorumAt(args, 2 + tail.level, bucket)
+    const quorum = args.length(2 + tail.level) === 0 ? undefined : quorumOf(args.text(2 + tail.level), bucket)
     return quorum === undefined ? usualRead : { ...usualRead, read: { ...quorum, isPlain: true } }
   },
   runOnFetched({ notifications }, command, store, args) {
@@ -83,23 +81,45 @@ export const writeSpec: RecordCommandSpec = {
   replyFrom: ({ isWritten, result }, out) => out.integer(isWritten ? result!.version || 1 : 0),
 }
 
-export const wrongKind = (what: string, bucket: MultiMasterBucket) =>
-  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket))
+export const wrongKind = (what: string, bucket: MultiMasterBucket, alternative?: string): RequestError =>
+  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket, alternative))
 
-/** Returns the quorum that the argument asks for, or `undefined` for that of the bucket. */
-function quorumAt(args: CommandArguments, index: number, bucket: MultiMasterBucket): ReadOptions | undefined {
+/** Returns the quorum that a `level` argument asks for, or `undefined` for that of the bucket. */
+function quorumOf(text: string, bucket: MultiMasterBucket): ReadOptions | undefined {
+  if (text === '') return undefined
+  const name = text.toLowerCase()
   // The consistency level `session` needs no special handling: with the default quorum, a read already sees everything
   // that the client has written or read.
-  if (args.length(index) === 0 || args.is(index, 'session')) return undefined
-  if (args.is(index, 'strong')) throw wrongKind('a transaction, or the consistency strong,', bucket)
-  const level = levels.find((each) => args.is(index, each))
-  return level === undefined ? { r: wholeNumber(args, index, 'a number of replicas', bucket.replication.n) } : { level }
+  if (name === 'session') return undefined
+  if (name === 'strong')
+    throw wrongKind('a transaction, or the consistency strong,', bucket, `for a single call ${quorumAdvice}`)
+  const level = levels.find((each) => each === name)
+  if (level !== undefined) return { level }
+  const { n } = bucket.replication
+  if (/^(0|[1-9]\d*)$/.test(text) && Number(text) <= n) return { r: Number(text) }
+  throw new RangeError(`a number of replicas must be an integer from 0 to ${n}, got '${text.slice(0, 32)}'`)
+}
+
+/**
+ * Whether an update must fail if the record has changed since its read. It need not if its caller merges the siblings
+ * that it would leave, or has chosen to stay available without a majority of the replicas.
+ */
+function isCheckedUpdate(
+  { replication }: MultiMasterBucket,
+  quorum: ReadOptions | undefined,
+  merges: boolean,
+): boolean {
+  if (merges && replication.resolution.rule !== 'lww') return false
+  if (quorum?.level === 'one' || quorum?.level === 'eventual') return false
+  const replicas = quorum?.level === 'all' ? replication.n : (quorum?.r ?? Math.max(replication.r, replication.w))
+  return replicas >= majority(replication.n)
 }
 
 /** Without a causal context, CASKADE.WRITE replaces all siblings, so it behaves as in a strong bucket. */
 function writeInBucket(
   args: CommandArguments,
   bucket: MultiMasterBucket,
+  hasConditionalWrites: boolean,
 ): QuorumOptions | Omit<ConditionalWrite, 'key'> {
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
@@ -111,10 +131,14 @@ function writeInBucket(
   const operations = scratchOperations.reset(args)
   const type = operations.typeOf(0)
   if (type === 'check') throw wrongKind('a transaction', bucket)
-  const quorum = quorumAt(args, tailAt + tail.level, bucket)
+  const levelText = args.length(tailAt + tail.level) === 0 ? '' : args.text(tailAt + tail.level)
+  const update = levelText === '' ? null : updateLevel.exec(levelText)
+  const quorum = quorumOf(update?.[1] ?? levelText, bucket)
   const condition = operations.hasCondition(0) ? args.view(1 + field.condition) : undefined
   if (condition !== undefined && condition[0] !== contextPrefix)
-    return conditionalWrite(args, quorum?.level === 'all' ? bucket.replication.n : (quorum?.r ?? 0))
+    return conditionalWrite(args, condition, bucket, quorum)
+  if (update !== null && hasConditionalWrites && isCheckedUpdate(bucket, quorum, update[3] !== undefined))
+    return conditionalWrite(args, update[2]!, bucket, quorum)
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
   const access = type === 'delete' || keepsExpiry ? 'replace' : 'overwrite'
   if (quorum === undefined && condition === undefined) return { access }
@@ -123,8 +147,13 @@ function writeInBucket(
 }
 
 /** Converts CASKADE.WRITE with a version condition to the command that the key's leader runs, which has no lane. */
-function conditionalWrite(args: CommandArguments, w: number): Omit<ConditionalWrite, 'key'> {
-  const operation = Array.from({ length: 1 + argumentsPerOperation }, (_, index) => args.view(index))
-  const command = encodeRedisCommand(2, 0, argumentsOf([...operation, ...Array<string>(writeTail).fill('')]))
-  return { command, modifies: false, w }
+function conditionalWrite(
+  args: CommandArguments,
+  version: Uint8Array | string,
+  { replication }: MultiMasterBucket,
+  quorum: ReadOptions | undefined,
+): Omit<ConditionalWrite, 'key'> {
+  const operation = Array.from({ length: 1 + field.condition }, (_, index) => args.view(index))
+  const command = encodeRedisCommand(2, 0, argumentsOf([...operation, version, ...Array<string>(writeTail).fill('')]))
+  return { command, modifies: false, w: quorum?.level === 'all' ? replication.n : (quorum?.r ?? 0) }
 }

@@ -1,8 +1,8 @@
-import { needsStrongMessage } from '../../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { enclosingBucket } from '../../../routing/database/node-history.js'
 import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
+import { syntaxError } from '../../command-replies.js'
 import { latin1Of } from '../../error-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
@@ -12,18 +12,27 @@ import { writeRecord } from './record-commands.js'
 
 const collectors = new WeakMap<Session, ChangeCollector>()
 
-/** Runs `CASKADE.WATCH prefix epoch`, which starts buffering the changes under a key prefix for this connection. */
+const needsSinceMessage = (bucket: MultiMasterBucket, hasStrongKeys: boolean): string =>
+  `watch without since cannot report the keys of the multi-master ${bucketLabel(bucket)}: turn the history on and ` +
+  `pass since, ${hasStrongKeys ? 'pass multiMaster: false for only the strong keys, ' : ''}or ${strongBucketAdvice}`
+
+/** Runs `CASKADE.WATCH prefix epoch [AUTO]`, which starts buffering the changes under a key prefix for this connection. */
 export function watch(session: Session, args: CommandArguments, out: ReplyWriter): void {
   checkDatabase(session.database)
   const { router } = session.node
   const { epoch } = router.route
-  const bucket = enclosingBucket(router.localMember, args.view(1))
-  if (bucket !== undefined) out.error(`WRONGBUCKET ${latin1Of(needsStrongMessage('watch without since', bucket))}`)
-  else if (collectors.has(session)) out.error('ERR CASKADE.WATCH must not be sent twice on one connection')
+  const prefix = Uint8Array.from(args.view(1))
+  const isAuto = args.count === 4 && args.is(3, 'auto')
+  const bucket = router.history.enclosingBucket(prefix, isAuto ? undefined : false)
+  if (args.count > 3 && !isAuto) out.error(syntaxError)
+  else if (bucket !== undefined) {
+    const hasStrongKeys = router.history.enclosingBucket(prefix, false) === undefined
+    out.error(`WRONGBUCKET ${latin1Of(needsSinceMessage(bucket, hasStrongKeys))}`)
+  } else if (collectors.has(session)) out.error('ERR CASKADE.WATCH must not be sent twice on one connection')
   // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.
   else if (Number(args.text(2)) !== epoch) out.error('TRYAGAIN The topology is changing.')
   else {
-    collectors.set(session, new ChangeCollector(session, Uint8Array.from(args.view(1))))
+    collectors.set(session, new ChangeCollector(session, prefix, isAuto))
     out.ok()
   }
 }
@@ -40,8 +49,14 @@ export async function changes(session: Session): Promise<Reply> {
   const collected = await collector.take()
   const { endReason } = collector
   if (collected.length === 0 && endReason !== undefined) return (out) => out.error(`ERR CASKADE_TOO_OLD ${endReason}`)
+  const omitted = collector.takeOmittedBuckets()
   return (out) => {
-    out.array(collected.length)
+    out.array(omitted.length + collected.length)
+    for (const { bytes } of omitted) {
+      out.array(2)
+      out.simple('omitted')
+      out.bulkBytes(bytes)
+    }
     for (const change of collected) {
       out.array(change.type === 'deleteRange' ? 4 : 3)
       out.simple(change.type)
