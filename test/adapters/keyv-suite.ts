@@ -1,4 +1,4 @@
-import { open } from 'caskade'
+import { type Database, open } from 'caskade'
 import { KeyvCaskade } from 'caskade/keyv'
 import type Keyv from 'keyv'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -35,7 +35,12 @@ async function answers(keyv: Keyv): Promise<unknown[]> {
 }
 
 /** `variants`: the options that only this version of Keyv has. */
-export function keyvSuite(version: 5 | 6, Keyv: KeyvClass, variants: Record<string, object>): void {
+export function keyvSuite(
+  version: 5 | 6,
+  Keyv: KeyvClass,
+  variants: Record<string, object>,
+  openEmpty = (): Promise<Database> => open(':memory:'),
+): void {
   const all = {
     'no options': {},
     namespace: { namespace: 'a:b' },
@@ -46,14 +51,14 @@ export function keyvSuite(version: 5 | 6, Keyv: KeyvClass, variants: Record<stri
 
   describe(`Keyv ${version}`, () => {
     test.each(Object.entries(all))('answers as with its default store: %s', async (_name, options) => {
-      await using db = await open(':memory:')
+      await using db = await openEmpty()
       const ours = new Keyv({ ...options, store: new KeyvCaskade(db) })
       expect(await answers(ours)).toEqual(await answers(new Keyv(options)))
       expect(await db.keys().toArray()).toEqual([])
     })
 
     test('namespaces with a store each list and clear only their own keys, and the last one closes', async () => {
-      const db = await open(':memory:')
+      const db = await openEmpty()
       const namespaces = [undefined, 'app', 'app:pages', 'app:pages:old', 'apple']
       const keyvs = namespaces.map((namespace) => new Keyv({ store: new KeyvCaskade(db), namespace }))
       for (const cleared of keyvs) {
@@ -71,7 +76,7 @@ export function keyvSuite(version: 5 | 6, Keyv: KeyvClass, variants: Record<stri
     })
 
     test('namespaces on one store never clear each other', async () => {
-      await using db = await open(':memory:')
+      await using db = await openEmpty()
       const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
       onTestFinished(() => warn.mockRestore())
       const store = new KeyvCaskade(db)
@@ -89,7 +94,7 @@ export function keyvSuite(version: 5 | 6, Keyv: KeyvClass, variants: Record<stri
     })
 
     test('a Keyv that changes its namespace clears the new one', async () => {
-      await using db = await open(':memory:')
+      await using db = await openEmpty()
       const keyv = new Keyv({ store: new KeyvCaskade(db), namespace: 'old' })
       await keyv.set('key', 1)
       keyv.namespace = 'new'

@@ -1,19 +1,24 @@
 import { runInNewContext } from 'node:vm'
 import { connect as connectClient } from '@caskade/client'
+import { multiMasterKind, strongKind } from '@caskade/server/bucket-kinds'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
-import { KeyvCaskade } from 'caskade/keyv'
-import { databaseSuite, historySuite, indexSuite } from 'caskade/testing'
+import { databaseSuite, historySuite, indexSuite, storageResults } from 'caskade/testing'
 import caskadeDriver from 'caskade/unstorage'
 import { Redis } from 'ioredis'
 import Keyv from 'keyv'
-import { createStorage } from 'unstorage'
+import { createStorage, type StorageValue } from 'unstorage'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
+import { keyvSuite } from '../adapters/keyv-suite.js'
 import { patient, urlOf } from './test-servers.js'
 
-const clusters = { 'one node': await createTestCluster(), 'three nodes': await createTestCluster({ nodes: 3 }) }
+const deployments = [
+  ['one node', await createTestCluster(), strongKind],
+  ['three nodes', await createTestCluster({ nodes: 3 }), strongKind],
+  ['three multi-master nodes', await createTestCluster({ nodes: 3, defaultBucket: 'multi-master' }), multiMasterKind],
+] as const
 
-describe.each(Object.entries(clusters))('%s', (name, cluster) => {
+describe.each(deployments)('%s', (name, cluster, kind) => {
   afterAll(() => cluster.close())
   const connect = () => open(urlOf(cluster), patient)
   function redisClient(db = 0): Redis {
@@ -22,26 +27,27 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
     return redis
   }
 
-  databaseSuite(name, connect, { isCluster: cluster.nodes.length > 1 })
-  historySuite(name, connect)
-  indexSuite(name, connect)
+  databaseSuite(name, connect, { isCluster: cluster.nodes.length > 1, kind })
+  historySuite(name, connect, kind)
+  if (!kind.differs('indexes')) indexSuite(name, connect)
 
-  test('Keyv', async () => {
-    const keyv = new Keyv({ store: new KeyvCaskade(connect()), throwOnErrors: true })
-    await keyv.set('a', { n: 1 })
-    await keyv.set('b', 2, 60_000)
-    expect(await keyv.getMany(['a', 'b', 'c'])).toEqual([{ n: 1 }, 2, undefined])
-    await keyv.clear()
-    expect(await keyv.has('a')).toBe(false)
-    await keyv.disconnect()
+  async function connectEmpty() {
+    const db = await connect()
+    await db.clear()
+    return db
+  }
+  keyvSuite(5, Keyv, { useKeyPrefix: { useKeyPrefix: false }, throwOnErrors: { throwOnErrors: true } }, connectEmpty)
+
+  test('unstorage answers as with its memory driver', async () => {
+    await (await connectEmpty()).close()
+    const storage = createStorage({ driver: caskadeDriver({ base: urlOf(cluster), ...patient }) })
+    expect(await storageResults(storage)).toEqual(await storageResults(createStorage<StorageValue>()))
+    await storage.dispose()
   })
 
-  test('unstorage', async () => {
-    const storage = createStorage({ driver: caskadeDriver({ base: urlOf(cluster), ...patient }) })
-    await storage.setItem('site:a', { n: 1 }, { ttl: 60 })
-    expect(await storage.getItem('site:a')).toEqual({ n: 1 })
-    expect(await storage.getKeys('site')).toEqual(['site:a'])
-    await storage.dispose()
+  test('a read with the consistency strong', async () => {
+    await using db = await open(urlOf(cluster), { ...patient, consistency: 'strong' })
+    await kind.unlessRefused('strongConsistency', () => db.get('key'))
   })
 
   test('Redis clients and HTTP have the same records, and see no tokens', async () => {
@@ -56,7 +62,11 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
     for (const n of [1, 2]) await db.put('b', { n })
     await expect.poll(() => notified, { timeout: 60_000 }).toEqual(['b', 'b'])
     expect(Object.fromEntries(await db.entries().toArray())).toEqual({ a: 'text', b: { n: 2 } })
-    expect([await redis.keys('*'), await redis.dbsize(), await other.get('other')]).toEqual([['a', 'b'], 2, 'database'])
+    expect([(await redis.keys('*')).sort(), await redis.dbsize(), await other.get('other')]).toEqual([
+      ['a', 'b'],
+      2,
+      'database',
+    ])
     expect(await (await fetch(`${cluster.url}/api/v1/kv/b`)).json()).toMatchObject({ value: { n: 2 } })
   })
 
@@ -98,11 +108,15 @@ describe.each(Object.entries(clusters))('%s', (name, cluster) => {
     await expect(write('k', '2', '1,"admin":true', '0', '')).rejects.toThrow('is not valid JSON')
     await expect(write('k', '1', 'v', '-1', '')).rejects.toThrow('a ttl must be')
     await expect(write('k', '1', 'v', '0', 'x')).rejects.toThrow('a version must be')
-    await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow('5 arguments')
-    await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
-    await expect(redis.call('CASKADE.SCAN', 'b', 'c', '\0', 1, 'forward', 'keys')).rejects.toThrow(
-      'invalid start key: pass the last key of the previous page of this range',
+    await expect(write('k', '1', 'v', '0', '', 'k2')).rejects.toThrow(
+      kind.differs('transactions') ? 'a batch' : '5 arguments',
     )
+    await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
+    // Any key of a multi-master bucket is a position in its listing.
+    if (!kind.differs('listingOrder'))
+      await expect(redis.call('CASKADE.SCAN', 'b', 'c', '\0', 1, 'forward', 'keys')).rejects.toThrow(
+        'invalid start key: pass the last key of the previous page of this range',
+      )
     await expect(redis.call('CASKADE.CHANGES')).rejects.toThrow('CASKADE.WATCH first')
     await expect(redisClient(1).call('CASKADE.READ', 'k', '', '')).rejects.toThrow('database 0')
     expect(await redis.exists('k')).toBe(0)

@@ -1,11 +1,13 @@
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
-import type { BatchOperation, Database, Key } from '../database.js'
+import type { BatchOperation, Database, Key, ScanOptions } from '../database.js'
+import { putAll, type SuiteKind, testUnlessRefused, withoutDifferences } from './suite-kind.js'
 
 export { diskSuite } from './disk-suite.js'
 export { historySuite } from './history-suite.js'
 export { indexSuite } from './index-suite.js'
+export { storageResults } from './storage-results.js'
 
 const bytes = (...values: number[]) => Buffer.from(values)
 const textBytes = (text: string) => Buffer.from(text)
@@ -14,7 +16,24 @@ const textBytes = (text: string) => Buffer.from(text)
  * The conformance suite for every `Database`, embedded or remote. With `isCluster`, changes are expected in order only
  * per key, and `clear` may delete key by key.
  */
-export function databaseSuite(name: string, open: () => Promise<Database>, { isCluster = false } = {}): void {
+export function databaseSuite(
+  name: string,
+  open: () => Promise<Database>,
+  { isCluster = false, kind = withoutDifferences }: { isCluster?: boolean; kind?: SuiteKind } = {},
+): void {
+  const transactionTest = testUnlessRefused(kind, 'transactions')
+  const watchTest = testUnlessRefused(kind, 'liveWatch')
+  /** Sorts a listing without a limit by its keys, if the bucket does not. */
+  async function listed<T>(results: { toArray(): Promise<T[]> }): Promise<T[]> {
+    const items = await results.toArray()
+    const keyOf = (item: unknown) => textBytes(Array.isArray(item) ? item[0] : ((item as { key?: string }).key ?? item))
+    return kind.differs('listingOrder') ? items.sort((a, b) => keyOf(a).compare(keyOf(b))) : items
+  }
+  function expectNewer(version: number | undefined, earlier: number): void {
+    expect(version).toBeGreaterThan(kind.differs('versions') ? 0 : earlier)
+    expect(version).not.toBe(earlier)
+  }
+
   describe(`database suite: ${name}`, () => {
     let db: Database
     beforeAll(async () => {
@@ -71,8 +90,10 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         for (const written of [foreign, Uint8Array.of(104, 105)]) {
           await db.put(written, written)
           expect(await db.entries({ prefix: written }).toArray()).toEqual([['hi', textBytes('hi')]])
-          await db.transaction(async (tx) => tx.put(written, [await tx.has(written)]))
-          expect(await db.get(written)).toEqual([true])
+          await kind.unlessRefused('transactions', async () => {
+            await db.transaction(async (tx) => tx.put(written, [await tx.has(written)]))
+            expect(await db.get(written)).toEqual([true])
+          })
           await db.clear({ gte: written })
         }
         await db.put('key', runInNewContext('({ list: [1, { a: null }] })'))
@@ -155,8 +176,11 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
           await expect(db.get(key)).rejects.toThrow(RangeError)
           await expect(db.put(key, 1)).rejects.toThrow(RangeError)
         }
-        await db.put('x'.repeat(65_535), 1)
-        expect(await db.get('x'.repeat(65_535))).toBe(1)
+        const longest = 'x'.repeat(kind.differs('sizeLimits') ? 32_000 : 65_535)
+        await expect(db.put(`${longest}x`, 1)).rejects.toThrow(`1 to ${longest.length} bytes`)
+        await db.put(longest, 1)
+        expect(await db.keys().toArray()).toEqual([longest])
+        expect(await db.get(longest)).toBe(1)
       })
     })
 
@@ -187,7 +211,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         const first = await db.put('key', value, { ttl: 60_000 })
         const earliest = Date.now() + 3_600_000
         const version = (await db.expire('key', 3_600_000))!
-        expect(version).toBeGreaterThan(first)
+        expectNewer(version, first)
         const entry = (await db.getEntry('key'))!
         expect(entry).toMatchObject({ value, version })
         expect(entry.expiresAt).toBeGreaterThanOrEqual(earliest)
@@ -226,7 +250,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         const first = (await db.put('key', 1, { ifVersion: 0 }))!
         expect(await db.getEntry('key')).toMatchObject({ version: first })
         const second = (await db.put('key', 2, { ifVersion: first }))!
-        expect(second).toBeGreaterThan(first)
+        expectNewer(second, first)
         expect(await db.put('key', 3, { ifVersion: first })).toBeUndefined()
         expect(await db.del('key', { ifVersion: first })).toBe(false)
         expect(await db.get('key')).toBe(2)
@@ -241,20 +265,26 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
     })
 
     describe('batches', () => {
-      test('write all operations', async () => {
+      transactionTest('write all operations', async () => {
         await db.put('old', 1)
         expect(await db.batch([put('new', 1), { type: 'del', key: 'old' }, put('new', 2)])).toBe(true)
         expect(await db.entries().toArray()).toEqual([['new', 2]])
         expect(await db.batch([])).toBe(true)
       })
 
-      test('write nothing if a condition does not hold', async () => {
+      transactionTest('write nothing if a condition does not hold', async () => {
         const version = await db.put('a', 1)
         const b = { ...put('b', 1), ifNotExists: true }
         expect(await db.batch([b, { type: 'del', key: 'a', ifVersion: version + 1 }])).toBe(false)
         expect(await db.keys().toArray()).toEqual(['a'])
         expect(await db.batch([b, { type: 'del', key: 'a', ifVersion: version }])).toBe(true)
         expect(await db.keys().toArray()).toEqual(['b'])
+      })
+
+      test('of one key', async () => {
+        expect(await db.batch([put('a', 1)])).toBe(true)
+        expect(await db.batch([{ ...put('a', 2), ifNotExists: true }])).toBe(false)
+        expect(await db.get('a')).toBe(1)
       })
 
       test('write nothing if one operation is wrong', async () => {
@@ -299,7 +329,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
     describe('transactions', () => {
       const later = () => new Promise((resolve) => setImmediate(resolve))
 
-      test('see their own writes, which others see in the end', async () => {
+      transactionTest('see their own writes, which others see in the end', async () => {
         await db.put('old', 1)
         const result = await db.transaction(async (tx) => {
           const value = { n: 1 }
@@ -329,7 +359,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         expect(await db.transaction(() => 1)).toBe(1)
       })
 
-      test('at the same time: transfers keep the sum', async () => {
+      transactionTest('at the same time: transfers keep the sum', async () => {
         const accounts = ['a', 'b', 'c']
         await db.batch(accounts.map((key) => put(key, 10)))
         const balances = (tx: Pick<Database, 'getMany'>) => tx.getMany<number>(accounts)
@@ -351,7 +381,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         expect(await balances(db)).not.toEqual([10, 10, 10])
       })
 
-      test('run again if something that they have read was written, deleted or created', async () => {
+      transactionTest('run again if something that they have read was written, deleted or created', async () => {
         for (const change of [() => db.put('key', 2), () => db.del('key'), () => db.put('none', 1)]) {
           await db.clear()
           await db.put('key', 1)
@@ -381,7 +411,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         expect(await db.keys().toArray()).toEqual([])
       })
 
-      test('do not fail because of a record that was written between two reads', async () => {
+      transactionTest('do not fail because of a record that was written between two reads', async () => {
         await db.batch([put('a', 1), put('b', 1)])
         let runs = 0
         await db.transaction(async (tx) => {
@@ -403,9 +433,14 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       // Sorted by UTF-8 bytes, where \uffff comes before the emoji. JavaScript's string order is the reverse for these
       // two.
       const all = ['a', 'a:', 'a:1', 'a:2', 'b', 'é', '\uffff', '😀']
-      beforeEach(() => db.batch(all.toReversed().map((key) => put(key, `value of ${key}`))))
+      beforeEach(() =>
+        putAll(
+          db,
+          all.toReversed().map((key) => [key, `value of ${key}`]),
+        ),
+      )
 
-      test.each<[object, Key[]]>([
+      test.each<[ScanOptions, Key[]]>([
         [{}, all],
         [{ reverse: true }, all.toReversed()],
         [{ prefix: 'a:' }, ['a:', 'a:1', 'a:2']],
@@ -413,53 +448,83 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         [{ gte: 'a:1', lt: 'b' }, ['a:1', 'a:2']],
         [{ gt: 'a:1', lte: 'b' }, ['a:2', 'b']],
         [{ gt: 'b', reverse: true, limit: 2 }, ['😀', '\uffff']],
+        [{ reverse: true, limit: 2 }, ['😀', '\uffff']],
+        [{ prefix: 'a', limit: 3 }, ['a', 'a:', 'a:1']],
+        [{ gt: undefined, limit: 2 }, ['a', 'a:']],
+        [{ gt: 'a:', lt: 'é', limit: 100 }, ['a:1', 'a:2', 'b']],
+        [{ unordered: false, limit: 2 }, ['a', 'a:']],
         [{ limit: 0 }, []],
         [{ gt: 'b', lt: 'a' }, []],
-        [{ prefix: undefined, gte: undefined, limit: undefined, reverse: undefined }, all],
+        [{ prefix: undefined, gte: undefined, limit: undefined, reverse: undefined } as object, all],
       ])('%j', async (options, expected) => {
-        expect(await db.keys(options).toArray()).toEqual(expected)
-        const entries = await db.entries(options).toArray()
-        expect(entries).toEqual(expected.map((key) => [key, `value of ${key}`]))
-        const scanned = await db.scan(options).toArray()
-        expect(scanned.map(({ key, value }) => [key, value])).toEqual(entries)
+        const read =
+          options.limit === undefined ? listed : <T>(results: { toArray(): Promise<T[]> }) => results.toArray()
+        const check = async () => {
+          expect(await read(db.keys(options))).toEqual(expected)
+          const entries = await read(db.entries(options))
+          expect(entries).toEqual(expected.map((key) => [key, `value of ${key}`]))
+          const scanned = await read(db.scan(options))
+          expect(scanned.map(({ key, value }) => [key, value])).toEqual(entries)
+        }
+        await (options.reverse && options.limit === undefined ? kind.unlessRefused('reverseListing', check) : check())
+      })
+
+      test.each([{ limit: 3 }, { prefix: 'a', limit: 3, unordered: true }])(
+        '%j gives that many keys',
+        async (options) => {
+          const keys = await db.keys(options).toArray()
+          if (!kind.differs('listingOrder')) expect(keys).toEqual(all.slice(0, 3))
+          expect(all.filter((key) => keys.includes(key) && key.startsWith(options.prefix ?? ''))).toHaveLength(3)
+        },
+      )
+
+      test.each([false, true])('paging with a limit gives each key once, with reverse: %s', async (reverse) => {
+        const seen: string[] = []
+        for (let page = ['']; page.length > 0; seen.push(...page))
+          page = await db.keys({ [reverse ? 'lt' : 'gt']: seen.at(-1), limit: 3, reverse }).toArray()
+        expect(seen).toEqual(reverse ? all.toReversed() : all)
       })
 
       test('`scan` tells version and expiry', async () => {
         await db.put('a', 1, { ttl: 60_000 })
-        expect(await db.scan({ limit: 1 }).toArray()).toEqual([await db.getEntry('a')])
+        expect(await db.scan({ prefix: '', limit: 1 }).toArray()).toEqual([await db.getEntry('a')])
       })
 
       test('can be iterated more than once, and left early', async () => {
         const keys = db.keys()
+        const [first] = await keys.toArray()
         for await (const key of keys) {
-          expect(key).toBe('a')
+          expect(key).toBe(kind.differs('listingOrder') ? first : 'a')
           break
         }
         await db.del('a')
-        expect(await keys.toArray()).toEqual(all.slice(1))
+        expect(await listed(keys)).toEqual(all.slice(1))
       })
 
       test('of many records, in both directions', async () => {
         // Add keys that sort on both sides of a server's internal records, which scans must skip.
         const many = ['\0a', '\0caskade\0e', '\0z', ...Array.from({ length: 1100 }, (_, i) => `${1000 + i}`)]
         await Promise.all(many.map((key) => db.put(key, 1)))
-        expect(await db.keys().toArray()).toEqual([...many, ...all])
-        expect(await db.keys({ limit: 2 }).toArray()).toEqual(many.slice(0, 2))
-        expect(await db.keys({ lt: 'a', reverse: true }).toArray()).toEqual(many.toReversed())
+        expect(await listed(db.keys())).toEqual([...many, ...all])
+        expect(await db.keys({ prefix: '', limit: 2 }).toArray()).toEqual(many.slice(0, 2))
+        await kind.unlessRefused('reverseListing', async () =>
+          expect(await db.keys({ lt: 'a', reverse: true }).toArray()).toEqual(many.toReversed()),
+        )
+        expect(await db.keys({ lt: 'a', reverse: true, limit: 2000 }).toArray()).toEqual(many.toReversed())
         expect(await db.keys({ gt: '\0z', limit: 1050 }).toArray()).toEqual(many.slice(3, 1053))
         expect(await db.getMany(many)).toEqual(many.map(() => 1))
       })
 
       test('`clear` deletes a range', async () => {
         await db.clear({ prefix: 'a:', gt: 'a:' })
-        expect(await db.keys({ lte: 'b' }).toArray()).toEqual(['a', 'a:', 'b'])
+        expect(await listed(db.keys({ lte: 'b' }))).toEqual(['a', 'a:', 'b'])
         await db.clear()
         expect(await db.keys().toArray()).toEqual([])
       })
     })
 
     describe('watch', () => {
-      test('tells the changes of each key in order', async () => {
+      watchTest('tells the changes of each key in order', async () => {
         const keys = Array.from({ length: 10 }, (_, i) => `user:${i}`)
         await db.put('user:0', 'before')
         const changes = db.watch({ prefix: 'user:' })
@@ -476,7 +541,7 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
       })
 
       if (!isCluster)
-        test('tells every change from the call on, in order', async () => {
+        watchTest('tells every change from the call on, in order', async () => {
           await db.put('user:0', 'before')
           const changes = db.watch({ prefix: 'user:' })
           const version = await db.put('user:1', { name: 'Ada' })
@@ -499,16 +564,31 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
           expect(versions).toEqual(versions.toSorted((a, b) => a - b))
         })
 
-      test('waits for changes, until its signal aborts', async () => {
+      watchTest('waits for changes, until its signal aborts', async () => {
         const controller = new AbortController()
         const changes = db.watch({ signal: controller.signal })[Symbol.asyncIterator]()
-        const next = changes.next()
-        await db.put('a', 1)
-        expect((await next).value).toMatchObject({ key: 'a' })
+        const [next] = await Promise.all([changes.next(), db.put('a', 1)])
+        expect(next.value).toMatchObject({ key: 'a' })
         const last = changes.next()
         controller.abort(new Error('enough'))
         await expect(last).rejects.toThrow('enough')
       })
+    })
+
+    test('a call that the bucket refuses has no effect', async () => {
+      const calls: [difference: string, call: () => Promise<unknown>][] = [
+        ['transactions', () => db.batch([put('a', 2), put('b', 2)])],
+        ['transactions', () => db.batch([{ type: 'del', key: 'a' }, put('a', 2)])],
+        ['transactions', () => db.transaction(async (tx) => tx.put('b', await tx.get('a')))],
+        ['transactions', () => db.transaction((tx) => ['a', 'b'].map((key) => tx.put(key, 3)))],
+        ['indexes', () => db.createIndex('i', { paths: ['n'] }).then(() => db.dropIndex('i'))],
+      ]
+      await db.put('a', 1)
+      for (const [difference, call] of calls) {
+        const before = await db.scan().toArray()
+        await kind.unlessRefused(difference, call)
+        if (kind.differs(difference)) expect([await db.scan().toArray(), await db.indexes()]).toEqual([before, []])
+      }
     })
 
     test('options that do not exist are refused', async () => {
@@ -573,6 +653,8 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
             ['keys', { limit: null }],
             ['keys', { reverse: 'false' }],
             ['keys', { prefix: null }],
+            ['keys', { unordered: 'true' }],
+            ['watch', { multiMaster: true }],
             ['watch', { prefix: null }],
             ['watch', { signal: new AbortController() }],
           ],
@@ -602,14 +684,14 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
         await db.put('a', 1, { ttl: undefined, ifNotExists: false })
         await db.put('b', 1, undefined)
         await db.update('a', change, { ttl: undefined })
-        expect(await db.keys({ limit: undefined, prefix: undefined }).toArray()).toEqual(['a', 'b'])
+        expect(await listed(db.keys({ limit: undefined, prefix: undefined }))).toEqual(['a', 'b'])
         await db.clear({})
         expect(await db.keys(undefined).toArray()).toEqual([])
       })
     })
 
     test('`compact` keeps the records and their versions, and `diskUsage` counts live data as a part of the disk', async () => {
-      await db.batch([put('a', 1), put('b', 2), put('c', 3)])
+      await putAll(db, Object.entries({ a: 1, b: 2, c: 3 }))
       await db.put('a', 4, { ttl: 600_000 })
       await db.del('b')
       const before = await db.scan().toArray()
@@ -631,9 +713,10 @@ export function databaseSuite(name: string, open: () => Promise<Database>, { isC
 
     test('after `close`, calls are refused and watching ends', async () => {
       const other = await open()
-      const seen = (async () => {
+      const seen = kind.unlessRefused('liveWatch', async () => {
         for await (const change of other.watch()) throw change
-      })()
+      })
+      if (kind.differs('liveWatch')) await seen
       await other.close()
       await seen
       await other.close()
