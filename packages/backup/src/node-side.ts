@@ -3,6 +3,15 @@ export { restoreKey, temporaryKeepMs } from '@caskade/engine/internal'
 export { syncDirectory } from './atomic-file.js'
 export { jobsOf } from './backup-options.js'
 export { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from './backup-record-format.js'
+export {
+  type BucketBlocks,
+  bucketBlocksIn,
+  bucketFileErrors,
+  bucketFileKeys,
+  bucketFileOf,
+  rewriteBucketFile,
+  writeBucketFile,
+} from './bucket-file.js'
 export { hasEnclosingBucket } from './bucket-layout.js'
 export { listedFraction } from './listed-fraction.js'
 export type { BackupState } from './source.js'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { syncDirectory } from '@caskade/backup/node-side'
+import { type BucketBlocks, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/node-side'
 import {
   CaskadeError,
   destroyStore,
@@ -11,7 +11,6 @@ import {
   openStore,
 } from '@caskade/engine'
 import { storageError } from '@caskade/engine/internal'
-import { type BucketBlocks, bucketFileOf, writeBucketFile } from './bucket-file.js'
 
 /*
  * Writes and removes backup directories. A backup, like a data directory restored from one, consists of a store

@@ -1,9 +1,10 @@
 import { lstat, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { bucketBlocksIn } from '@caskade/backup/node-side'
 import { type AbortOptions, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
 import { RequestError } from '../keyspace/request-error.js'
 import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory.js'
-import { bucketBlocksIn, type ListedBuckets } from './bucket-file.js'
+import type { ListedBuckets } from './bucket-backup.js'
 import { TargetState } from './target-state.js'
 
 /** A backup name begins with a letter or digit and has no slash, so it is never a path, a hidden file or a flag. */

@@ -1,5 +1,11 @@
 import { rename, rm } from 'node:fs/promises'
-import { decodeRecords, syncDirectory } from '@caskade/backup/node-side'
+import {
+  type BucketBlocks,
+  bucketBlocksIn,
+  bucketFileOf,
+  decodeRecords,
+  syncDirectory,
+} from '@caskade/backup/node-side'
 import { presentMembers } from '@caskade/cluster'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
@@ -11,7 +17,6 @@ import type { Logger } from '../log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/settings-rules.js'
 import type { Router } from '../routing/router.js'
-import { type BucketBlocks, bucketBlocksIn, bucketFileOf, type ListedBuckets } from './bucket-file.js'
 import { bucketPage, bucketSettingsOf, type ListingDeps } from './raw-listing.js'
 import { loadRecords, putOf } from './raw-load.js'
 
@@ -20,6 +25,14 @@ import { loadRecords, putOf } from './raw-load.js'
  * bucket settings nor multi-master records, so a backup writes them to a separate file, which the restored node loads
  * at startup.
  */
+
+export interface ListedBuckets extends BucketBlocks {
+  /**
+   * Throws if keys have changed their store since the listing began. A later checkpoint may then have strong keys that
+   * the listed buckets would hide, and could not be restored with them.
+   */
+  readonly checkUnchanged?: () => void
+}
 
 /**
  * Returns the blocks of the `BUCKETS` file, or `undefined` if there are no buckets. The blocks include every write that

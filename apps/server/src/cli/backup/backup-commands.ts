@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { isAddress } from '@caskade/backup/node-side'
+import { bucketBlocksIn, bucketFileErrors, isAddress } from '@caskade/backup/node-side'
 import {
   checkEncryption,
   type EncryptionOptions,
@@ -14,7 +14,6 @@ import {
 } from '@caskade/engine'
 import { unfinishedMarker, writeBackup } from '../../backup/backup-directory.js'
 import { type Backup, type BackupRequest, Backups } from '../../backup/backups.js'
-import { bucketBlocksIn, bucketFileErrors } from '../../backup/bucket-file.js'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import type { Config } from '../../config/resolve-config.js'
 import { bytesText } from '../../number-text.js'

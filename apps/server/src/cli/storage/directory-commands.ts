@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { bucketFileErrors, bucketFileOf } from '@caskade/backup/node-side'
 import {
   checkEncryption,
   damagedCollections,
@@ -20,7 +21,6 @@ import {
 } from '@caskade/engine'
 import { copyCatalog, omissionMessages, realRuntime, recordIs, waitForIndexBuilds } from '@caskade/engine/internal'
 import { replacedLines } from '../../admin/scrub/replaced-records.js'
-import { bucketFileErrors, bucketFileOf } from '../../backup/bucket-file.js'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { bytesText } from '../../number-text.js'
 import { type Command, write } from '../command-context.js'

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs'
 import { open, rename, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { syncDirectory } from '@caskade/backup/node-side'
 import {
   CorruptionError,
   decryptBlocks,
@@ -12,9 +11,10 @@ import {
   keyIdOfBlocks,
   type VerifyReport,
 } from '@caskade/engine'
+import { syncDirectory } from './atomic-file.js'
 
 /*
- * The `BUCKETS` file, which a backup contains in addition to its store:
+ * The `BUCKETS` file, which a local backup or a restored directory contains in addition to its store:
  * docs/operations/backup-formats.md#the-file-buckets
  *
  *   blocks of: CRC-32 of the rest u32 | length u32 | content. The last block is empty.
@@ -27,14 +27,6 @@ import {
  * block is empty.
  */
 export type BucketBlocks = AsyncIterable<Uint8Array>
-
-export interface ListedBuckets extends BucketBlocks {
-  /**
-   * Throws if keys have changed their store since the listing began. A later checkpoint may then have strong keys that
-   * the listed buckets would hide, and could not be restored with them.
-   */
-  readonly checkUnchanged?: () => void
-}
 
 const headerBytes = 8
 const fileName = 'BUCKETS'
