@@ -8,11 +8,24 @@ import { hasEnclosingBucket, isSameBucket } from './bucket-layout.js'
 import { endOfMs } from './coverage-policy.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
-import { type Base, baseName, partName, type TimelinePoint } from './object-name-format.js'
+import {
+  type Base,
+  baseName,
+  noSettingsHash,
+  partName,
+  strongOnlyName,
+  type TimelinePoint,
+} from './object-name-format.js'
 import { OrderedTasks } from './ordered-tasks.js'
 import { Pace } from './pace.js'
 import { bytesOfWindow, type MergeWindow } from './record-merge.js'
-import type { BasePart, BaseSummary, DatabaseSettings, Repository } from './repository.js'
+import {
+  type BasePart,
+  type BaseSummary,
+  type DatabaseSettings,
+  multiMasterPrefixes,
+  type Repository,
+} from './repository.js'
 import type { Source } from './source.js'
 import { RestartRun, type SourceLineage } from './source-lineage.js'
 
@@ -215,6 +228,9 @@ export async function scanBase(
     bytes = 0
   }
   await uploads.finish()
+  // `listBackup` has no key to read the settings with.
+  if (settingsHash !== noSettingsHash && multiMasterPrefixes(settings).length === 0)
+    await repository.write(strongOnlyName(from), new Uint8Array())
   // The base backup's end time is the database's latest timestamp, which can be ahead of the system clock. Round it up
   // to the end of a millisecond, because recovery points have millisecond resolution.
   const to = endOfMs(wallMsOf(Math.max(from + 1, await latestTime())))

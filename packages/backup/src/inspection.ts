@@ -29,7 +29,7 @@ import {
 import { DirectoryDestination } from './directory-destination.js'
 import { codeOf } from './errors.js'
 import { JobPool } from './job-pool.js'
-import { multiMasterPointOf } from './multi-master-policy.js'
+import { mayHaveMultiMaster, multiMasterPointOf } from './multi-master-policy.js'
 import type { RepositoryContents } from './object-name-format.js'
 import { pruneRepository } from './pruning.js'
 import { readAhead } from './read-ahead.js'
@@ -54,7 +54,7 @@ export interface BackupList {
   readonly bases: readonly Date[]
   /**
    * At the newest recovery point, the keys of multi-master buckets, if any, include all writes up to this time. It is
-   * `undefined` if there is no base backup.
+   * `undefined` if there is no base backup, or that recovery point cannot have such keys.
    */
   readonly multiMasterAt: Date | undefined
   /** Present if nodes were unreachable at `multiMasterAt`. Earlier writes that only those nodes had are missing. */
@@ -91,7 +91,9 @@ export async function listBackup(target: string, options: TargetOptions = {}): P
     spans: datesOf(restorableSpans(contents)),
     bases: [...new Set(complete.map(({ base }) => base))].map(({ to }) => dateOf(to)),
     unsure: datesOf(usableBases(contents).at(-1)?.chain.unsure ?? []),
-    ...(point ? ageOf(multiMasterPointOf(contents, point)) : { multiMasterAt: undefined }),
+    ...(point && mayHaveMultiMaster(contents, point.base)
+      ? ageOf(multiMasterPointOf(contents, point))
+      : { multiMasterAt: undefined }),
     provenAt: provenAt === 0 ? undefined : new Date(provenAt),
   }
 }

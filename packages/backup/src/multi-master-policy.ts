@@ -1,6 +1,12 @@
 import type { TimeSpan } from '@caskade/engine'
 import { type Chain, piecesBetween } from './chain-policy.js'
-import type { Base, MultiMasterPiece, Publication, RepositoryContents } from './object-name-format.js'
+import {
+  type Base,
+  type MultiMasterPiece,
+  noSettingsHash,
+  type Publication,
+  type RepositoryContents,
+} from './object-name-format.js'
 
 /*
  * Determines from object names alone how recent the multi-master keys of a recovery point are. Times are hybrid
@@ -57,6 +63,11 @@ export const publicationAt = ({ pieces }: Series, time: number): Publication | u
  */
 export const hasCaughtUp = (base: Base, publication: Publication | undefined): publication is Publication =>
   publication !== undefined && publication.upTo >= base.to
+
+/** Whether a restore from this base may have multi-master keys, in the base itself or from a bucket created later. */
+export const mayHaveMultiMaster = ({ strongOnly, multiMasterPieces }: RepositoryContents, base: Base): boolean =>
+  (base.settingsHash !== noSettingsHash && !strongOnly.includes(base.from)) ||
+  multiMasterPieces.some(({ to }) => to > base.from)
 
 export const baseAlone = ({ from }: Base): MultiMasterPoint => ({
   upTo: from,

@@ -68,6 +68,8 @@ export interface RepositoryContents {
   readonly pieces: readonly Piece[]
   readonly multiMasterPieces: readonly MultiMasterPiece[]
   readonly takeovers: readonly Takeover[]
+  /** Start times of the base backups that are marked as having no multi-master bucket. */
+  readonly strongOnly: readonly number[]
   /**
    * Time spans (`from`, `to`] in which a recovery point may miss writes acknowledged before it. `timeline` identifies
    * the period between two database restarts in which the span was recorded.
@@ -97,6 +99,11 @@ export const baseName = (from: number, to: number, settingsHash: string, timelin
 
 export const partName = (from: number, number: number, run: string): string =>
   `parts/${timeText(from)}/${String(number).padStart(8, '0')}-${run}`
+
+/** The `settingsHash` of a database without buckets and indexes. Its bases need no `strongOnlyName` marker. */
+export const noSettingsHash = 'cf1cbb66'
+
+export const strongOnlyName = (from: number): string => `parts/${timeText(from)}/strong-only`
 
 export const takeoverName = (number: number, timeline: string): string =>
   `takeovers/${timeText(number)}-${idText(timeline)}`
@@ -136,6 +143,7 @@ export function contentsOf(names: readonly string[]): RepositoryContents {
       number: Number(number),
       timeline: timelineIn(id),
     })),
+    strongOnly: matches(/^parts\/(\d{16})\/strong-only$/).map(([, from]) => Number(from)),
     unsure: matches(/^unsure\/(\d{16})-(\d{16})-(\w{12})$/).map((match) => ({
       ...spanOf(match),
       timeline: timelineIn(match[3]),
