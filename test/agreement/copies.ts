@@ -152,7 +152,7 @@ export class Copies {
   async #throughTarget(original: Parts, source: Node): Promise<void> {
     const [target, copy] = [this.#newPath(), this.#newPath()]
     await caskade('backup', 'run', target, '--once', '--no-encryption', ...urlOf(source))
-    const { err } = await caskade('restore', target, '--data-dir', copy, '--no-buckets')
+    const { err } = await caskade('restore', target, '--data-dir', copy)
     await this.#withNode(copy, (node) => this.#compare('targetToDirectory', original, node, err))
     await this.#withNode(this.#newPath(), async (node) =>
       this.#compare('targetToServer', original, node, (await caskade('restore', target, ...urlOf(node))).err),

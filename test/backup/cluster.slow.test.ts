@@ -185,9 +185,11 @@ test('a backup has all databases, expiries, buckets with their settings, and sib
   await ask(cluster, 'PUT', 'kv/cart:2', { value: 'plum' })
   await backup(db, inside('target'), { key: writeKey, once: true })
 
-  await expect(restore(inside('target'), inside('data'), { key })).rejects.toThrow(
-    'the buckets cart:, session: cannot be restored',
-  )
+  expect(await restore(inside('target'), inside('all'), { key })).toMatchObject({
+    records: 5,
+    omittedBuckets: [],
+    pendingBuckets: ['cart:', 'session:'],
+  })
   const inDirectory = await restore(inside('target'), inside('data'), { key, buckets: false })
   expect(inDirectory).toMatchObject({ records: 3, omittedBuckets: ['cart:', 'session:'] })
 

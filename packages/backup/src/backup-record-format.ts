@@ -189,6 +189,19 @@ export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefi
   }
 }
 
+/** Splits a list into the records that pass the test, and the others. */
+export function splitRecords(
+  list: Uint8Array,
+  test: (record: RecordCursor) => boolean,
+): [passed: Uint8Array, others: Uint8Array] {
+  const [passed, others] = [Buffer.allocUnsafe(list.length), Buffer.allocUnsafe(list.length)]
+  let [passedEnd, othersEnd] = [0, 0]
+  for (const cursor = new RecordCursor(list); cursor.next(); )
+    if (test(cursor)) passedEnd = copyBytes(list, cursor.start, cursor.end, passed, passedEnd)
+    else othersEnd = copyBytes(list, cursor.start, cursor.end, others, othersEnd)
+  return [passed.subarray(0, passedEnd), others.subarray(0, othersEnd)]
+}
+
 /**
  * Returns the number of records in an encoded list, excluding the B-tree pages of Redis collections, and a copy of the
  * last put's key.

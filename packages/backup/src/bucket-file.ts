@@ -42,7 +42,11 @@ export const writeBucketFile = (
   directory: string,
   blocks: BucketBlocks,
   encryption?: OptionalEncryption,
-): Promise<void> => writeBlocks(bucketFileOf(directory), encryptBlocks(blocks, fileName, encryption))
+): Promise<void> => writeBucketBlocks(bucketFileOf(directory), blocks, encryption)
+
+/** Writes and fsyncs a new file in the format of `BUCKETS`. */
+export const writeBucketBlocks = (path: string, blocks: BucketBlocks, encryption: OptionalEncryption): Promise<void> =>
+  writeBlocks(path, encryptBlocks(blocks, fileName, encryption))
 
 async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
   await using file = await open(path, 'wx', 0o600)
@@ -64,7 +68,7 @@ async function writeBlocks(path: string, blocks: BucketBlocks): Promise<void> {
 export const bucketBlocksIn = (directory: string, encryption?: OptionalEncryption): BucketBlocks | undefined =>
   existsSync(bucketFileOf(directory)) ? decryptedBlocks(bucketFileOf(directory), encryption) : undefined
 
-const decryptedBlocks = (path: string, encryption: OptionalEncryption): BucketBlocks =>
+export const decryptedBlocks = (path: string, encryption: OptionalEncryption): BucketBlocks =>
   decryptBlocks(readBlocks(path), fileName, encryption, path)
 
 async function* readBlocks(path: string): BucketBlocks {
@@ -117,7 +121,7 @@ export async function rewriteBucketFile(file: FileKey, encryption: EncryptionOpt
   const temporary = `${file.path}.tmp`
   const blocks = decryptedBlocks(file.path, file.keyId === undefined ? undefined : encryption)
   await rm(temporary, { force: true })
-  await writeBlocks(temporary, encryptBlocks(blocks, fileName, encryption))
+  await writeBucketBlocks(temporary, blocks, encryption)
   await rename(temporary, file.path)
   await syncDirectory(dirname(file.path))
   return file

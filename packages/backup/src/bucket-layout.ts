@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { databaseOfKey } from '@caskade/engine'
+import { databaseOfKey, isOfCollection } from '@caskade/engine'
 import type { RecordCursor } from './backup-record-format.js'
 import type { BucketSettings } from './repository.js'
 
@@ -38,6 +38,20 @@ function bucketOf<Bucket extends Layout[number]>(buckets: readonly Bucket[], key
 
 export const isMultiMasterKey = (buckets: Layout, storedKey: Uint8Array): boolean =>
   databaseOfKey(storedKey) === 0 && bucketOf(buckets, Buffer.from(storedKey).toString())?.kind === 'multi-master'
+
+/**
+ * Returns a test of whether a restored record belongs in a multi-master bucket. That includes a live strong value whose
+ * key was deleted, and given a multi-master bucket, just after the recovery point: it would block the bucket's creation.
+ */
+export function multiMasterRecordTest(buckets: Layout, nowMs: number): (record: RecordCursor) => boolean {
+  const filter = survivingSiblings(buckets, buckets)
+  return (record) =>
+    record.kind === 'sibling' ||
+    (!isOmitted(filter, record) &&
+      !isOfCollection(record.tag) &&
+      (record.expiresAt === 0 || record.expiresAt > nowMs) &&
+      databaseOfKey(record.key) === 0)
+}
 
 /** Returns `buckets` with only those changes that give the key the bucket which it has in `later`. */
 export function withBucketOfKey(

@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import { scanWindows } from './base-listing.js'
+import { lastCompleteMs } from './coverage-policy.js'
+import { countKeys } from './key-counts.js'
 import { loadCommands } from './load-commands.js'
 import { mergeWindow } from './record-merge.js'
 import { type RecoveryPointOptions, RecoveryPointReader } from './recovery-point-reader.js'
@@ -34,9 +36,9 @@ export async function proveBuckets(
     const siblings: BackupRecord[] = []
     for (const record of decodeRecords(mergeWindow(window))) if (record.kind === 'sibling') siblings.push(record)
     for (const sibling of siblings) expected.add(sibling)
-    const batch = loadCommands(encodeRecords(siblings), destination.leaders())
-    await destination.write([batch])
-    records += batch.records
+    const list = encodeRecords(siblings)
+    await destination.write([loadCommands(list, destination.leaders())])
+    records += countKeys(list, { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: startMs }).records
     onProgress?.({ ...progress, records })
   }
   await destination.finish({ buckets: settings.buckets, catalog: undefined })

@@ -27,6 +27,10 @@ export interface RestorePlan extends RestorePosition {
   readonly timeline?: string | undefined
   /** Number of records written so far. */
   readonly records: number
+  /** Number of these that had expired since the recovery point. Earlier releases do not save it. */
+  readonly expiredRecords?: number | undefined
+  /** Whether buckets are restored to a directory. Earlier releases never do that. */
+  readonly hasBucketFile?: boolean | undefined
 }
 
 /** Where a restore writes: a directory or a running database, empty when the restore began. */
@@ -50,6 +54,8 @@ export interface Destination extends AsyncDisposable {
   write(batches: readonly RestoreBatch[]): Promise<void>
   savePlan(plan: RestorePlan): Promise<void>
   finish(settings: DatabaseSettings): Promise<void>
+  /** Deletes what an unfinished restore has written. Only directories have this method. */
+  discard?(): Promise<void>
   /** Returns the destination's current buckets. Only server destinations have this method. */
   buckets?(): Promise<DatabaseSettings['buckets']>
 }

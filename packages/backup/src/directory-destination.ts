@@ -10,7 +10,9 @@ import {
   versionMin,
 } from '@caskade/engine'
 import { syncDirectory, writeAtomically } from './atomic-file.js'
-import { decodeRecords } from './backup-record-format.js'
+import { decodeRecords, splitRecords } from './backup-record-format.js'
+import { multiMasterRecordTest } from './bucket-layout.js'
+import { BucketSpool } from './bucket-spool.js'
 import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
@@ -23,6 +25,7 @@ const workName = 'restoring'
 
 /**
  * Restores to a directory. It builds the store in a subdirectory, and moves the files up when the store is complete.
+ * Bucket settings and multi-master records go into the file `BUCKETS`, which a node loads when it first starts there.
  */
 export class DirectoryDestination implements Destination {
   readonly copyMethod = 'targetToDirectory'
@@ -32,6 +35,9 @@ export class DirectoryDestination implements Destination {
   readonly #signal: AbortSignal | undefined
   readonly #encryption: EncryptionOptions | undefined
   #store: Store | undefined
+  #buckets: DatabaseSettings['buckets'] = []
+  /** Absent if no buckets are restored. */
+  #spool: BucketSpool | undefined
 
   constructor(directory: string, signal: AbortSignal | undefined, encryption?: EncryptionOptions) {
     this.#encryption = encryption
@@ -59,7 +65,7 @@ export class DirectoryDestination implements Destination {
     )
   }
 
-  async begin(plan: RestorePlan): Promise<void> {
+  async begin(plan: RestorePlan, { buckets }: DatabaseSettings): Promise<void> {
     await mkdir(this.#workPath(), { recursive: true, mode: 0o700 })
     await syncDirectory(dirname(this.#directory))
     if (existsSync(this.#workPath('built'))) return
@@ -68,11 +74,20 @@ export class DirectoryDestination implements Destination {
     this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
     await this.savePlan(plan)
     await writeAtomically(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
+    this.#buckets = buckets
+    if (plan.hasBucketFile) this.#spool = await BucketSpool.open(this.#workPath('buckets'), this.#encryption)
   }
 
   async write(batches: readonly RestoreBatch[]): Promise<void> {
+    let lists = batches.map(({ bytes }) => bytes)
+    if (this.#spool !== undefined) {
+      const isMultiMaster = multiMasterRecordTest(this.#buckets, Date.now())
+      const split = lists.map((list) => splitRecords(list, isMultiMaster))
+      await this.#spool.add(split.map(([multiMaster]) => multiMaster))
+      lists = split.map(([, strong]) => strong)
+    }
     function* ingested(): Generator<IngestRecord> {
-      for (const { bytes } of batches)
+      for (const bytes of lists)
         for (const { key, value, tag, expiresAt, stamp } of decodeRecords(bytes)) {
           yield stamp < versionMin
             ? { key, value, tag, expiresAt, writtenAt: stamp }
@@ -92,6 +107,7 @@ export class DirectoryDestination implements Destination {
       // timestamps as the versions of new writes, which matches the versions of the restored records.
       await this.#store.catalog!.change((own) => own)
       await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
+      await this.#spool?.writeTo(this.#workPath('store'), this.#buckets)
       await this[Symbol.asyncDispose]()
       await writeAtomically(this.#workPath('built'), '')
     }
@@ -102,6 +118,13 @@ export class DirectoryDestination implements Destination {
     await syncDirectory(this.#directory)
     await rm(this.#workPath('plan.json'))
     await rm(this.#workPath(), { recursive: true })
+  }
+
+  /** Deletes all that the restore has written. The marker goes last, so that no store opens what is left. */
+  async discard(): Promise<void> {
+    await this[Symbol.asyncDispose]()
+    await rm(this.#workPath(), { recursive: true })
+    await rm(join(this.#directory, unfinishedName), { force: true })
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

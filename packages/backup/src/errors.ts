@@ -4,7 +4,8 @@
  *   database.
  * - `CASKADE_WRONG_KEY`: the key is malformed or not the target's, or a write key was given for reading.
  * - `CASKADE_NO_SUCH_MOMENT`: the requested point in time cannot be restored.
- * - `CASKADE_BAD_DESTINATION`: the restore's destination is not empty, or cannot hold the backup.
+ * - `CASKADE_BAD_DESTINATION`: the restore's destination is not empty, or cannot hold the backup, or the options
+ *   leave out all records.
  * - `CASKADE_CORRUPTION`: a backup object or a temporary restore file is missing or corrupt.
  * - `CASKADE_UNAVAILABLE`: the object store is unreachable, or a wrong clock keeps a base backup from completing.
  */
@@ -40,5 +41,12 @@ export class TransientRefusal extends BackupError {
 
 export const damaged = (object: string, what: string): BackupError =>
   new BackupError('CASKADE_CORRUPTION', `the object ${object} ${what}`)
+
+export const nothingLeft = (): BackupError =>
+  new BackupError(
+    'CASKADE_BAD_DESTINATION',
+    'nothing was restored, because all records of the backup are in multi-master buckets: ' +
+      'restore without --no-buckets (in the library, without "buckets: false")',
+  )
 
 export const codeOf = (error: unknown): unknown => (error as { code?: unknown } | undefined)?.code

@@ -384,6 +384,7 @@ async function proveStrong(
   await using destination = new DirectoryDestination(directory, signal, encryption)
   const { at, records } = await restoreTo(destination, repository, contents, {
     buckets: false,
+    mayOmitAll: true,
     key,
     signal,
     onProgress,

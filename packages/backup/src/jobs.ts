@@ -3,6 +3,7 @@ import { checkSha256, type ObjectBinding, openObject, sealObject, sha256Of } fro
 import { tallyRecords } from './backup-record-format.js'
 import { encodeRunBlocks, encodeRunEnd, encodeRunStart } from './change-run-format.js'
 import { type PieceChanges, sortChanges } from './change-sort.js'
+import { type CountTimes, countKeys, type KeyCounts } from './key-counts.js'
 import { parseKey } from './keys.js'
 import { loadCommands, type RestoreBatch } from './load-commands.js'
 import { concatLists, type MergeWindow, mergeWindow } from './record-merge.js'
@@ -60,12 +61,14 @@ export const jobs = {
   async batch({
     window,
     leaders,
+    times,
   }: {
     window: MergeWindow
     leaders?: readonly number[] | undefined
-  }): Promise<RestoreBatch> {
+    times: CountTimes
+  }): Promise<RestoreBatch & KeyCounts> {
     const bytes = mergeWindow(window)
-    return leaders ? loadCommands(bytes, leaders) : { bytes, records: tallyRecords(bytes).records, commands: [] }
+    return { ...(leaders ? loadCommands(bytes, leaders) : { bytes, commands: [] }), ...countKeys(bytes, times) }
   },
 }
 

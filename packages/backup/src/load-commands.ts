@@ -8,8 +8,6 @@ import { groupsOf } from './leader-groups.js'
 export interface RestoreBatch {
   /** A list of records for a directory, or RESP commands for a server. */
   readonly bytes: Uint8Array
-  /** Number of keys in the batch, excluding the B-tree pages that store Redis collections. */
-  readonly records: number
   /** For each leader, the byte range of each of its commands in `bytes`, with a hash slot for routing the command. */
   readonly commands: readonly (readonly { readonly slot: number; readonly start: number; readonly end: number }[])[]
 }
@@ -45,7 +43,6 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
       startsByPartition[Math.floor((slot * leaders.length) / slotCount)]!.push(cursor.start)
   }
   const writer = new CommandWriter(list, list.length + 2 * framingBytesMax * count)
-  let records = 0
   const commands = groupsOf(leaders).map(({ partitions }) => {
     const lists: number[][] = []
     let bytes = commandBytes
@@ -63,11 +60,10 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
         }
         lists[lists.length - 1]!.push(start)
         bytes += weight
-        if (!isSameKey && cursor.isCounted) records++
       }
     return lists.map((starts) => writer.add(starts))
   })
-  return { bytes: writer.bytes, records, commands }
+  return { bytes: writer.bytes, commands }
 }
 
 /** Decodes a command from `loadCommands` into its arguments. */

@@ -13,6 +13,8 @@ export {
   writeBucketFile,
 } from './bucket-file.js'
 export { hasEnclosingBucket } from './bucket-layout.js'
+export { nothingLeft } from './errors.js'
+export { addCounts, countKeys, hasLiveKeys, type KeyCounts } from './key-counts.js'
 export { listedFraction } from './listed-fraction.js'
 export type { BackupState } from './source.js'
 export { isAddress } from './target.js'

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { isDate } from 'node:util/types'
 import type { EncryptionOptions } from '@caskade/engine'
-import { copyRules } from '@caskade/engine/internal'
 import { checkNonNegative, jobsOf, type MultiMasterAge } from './backup-options.js'
 import { timelineIn } from './chain-policy.js'
 import {
@@ -18,13 +17,14 @@ import {
 } from './coverage-policy.js'
 import type { Destination, RestorePlan } from './destination.js'
 import { DirectoryDestination } from './directory-destination.js'
-import { BackupError } from './errors.js'
+import { BackupError, nothingLeft } from './errors.js'
 import { JobPool } from './job-pool.js'
+import { addCounts, hasLiveKeys, type KeyCounts } from './key-counts.js'
 import type { RestoreBatch } from './load-commands.js'
 import { baseAlone, type MultiMasterPoint, multiMasterPointOf } from './multi-master-policy.js'
 import type { RepositoryContents } from './object-name-format.js'
 import { OrderedTasks } from './ordered-tasks.js'
-import { bytesOfWindow } from './record-merge.js'
+import { bytesOfWindow, type MergeWindow } from './record-merge.js'
 import {
   type RecoveryPointOptions,
   RecoveryPointReader,
@@ -48,8 +48,8 @@ export interface RestoreOptions extends TargetOptions {
    */
   inexact?: boolean | undefined
   /**
-   * Set to `false` to restore a backup that has buckets to a directory, which cannot hold buckets. Bucket settings and
-   * multi-master keys are then omitted. Restores to a server ignore this option.
+   * Set to `false` to omit bucket settings and multi-master keys from a restore to a directory. The restore fails if
+   * that omits all records. Restores to a server ignore this option.
    * @default true
    */
   buckets?: boolean | undefined
@@ -88,10 +88,17 @@ export interface Restored extends Partial<MultiMasterAge> {
    * acknowledged after `at` whose timestamps are at most `inexactUpTo`.
    */
   readonly inexactUpTo?: Date
-  /** Number of records restored. */
+  /** Number of records restored, as of the recovery point. It includes `expiredRecords`. */
   readonly records: number
-  /** Prefixes of the buckets that were omitted because the destination is a directory. */
+  /** Number of records that expired between the recovery point and their restore. The destination does not have them. */
+  readonly expiredRecords: number
+  /** Prefixes of the buckets that were omitted because of `buckets: false`. */
   readonly omittedBuckets: readonly string[]
+  /**
+   * Prefixes of the buckets that were restored to a directory, if any. A node loads them when it first starts there.
+   * An embedded database does not see the keys of multi-master buckets.
+   */
+  readonly pendingBuckets?: readonly string[]
   /**
    * Prefixes of the multi-master buckets whose replica count (N) was lowered to the destination's replication factor.
    */
@@ -107,14 +114,15 @@ export interface Restored extends Partial<MultiMasterAge> {
  * of a new or empty directory, or an empty node or cluster from `open('caskade://…')`. To resume an interrupted
  * restore, repeat the call.
  *
- * Indexes are rebuilt. Users and history settings are not restored.
+ * Indexes are rebuilt. Users and history settings are not restored. To read the multi-master keys of a restored
+ * directory, start a node on it.
  *
  * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
  * @throws `CASKADE_WRONG_KEY` if `key` is missing, is not the target's, or is a write key.
  * @throws `CASKADE_NO_SUCH_MOMENT` if the requested time cannot be restored. The message names the nearest recovery
  * points or the missing changes.
- * @throws `CASKADE_BAD_DESTINATION` if `to` is not empty, holds a different unfinished restore, or is a directory and
- * the backup has buckets (see `buckets`).
+ * @throws `CASKADE_BAD_DESTINATION` if `to` is not empty or holds a different unfinished restore, or if
+ * `buckets: false` omits all records.
  * @throws `CASKADE_CORRUPTION` if a required object is missing or corrupt.
  * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable, or the destination cluster stays unavailable for 5
  * minutes.
@@ -149,11 +157,16 @@ export async function restore(target: string, to: string | Database, options: Re
   return await restoreTo(destination, repository, await repository.contents(), options)
 }
 
+interface RunOptions extends RestoreOptions {
+  /** Lets `buckets: false` omit all records, for a caller that restores the multi-master keys separately. */
+  readonly mayOmitAll?: boolean
+}
+
 export async function restoreTo(
   destination: Destination,
   repository: Repository,
   contents: RepositoryContents,
-  { at, inexact, buckets = true, key, fileEncryption, jobs, signal, onProgress }: RestoreOptions,
+  { at, inexact, buckets = true, key, fileEncryption, jobs, signal, onProgress, mayOmitAll = false }: RunOptions,
 ): Promise<Restored> {
   await using pool = new JobPool(jobsOf(jobs))
   const { databaseId } = repository
@@ -163,15 +176,12 @@ export async function restoreTo(
   const multiMaster = resumed?.multiMaster ?? multiMasterPointOf(contents, recoveryPoint)
   const summary = await repository.summaryOf(recoveryPoint.base)
   const settings = await settingsAt(repository, recoveryPoint, summary, multiMaster)
-  const omittedBuckets =
-    copyRules[destination.copyMethod].buckets === 'left out' ? settings.buckets.map(({ prefix }) => prefix) : []
-  if (omittedBuckets.length > 0 && buckets)
-    throw new BackupError(
-      'CASKADE_BAD_DESTINATION',
-      `the buckets ${omittedBuckets.map((prefix) => prefix || '(default)').join(', ')} cannot be restored to ` +
-        'a directory, because buckets need a running node: ' +
-        'restore with --url. Or use --no-buckets to leave out the bucket settings and all multi-master keys',
-    )
+  const isDirectory = destination.copyMethod === 'targetToDirectory'
+  const prefixes = settings.buckets.map(({ prefix }) => prefix)
+  const omittedBuckets = isDirectory && !buckets ? prefixes : []
+  const hasBucketFile = isDirectory && buckets && prefixes.length > 0
+  if (interrupted !== undefined && (interrupted.hasBucketFile ?? false) !== hasBucketFile)
+    throw cannotResume(interrupted, `which was begun ${hasBucketFile ? 'with' : 'without'} --no-buckets`)
   const { base, chain, time } = recoveryPoint
   const hasMultiMaster = omittedBuckets.length === 0 && multiMasterPrefixes(settings).length > 0
   const plan: RestorePlan = {
@@ -181,6 +191,7 @@ export async function restoreTo(
     timeline: timelineIn(chain, time),
     slices: 0,
     records: 0,
+    ...(hasBucketFile && { hasBucketFile }),
     ...interrupted,
     // Restore progress saved by earlier releases has no id, so generate one.
     id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
@@ -188,21 +199,30 @@ export async function restoreTo(
   await destination.begin(plan, settings)
   const directory = destination.workDirectoryOf(plan)
   const removeRuns = () => rm(directory, { recursive: true, force: true })
-  const records = await writeRecords(destination, plan, {
+  const reading = {
     repository,
     recoveryPoint,
     summary,
     pool,
     directory,
     secret: key?.trim() ?? fileEncryption?.keys[0],
-    multiMaster: hasMultiMaster ? { ...multiMaster, buckets: settings.buckets } : undefined,
+    multiMaster: { ...multiMaster, buckets: settings.buckets },
     signal,
     onProgress,
+  }
+  const counts = await writeRecords(destination, plan, {
+    ...reading,
+    multiMaster: hasMultiMaster ? reading.multiMaster : undefined,
   }).catch(async (error: unknown) => {
     // After a failed restore to a server, delete its temporary sort files, because the restore may never be rerun.
     if (destination.leaders !== undefined && !signal?.aborted) await removeRuns()
     throw error
   })
+  const omitsKeys = !hasMultiMaster && multiMasterPrefixes(settings).length > 0
+  if (omitsKeys && !mayOmitAll && !hasLiveKeys(counts) && (await hasLiveRecords(reading))) {
+    await destination.discard?.()
+    throw nothingLeft()
+  }
   await removeRuns()
   const lowered = loweredBuckets(settings, (await destination.buckets?.()) ?? [])
   await destination.finish(settings)
@@ -213,8 +233,9 @@ export async function restoreTo(
     at: new Date(lastCompleteMs(exactTime)),
     ...(hasMultiMaster && ageOf(multiMaster)),
     ...inexactFields,
-    records,
+    ...counts,
     omittedBuckets,
+    ...(hasBucketFile && { pendingBuckets: prefixes }),
     ...(lowered.length > 0 && { loweredBuckets: lowered }),
     ...eviction,
   }
@@ -226,37 +247,53 @@ function loweredBuckets({ buckets }: DatabaseSettings, restored: DatabaseSetting
     .map(({ prefix }) => prefix)
 }
 
+function mergeBatch(
+  { pool, recoveryPoint }: RecoveryPointOptions,
+  window: MergeWindow,
+  leaders?: readonly number[],
+): Promise<RestoreBatch & KeyCounts> {
+  const times = { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: Date.now() }
+  return pool.run('batch', { window, leaders, times }, bytesOfWindow(window))
+}
+
+/** Whether the recovery point has a record that has not expired. It reads only up to the first one. */
+async function hasLiveRecords(options: RecoveryPointOptions): Promise<boolean> {
+  for await (const { window } of new RecoveryPointReader({ ...options, onProgress: undefined }).windows({ slices: 0 }))
+    if (hasLiveKeys(await mergeBatch(options, window))) return true
+  return false
+}
+
 /**
  * Merges key ranges in worker threads while writing earlier ranges to the destination. Progress is saved in key order.
- * Resolves to the total number of restored records.
+ * Resolves to the totals of the whole restore.
  */
 async function writeRecords(
   destination: Destination,
   plan: RestorePlan,
   options: RecoveryPointOptions,
-): Promise<number> {
+): Promise<KeyCounts> {
   const { pool, signal, onProgress } = options
   await using writes = new OrderedTasks(destination.writesMax)
   await using merges = new OrderedTasks(pool.size)
-  const pendingBatches: RestoreBatch[] = []
-  let { records } = plan
+  const pendingBatches: (RestoreBatch & KeyCounts)[] = []
+  let counts: KeyCounts = { records: plan.records, expiredRecords: plan.expiredRecords ?? 0 }
   let isInStates = false
   for await (const { window, position, progress } of new RecoveryPointReader(options).windows(plan)) {
     // A strong record that expired before its key became multi-master must not arrive after the key's new state.
     if (window.holdsStates && !isInStates) await merges.finish().then(() => writes.finish())
     isInStates = window.holdsStates === true
-    const write = (batches: readonly RestoreBatch[]) =>
+    const write = (batches: typeof pendingBatches) =>
       writes.add(
         () => destination.write(batches),
         async () => {
-          for (const batch of batches) records += batch.records
-          await destination.savePlan({ ...plan, ...position, records })
-          onProgress?.({ ...progress, records })
+          counts = batches.reduce(addCounts, counts)
+          await destination.savePlan({ ...plan, ...position, ...counts })
+          onProgress?.({ ...progress, records: counts.records })
           signal?.throwIfAborted()
         },
       )
     await merges.add(
-      () => pool.run('batch', { window, leaders: destination.leaders?.() }, bytesOfWindow(window)),
+      () => mergeBatch(options, window, destination.leaders?.()),
       async (batch) => {
         pendingBatches.push(batch)
         // Measure the batches by their allocated buffers, not by their content. A merge allocates room for all its
@@ -269,8 +306,14 @@ async function writeRecords(
   }
   await merges.finish()
   await writes.finish()
-  return records
+  return counts
 }
+
+const cannotResume = ({ time }: RestorePlan, why: string): BackupError =>
+  new BackupError(
+    'CASKADE_BAD_DESTINATION',
+    `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}: empty the destination to start over`,
+  )
 
 /**
  * Returns the recovery point of an interrupted restore. Throws `CASKADE_BAD_DESTINATION` if that point differs from the
@@ -284,12 +327,7 @@ function recoveryPointOf(
 ): RecoveryPoint & { readonly multiMaster: MultiMasterPoint } {
   const { time, timeline = '' } = plan
   const [baseName, changesTo] = plan.base.split('+')
-  const refusal = (why: string) =>
-    new BackupError(
-      'CASKADE_BAD_DESTINATION',
-      `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}: ` +
-        'empty the destination to start over',
-    )
+  const refusal = (why: string) => cannotResume(plan, why)
   if (plan.databaseId !== databaseId) throw refusal('from a different backup')
   if (at !== undefined && at.getTime() !== lastCompleteMs(time))
     throw refusal('which differs from the requested moment')

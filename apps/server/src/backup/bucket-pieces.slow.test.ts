@@ -19,7 +19,15 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { startScratchNode } from '../cli/backup/scratch-node.js'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
-import { type Clients, clientsOf, contentOf, emptyCluster, fill, nestedCluster } from '../testing/nested-buckets.js'
+import {
+  type Clients,
+  clientsOf,
+  contentOf,
+  emptyCluster,
+  fill,
+  nestedCluster,
+  nodeOn,
+} from '../testing/nested-buckets.js'
 import { temporaryDirectory } from '../testing/test-node.js'
 
 /* Tests how continuous backups follow multi-master buckets. For release 0.4.0, see test/backup/released.cluster.test.ts. */
@@ -111,6 +119,9 @@ test('each moment has its values, siblings, deletions and expiry times, in every
     expect(await contentOf(to, keys)).toEqual(content)
     expect(+at - +multiMasterAt!).toBeLessThan(10_000)
   }
+  const dataDir = await temporaryDirectory()
+  expect(await restore(target, dataDir, { key, at: points[1]!.at, jobs: 1 })).toHaveProperty('multiMasterAt')
+  expect(await contentOf(await nodeOn(dataDir), keys)).toEqual(points[1]!.content)
 
   // A restore that is interrupted after every step goes on, and its temporary files are encrypted.
   const [to, workDirectory] = [await emptyCluster(), await temporaryDirectory()]
@@ -135,7 +146,7 @@ test('each moment has its values, siblings, deletions and expiry times, in every
   expect(await contentOf(to, keys)).toEqual(points[1]!.content)
 
   const directory = await temporaryDirectory()
-  await expect(restore(target, directory, { key })).rejects.toThrow('--no-buckets')
+  await expect(restore(target, directory, { key, buckets: false })).rejects.toThrow('without --no-buckets')
   const withoutBuckets = await restore(target, directory, { key, at: points[1]!.at, buckets: false, jobs: 1 })
   expect(withoutBuckets).not.toHaveProperty('multiMasterAt')
   await using store = await openStore(directory)
@@ -306,10 +317,17 @@ test('a bucket that is created later is restored from its first write, before th
     .poll(async () => Number((await listBackup(target)).spans[0]!.to), pollOptions)
     .toBeGreaterThan(Date.now())
   expect(await readdir(target)).not.toContain('multi-master')
+  expect((await listBackup(target)).multiMasterAt).toBeUndefined()
+  await from.redis.all('SET m:1 strong PX 50', 'RPUSH m:2 job', 'PEXPIRE m:2 50')
+  await expect.poll(() => from.redis.last('EXISTS m:1 m:2'), pollOptions).toBe(':0')
   await from.http.create('m:')
   await from.redis.last('SET m:1 first')
   await (await starting).caughtUp()
   expect([await valuesAt(target, 'm:1'), (await listBackup(target)).bases.length]).toEqual(['*1 first', 1])
+  expect((await listBackup(target)).multiMasterAt).toBeInstanceOf(Date)
+  const dataDir = await temporaryDirectory()
+  expect(await restore(target, dataDir, { key, jobs: 1 })).toMatchObject({ records: 4, expiredRecords: 0 })
+  expect(await (await nodeOn(dataDir)).redis.last('GET m:1')).toBe('first')
 })
 
 // The first target with multi-master pieces, with the buckets of `nestedCluster`. Its base has `kept`, `changed`,

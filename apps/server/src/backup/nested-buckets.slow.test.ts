@@ -8,8 +8,8 @@ import { connect } from '@caskade/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { startScratchNode } from '../cli/backup/scratch-node.js'
 import { caskade } from '../testing/caskade-process.js'
-import { type Clients, clientsOf, contentOf, emptyCluster, fill, nestedCluster } from '../testing/nested-buckets.js'
-import { temporaryDirectory, testNode } from '../testing/test-node.js'
+import { type Clients, contentOf, emptyCluster, fill, nestedCluster, nodeOn } from '../testing/nested-buckets.js'
+import { temporaryDirectory } from '../testing/test-node.js'
 import { ClusterCheckpoint } from './cluster-checkpoint.js'
 
 const encryption = { keys: [Buffer.alloc(32, 7)] }
@@ -36,8 +36,7 @@ test('a local backup of nested buckets is restored, with or without the setting 
   async function restored(flags: string[], defaultBucket?: 'multi-master') {
     const dataDir = join(await temporaryDirectory(), 'restored')
     expect((await caskade(['restore', path, '--data-dir', dataDir, ...flags])).code).toBe(0)
-    const config = { dataDir, defaultBucket, peerPort: 0, partitions: 4, requestTimeoutMs: 60_000, drainMs: 0 }
-    return clientsOf((await testNode(config)).node)
+    return nodeOn(dataDir, { defaultBucket })
   }
   for (const defaultBucket of [undefined, 'multi-master'] as const) {
     const to = await restored([], defaultBucket)
@@ -106,9 +105,14 @@ test('a base of nested buckets survives interruptions, and is restored to every 
     expect(await inOslo(to)).toContain('lock:user:1')
   }
   const directory = await temporaryDirectory()
-  await expect(restore(target, directory)).rejects.toThrow(
-    'the buckets (default), a:, lock:, lock:cart: cannot be restored',
-  )
+  const whole = await temporaryDirectory()
+  expect(await restore(target, whole, { fileEncryption: encryption, jobs: 1 })).toMatchObject({
+    records,
+    pendingBuckets: ['', 'a:', 'lock:', 'lock:cart:'],
+  })
+  const node = await nodeOn(whole, { encryption })
+  expect(await contentOf(node, keys)).toEqual(expected)
+  await expect.poll(() => inOslo(node), pollOptions).toContain('lock:user:1')
   const { err, out } = await caskade(['restore', target, '--data-dir', directory, '--no-buckets', '--jobs', '1'])
   expect(err).toContain('the bucket (default) is left out')
   expect(out).toContain(`${keys.filter((key) => /^lock:(?!cart:)/.test(key)).length + 4} records`)

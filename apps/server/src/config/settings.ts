@@ -1000,7 +1000,7 @@ export const settings = [
     name: 'buckets',
     type: 'boolean',
     default: true,
-    help: 'also restore buckets; for continuous backups this requires --url',
+    help: 'also restore buckets',
     negatedHelp: 'leave out the settings of buckets, and the keys of multi-master buckets',
     commands: ['restore'],
   },

@@ -4,6 +4,7 @@ import { createTestCluster, type TestClusterOptions } from '../test-cluster/inde
 import { bucketClient } from './bucket-client.js'
 import { caskade } from './caskade-process.js'
 import { redisClient } from './redis-client.js'
+import { testNode } from './test-node.js'
 
 /** Returns the clients of a node. `run` takes a command line without `caskade`, and returns its output if it succeeds. */
 export async function clientsOf(server: Node) {
@@ -18,6 +19,12 @@ export async function clientsOf(server: Node) {
 }
 
 export type Clients = Awaited<ReturnType<typeof clientsOf>>
+
+/** Starts a node on a restored directory. */
+export async function nodeOn(dataDir: string, config: Parameters<typeof testNode>[0] = {}): Promise<Clients> {
+  const all = { dataDir, peerPort: 0, partitions: 4, requestTimeoutMs: 60_000, drainMs: 0, ...config }
+  return clientsOf((await testNode(all)).node)
+}
 
 export async function emptyCluster({ config, ...options }: TestClusterOptions = {}): Promise<Clients> {
   const cluster = await createTestCluster({

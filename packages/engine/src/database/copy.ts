@@ -44,7 +44,7 @@ export const copyRules = {
   cluster:           { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
   toBitcask:         { id: 'renewed', indexes: 'left out', history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'left out' },
-  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
+  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
   targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
   export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
 } as const satisfies Record<string, Record<CopiedPart, CopyTreatment>>

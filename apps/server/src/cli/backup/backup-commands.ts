@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { bucketBlocksIn, bucketFileErrors, isAddress } from '@caskade/backup/node-side'
+import { bucketBlocksIn, bucketFileErrors, hasLiveKeys, isAddress, nothingLeft } from '@caskade/backup/node-side'
 import {
   checkEncryption,
   type EncryptionOptions,
@@ -12,6 +12,7 @@ import {
   storeExists,
   storeKind,
 } from '@caskade/engine'
+import { countMultiMasterKeys, countStrongKeys } from '../../backup/backup-counts.js'
 import { unfinishedMarker, writeBackup } from '../../backup/backup-directory.js'
 import { type Backup, type BackupRequest, Backups } from '../../backup/backups.js'
 import { encryptionFrom } from '../../config/encryption-config.js'
@@ -23,6 +24,7 @@ import type { Command, CommandContext } from '../command-context.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { escapingOutput } from '../output/terminal-text.js'
 import { stopSignal } from '../stop-signals.js'
+import { expiredLines, pendingBucketsLine } from './restore-text.js'
 
 /**
  * `omittedBuckets` is sent only by nodes of earlier releases. It lists the multi-master buckets, which their backups
@@ -152,14 +154,20 @@ export const restore: Command = async (context) => {
     const locations = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
     throw new CliError(exitCode.corruption, `${from} is damaged, so nothing was restored:${locations.join('')}`)
   }
+  const nowMs = Date.now()
+  const strong = await countStrongKeys(from, encryption, nowMs)
+  // Read omitted buckets only if they matter, so that --no-buckets can rescue the rest from a damaged file.
+  const multiMaster = buckets || !hasLiveKeys(strong) ? await countMultiMasterKeys(from, encryption, nowMs) : undefined
+  if (!buckets && multiMaster && hasLiveKeys(multiMaster)) throw nothingLeft()
+  const expiredRecords = strong.expiredRecords + (buckets ? multiMaster!.expiredRecords : 0)
   const signal = stopSignal('stopped: nothing was written')
   await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)
   if (config.text('output') !== 'table')
-    out.write(`${JSON.stringify({ from, directory: to, files, bytes, records })}\n`)
+    out.write(`${JSON.stringify({ from, directory: to, files, bytes, records, expiredRecords })}\n`)
   else
     out.write(
       `${from} is restored in ${to}: ${files} files, ${bytesText(bytes)}, ${records.toLocaleString('en-US')} records, all verified\n` +
-        (buckets ? 'A node loads its buckets when it first starts there.\n' : ''),
+        [...expiredLines(expiredRecords), ...(buckets ? [pendingBucketsLine] : [])].map((line) => `${line}\n`).join(''),
     )
   return exitCode.ok
 }

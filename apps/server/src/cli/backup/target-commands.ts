@@ -25,6 +25,7 @@ import { createProgress, lineProgress, type Progress } from '../output/progress.
 import { escapingOutput, warn } from '../output/terminal-text.js'
 import { stopSignal } from '../stop-signals.js'
 import { clientFrom } from './backup-client.js'
+import { expiredLines, pendingBucketsLine } from './restore-text.js'
 
 /* The commands for continuous backups. See docs/operations/continuous-backup.md. */
 
@@ -237,16 +238,15 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const result = await withProgress(context, 'restore', (onProgress) =>
     restore(args[0]!, client ?? directory!, { ...options, onProgress }),
   )
-  const buckets = result.omittedBuckets.map((prefix) => ({ prefix }))
   warn(
     err,
     omissionMessages(client ? 'targetToServer' : 'targetToDirectory', {
       history: true,
       users: 'unknown',
       eviction: result.omitsEviction,
-      buckets,
     }),
   )
+  for (const prefix of result.omittedBuckets) warn(err, [`the bucket ${prefix || '(default)'} is left out`])
   for (const prefix of result.loweredBuckets ?? [])
     warn(err, [
       `the number of replicas (N) of the bucket ${prefix || '(default)'} was lowered to the replication factor ` +
@@ -258,8 +258,10 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
         `also later writes with timestamps up to ${result.inexactUpTo.toISOString()}\n`,
     )
   print(context, { ...result, directory }, [
+    ...(result.pendingBuckets ? [pendingBucketsLine] : []),
     ...ageLines(result, result.at),
     `${result.at.toISOString()} is restored${directory ? ` in ${directory}` : ''}: ${countOf(result.records, 'record')}`,
+    ...expiredLines(result.expiredRecords),
   ])
   return exitCode.ok
 }

@@ -1,0 +1,36 @@
+import { addCounts, bucketBlocksIn, countKeys, type KeyCounts } from '@caskade/backup/node-side'
+import { type EncryptionOptions, openStore, storeKind } from '@caskade/engine'
+import { recordIs } from '@caskade/engine/internal'
+
+/* Counts the keys of a local backup, and those of them that have expired by `nowMs`. */
+
+export async function countStrongKeys(
+  directory: string,
+  encryption: EncryptionOptions | undefined,
+  nowMs: number,
+): Promise<KeyCounts> {
+  // With a clock in the past, the store hides only the records that it knew to have expired when it was copied.
+  const options = { store: storeKind(directory)!, readOnly: true, encryption, clock: () => 1 }
+  await using store = await openStore(directory, options)
+  let [records, expiredRecords] = [0, 0]
+  for await (const entry of store.scan()) {
+    if (!recordIs('counted', entry)) continue
+    records++
+    if (entry.expiresAt !== 0 && entry.expiresAt <= nowMs) expiredRecords++
+  }
+  return { records, expiredRecords }
+}
+
+export async function countMultiMasterKeys(
+  directory: string,
+  encryption: EncryptionOptions | undefined,
+  nowMs: number,
+): Promise<KeyCounts> {
+  let counts: KeyCounts = { records: 0, expiredRecords: 0 }
+  let isSettings = true
+  for await (const block of bucketBlocksIn(directory, encryption) ?? []) {
+    if (!isSettings) counts = addCounts(counts, countKeys(block, { pointMs: 0, nowMs }))
+    isSettings = false
+  }
+  return counts
+}
