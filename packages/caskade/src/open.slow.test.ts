@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { newEncryptionKey, openStore, valueTag } from '@caskade/engine'
-import { afterAll, expect, expectTypeOf, test } from 'vitest'
+import { afterAll, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from './database.js'
 import { open } from './open.js'
 import { databaseSuite, diskSuite, historySuite, indexSuite } from './testing/database-suite.js'
@@ -67,6 +67,16 @@ test.each(['lsm', 'bitcask'] as const)(
     expect(await reopened.get('key')).toBe('value')
   },
 )
+
+test('a directory whose buckets no node has loaded yet opens with a warning', async () => {
+  const at = newPath()
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  await (await open(at)).close()
+  writeFileSync(join(at, 'BUCKETS'), '')
+  await (await open(at)).close()
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('caskade server'), { code: 'CASKADE_BUCKETS_NOT_LOADED' }]])
+})
 
 test('records are there when a directory is opened again, and in a backup', async () => {
   const at = newPath()

@@ -1,4 +1,5 @@
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import {
   checkOptionsObject,
   checkSignal,
@@ -164,5 +165,10 @@ async function openOnce(
     location === ':memory:'
       ? new MemoryStore(options)
       : await openStore(location, { ...options, ...lockOptions, uniqueVersions, segmentGrowth })
+  if (location !== ':memory:' && existsSync(join(location, 'BUCKETS')))
+    process.emitWarning(
+      `${location} was restored with buckets, and open() does not see the keys of multi-master ones: to read them, run "caskade server" on it`,
+      { code: 'CASKADE_BUCKETS_NOT_LOADED' },
+    )
   return new StoreDatabase(store, { encoding, keyEncoding }, options, eviction)
 }
