@@ -57,6 +57,10 @@ export const bucketDifferences = {
     row: 'versions',
     reason: 'A version is a hash of the siblings, because no node orders all writes of a key.',
   },
+  timestamps: {
+    row: 'timestamps of conditional writes',
+    reason: 'They are reserved by the leader to order the writes, so they need not equal the time of the request.',
+  },
   streamedStates: {
     row: 'change streams',
     reason: 'Replicas publish the states of a key after its writes, so quick writes merge and a retry repeats one.',
