@@ -1,3 +1,4 @@
+import { bucketCells, bucketColumns, withDefaultBucket } from '../../admin/bucket-text.js'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
 import { nodeAccess } from '../client/node-address.js'
@@ -40,32 +41,17 @@ async function requestAndPrint<Body>(
   }
 }
 
-/** Shows N, R or W as it is in force, followed by the value that an unfinished change leads to. */
-const countCell = (requested: number | undefined, inForce = requested): string =>
-  inForce === requested ? String(requested ?? '-') : `${inForce} (then ${requested})`
-
 function bucketTable(buckets: readonly BucketResponse[]): string {
-  const columns = ['PREFIX', 'KIND', 'N', 'R', 'W', 'RULE', 'EXPIRY'].map((title) => ({ title }))
+  const columns = bucketColumns.map((title) => ({ title: title.toUpperCase() }))
   const table = new Table(columns, Number.POSITIVE_INFINITY)
-  const rows = buckets.map(({ prefix, kind, state, n, r, w, rule = '-', siblingsMax, ttlSeconds, inForce }) => [
-    prefix === '' ? '(default)' : printable(prefix),
-    state === 'active' ? kind : `${kind} (${state})`,
-    countCell(n, inForce?.n),
-    countCell(r, inForce?.r),
-    countCell(w, inForce?.w),
-    siblingsMax === undefined ? rule : `${rule} (up to ${siblingsMax})`,
-    ttlSeconds === undefined ? '-' : `${ttlSeconds} s`,
-  ])
+  const rows = buckets.map((bucket) => bucketCells(bucket).map(printable))
   table.fit(rows)
   return table.header() + table.rows(rows)
 }
 
 export const list: Command = (context) =>
   requestAndPrint(context, { path: '/api/v1/buckets' }, ({ buckets }: { buckets: BucketResponse[] }) =>
-    bucketTable([
-      ...buckets.filter(({ prefix }) => prefix !== ''),
-      buckets.find(({ prefix }) => prefix === '') ?? { prefix: '', kind: 'strong', state: 'active' },
-    ]),
+    bucketTable(withDefaultBucket(buckets)),
   )
 
 export const put: Command = (context) => {
