@@ -5,6 +5,7 @@ import type { HistoryStatus } from '@caskade/engine'
 import type { MemberPage } from '@caskade/engine/internal'
 import type { Explanation } from '../src/admin/cluster-schema.js'
 import type { PageLogin } from '../src/admin/live/update.js'
+import type { BucketResponse } from '../src/routing/buckets/bucket-schema.js'
 import { memberJson, splitJson } from './json-split.js'
 
 export interface Value {
@@ -46,9 +47,11 @@ async function request(method: string, path: string, body?: string, signal?: Abo
     )
   const message = `The node answered: ${error?.message ?? response.statusText}.`
   if (error?.code === 'CASKADE_UPGRADE_NEEDED') throw new UpgradeNeededError(message)
+  if (error?.code === 'CASKADE_BAD_REQUEST') throw new BadRequestError(message)
   throw error?.code === 'CASKADE_NOT_FOUND' ? new NotFoundError(message) : new Error(message)
 }
 
+export class BadRequestError extends Error {}
 class ConflictError extends Error {}
 class NotFoundError extends Error {}
 class UpgradeNeededError extends Error {}
@@ -67,16 +70,25 @@ const keyOf = (json: string | { base64: string }) =>
     ? encodeURIComponent(json)
     : atob(json.base64).replace(/\W/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, '0')}`)
 
+export const listBuckets = async (): Promise<BucketResponse[]> =>
+  (await (await request('GET', 'api/v1/buckets')).json()).buckets
+
+/** Finds a key's bucket in the result of `listBuckets`, in which the longest of its prefixes sorts last. */
+export const bucketOf = (buckets: readonly BucketResponse[], key: string): BucketResponse | undefined =>
+  buckets.findLast(({ prefix }) => latin1Of(key).startsWith(latin1Of(encodeURIComponent(prefix))))
+
 export async function listKeys(
   prefix: string,
   limit: number,
   after?: string,
+  slots?: string,
 ): Promise<{ keys: string[]; cursor?: string }> {
   const query = new URLSearchParams({
     values: 'false',
     limit: String(limit),
     ...(prefix && { prefix }),
     ...(after && { cursor: after }),
+    ...(slots && { slots }),
   })
   const { items, cursor } = await (await request('GET', `api/v1/kv?${query}`)).json()
   return { keys: items.map(({ key }: { key: string }) => keyOf(key)), cursor }
@@ -121,13 +133,6 @@ function siblingOf(json: string): Sibling {
 /** The record version that the user saw and intends to replace. Version 0 means that no record existed. */
 type ExpectedVersion = Pick<StoredRecord, 'version' | 'context'>
 
-/**
- * Returns a write's precondition, which rejects the write if the record's version has changed. An existing multi-master
- * record gets its causal context instead, so that the edit needs no leader, and the bucket's rule resolves a conflict.
- */
-const preconditionOf = ({ version, context }: ExpectedVersion) =>
-  context === undefined ? { condition: { ifVersion: version } } : { context }
-
 const keyExistsMessage = 'Nothing was changed: this key already exists.'
 
 /** Sends a single write operation. `members` is JSON text that is inserted verbatim into the operation's object. */
@@ -137,6 +142,23 @@ const write = (key: string, fields: object, members = '') =>
     'api/v1/kv/batch/write?atomic=false',
     `{"operations":[{"key":${keyJson(key)},${members}${JSON.stringify(fields).slice(1)}]}`,
   )
+
+/**
+ * Sends a write that is rejected if the record's version has changed. It carries the causal context instead if the
+ * bucket keeps siblings, or if its quorums need no majority, which a condition does.
+ */
+async function replace(key: string, { version, context }: ExpectedVersion, fields: object, members = '') {
+  const conditional = () => write(key, { ...fields, condition: { ifVersion: version } }, members)
+  const plain = () => write(key, { ...fields, context }, members)
+  if (context === undefined) return conditional()
+  const { rule, n = 0, r = 0, w = 0 } = bucketOf(await listBuckets(), key) ?? {}
+  if (rule === 'siblings' || 2 * Math.max(r, w) <= n) return plain()
+  return conditional().catch((error: unknown) => {
+    // Before `caskade upgrade finish`, multi-master buckets have no conditions.
+    if (error instanceof UpgradeNeededError) return plain()
+    throw error
+  })
+}
 
 function base64Of(bytes: Uint8Array): string {
   let latin1 = ''
@@ -165,7 +187,8 @@ export async function writeRecord(
   { expected, ...expiry }: { expected?: ExpectedVersion; ttlSeconds?: number; expiresAt?: number },
 ): Promise<void> {
   try {
-    await write(key, { type: 'put', ...expiry, ...(expected && preconditionOf(expected)) }, valueMembers(value))
+    const fields = { type: 'put', ...expiry }
+    await (expected ? replace(key, expected, fields, valueMembers(value)) : write(key, fields, valueMembers(value)))
   } catch (error) {
     if (expected?.version !== 0) throw error
     // Before `caskade upgrade finish`, multi-master buckets have no conditions, so look for the key with a read.
@@ -174,8 +197,7 @@ export async function writeRecord(
   }
 }
 
-export const deleteRecord = (key: string, expected: ExpectedVersion) =>
-  write(key, { type: 'delete', ...preconditionOf(expected) })
+export const deleteRecord = (key: string, expected: ExpectedVersion) => replace(key, expected, { type: 'delete' })
 
 export const explainKey = async (key: string): Promise<Explanation> =>
   (await request('GET', `api/v1/explain/${key.replaceAll('/', '%2F').replaceAll('?', '%3F')}`)).json()

@@ -326,6 +326,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       store,
       env,
       localMember,
+      clusterParts,
       cluster,
       resp,
       traffic: router.traffic,

@@ -1,11 +1,11 @@
 import { useEffect, useState } from 'preact/hooks'
-import { keyText } from '../../src/admin/live/update.js'
 import { bytesText, clockText, durationText } from '../../src/number-text.js'
 import { type Change, followChanges, readHistory, switchHistory } from '../api.js'
 import type { LiveState } from '../live.js'
 import { usePermission } from '../login.js'
 import { Card, ErrorNotice, Tiles } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
+import { KeyText } from '../parts/visible-text.js'
 import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
 
@@ -99,7 +99,11 @@ function NewChanges({ multiMaster }: { multiMaster: boolean }) {
           <li key={cursor} class="row">
             <span class="hint">{clockText(Number.parseInt(cursor, 10))}</span>
             <span class={type === 'put' ? 'badge' : 'badge warning'}>{type}</span>
-            {key !== undefined && <a href={linkTo('keys', key)}>{keyText(key)}</a>}
+            {key !== undefined && (
+              <a href={linkTo('keys', key)}>
+                <KeyText of={key} />
+              </a>
+            )}
             {value !== undefined && <code>{value}</code>}
             {siblingCount !== undefined && <span class="badge warning">{siblingCount} siblings</span>}
           </li>

@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
-import { keyText } from '../../src/admin/live/update.js'
 import { asJson } from '../../src/keyspace/json-argument.js'
 import { countOf } from '../../src/number-text.js'
 import { type Index, listIndexes, queryIndex } from '../api.js'
 import type { LiveState } from '../live.js'
 import { Card, ErrorNotice } from '../parts/card.js'
+import { KeyText, VisibleText, visibleText } from '../parts/visible-text.js'
 import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
 
@@ -35,8 +35,19 @@ export function IndexesView({ live }: { live: LiveState }) {
                   </span>
                 </div>
                 <p class="hint">
-                  By <code>{paths.join(', ')}</code>, of {prefix === '' ? 'all keys' : <code>{prefix}*</code>}.
-                  {incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
+                  By{' '}
+                  <code>
+                    <VisibleText text={paths.join(', ')} />
+                  </code>
+                  , of{' '}
+                  {prefix === '' ? (
+                    'all keys'
+                  ) : (
+                    <code>
+                      <VisibleText text={prefix} />*
+                    </code>
+                  )}
+                  .{incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
                 </p>
                 <ErrorNotice text={problem?.message ?? hint} />
               </li>
@@ -62,7 +73,7 @@ function QueryCard({ indexes }: { indexes: Index[] }) {
   const next = paths[firstEmpty]
   const field = (id: string, label: string) => (
     <label key={id}>
-      {label}
+      {visibleText(label)}
       <input
         autocapitalize="off"
         spellcheck={false}
@@ -123,12 +134,14 @@ function QueryCard({ indexes }: { indexes: Index[] }) {
       <ErrorNotice text={error} />
       <p class="hint" role="status">
         {page && countOf(page.records.length, 'record')}
-        {page?.hint !== undefined && `. Hint: ${page.hint}.`}
+        {page?.hint !== undefined && `. Hint: ${visibleText(page.hint)}.`}
       </p>
       <ol class="divided">
         {page?.records.map(({ key, text }, i) => (
           <li key={`${i} ${key}`} class="stack tight">
-            <a href={linkTo('keys', key)}>{keyText(key)}</a>
+            <a href={linkTo('keys', key)}>
+              <KeyText of={key} />
+            </a>
             <code>{text.length > shownCharacters ? `${text.slice(0, shownCharacters)}…` : text}</code>
           </li>
         ))}

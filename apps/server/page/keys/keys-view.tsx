@@ -5,6 +5,7 @@ import { bytesText, countText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
 import { usePermission } from '../login.js'
 import { Bar, Card } from '../parts/card.js'
+import { KeyText, visibleText } from '../parts/visible-text.js'
 import { linkTo, useRoute } from '../route.js'
 import { KeyList } from './key-list.js'
 import { RecordCard } from './record-card.js'
@@ -48,7 +49,10 @@ export function KeysView({ live }: { live: LiveState }) {
           </div>
           {isAdding ? (
             <Card title="New key">
-              <RecordForm onSaved={(saved) => finish(`Saved ${keyText(saved)}.`, saved)} onCancel={() => finish('')} />
+              <RecordForm
+                onSaved={(saved) => finish(`Saved ${visibleText(keyText(saved))}.`, saved)}
+                onCancel={() => finish('')}
+              />
             </Card>
           ) : key === undefined ? (
             <p class="card empty">
@@ -77,7 +81,9 @@ function Ranking({ keys, text, empty }: { keys: RankedKey[]; text: (amount: numb
     <ol class="bars">
       {keys.map(({ key, amount }) => (
         <li key={key}>
-          <a href={linkTo('keys', key)}>{keyText(key)}</a>
+          <a href={linkTo('keys', key)}>
+            <KeyText of={key} />
+          </a>
           <Bar part={amount} of={keys[0]!.amount} />
           <span>{text(amount)}</span>
         </li>

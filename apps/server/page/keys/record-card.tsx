@@ -6,6 +6,7 @@ import { usePermission } from '../login.js'
 import { Card, ErrorNotice, PropertyList } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { KeyReplicas } from '../parts/key-replicas.js'
+import { visibleText } from '../parts/visible-text.js'
 import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
 import { JsonTree } from './json-tree.js'
@@ -37,10 +38,11 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   const { value: firstPage } = useRequest(async () => (error === undefined ? null : readMembers(key)), [key, error])
   const collection = error === undefined ? record?.collection : firstPage
   const { value: explanation } = useRequest(() => explainKey(key), [key, now])
-  const name = keyText(key)
+  const title = keyText(key)
+  const name = visibleText(title)
   if (record && isEditing)
     return (
-      <Card title={name}>
+      <Card title={title}>
         {record.siblings && <Siblings siblings={record.siblings} now={now} />}
         <RecordForm
           existing={{ ...record, key }}
@@ -72,7 +74,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
     </>
   )
   return (
-    <Card title={name} actions={actions}>
+    <Card title={title} actions={actions}>
       {collection ? (
         <MemberTable
           recordKey={key}

@@ -2,6 +2,7 @@ import { countText, durationText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
 import { Card } from '../parts/card.js'
 import { NodeName } from '../parts/node-name.js'
+import { VisibleText } from '../parts/visible-text.js'
 
 export function LogsView({ live }: { live: LiveState }) {
   return (
@@ -26,7 +27,9 @@ export function LogsView({ live }: { live: LiveState }) {
             </p>
             <details>
               <summary class="hint">Details</summary>
-              <code>{details}</code>
+              <code>
+                <VisibleText text={details} />
+              </code>
             </details>
           </li>
         ))}

@@ -4,6 +4,7 @@ import type { LiveState } from '../live.js'
 import { Card, Tiles } from '../parts/card.js'
 import { ClusterEvents } from '../parts/cluster-events.js'
 import { Dot } from '../parts/node-name.js'
+import { VisibleText } from '../parts/visible-text.js'
 import { RingPicture } from '../ring/ring-picture.js'
 import { linkTo } from '../route.js'
 import { Chart, kindColor } from './chart.js'
@@ -14,6 +15,7 @@ const timeText = (ms: number) => (ms === 0 ? 'never' : new Date(ms).toLocaleStri
 
 export function NowView({ live }: { live: LiveState }) {
   const { total, byKind, errorsPerSecond, nodes, history, ring, backup, eviction } = live
+  const hasMultiMaster = nodes.some(({ storage }) => storage?.bucketKeys !== undefined)
   const alive = nodes.filter(({ state }) => state === 'alive').length
   return (
     <>
@@ -49,6 +51,7 @@ export function NowView({ live }: { live: LiveState }) {
           {eviction !== undefined && (
             <Card title="Eviction">
               <p>It is {evictionText(eviction)}.</p>
+              {hasMultiMaster && <p>Multi-master keys are neither counted nor evicted.</p>}
             </Card>
           )}
           {backup !== undefined && (backup.restorableAt !== 0 || backup.problems.length > 0) && (
@@ -61,7 +64,7 @@ export function NowView({ live }: { live: LiveState }) {
               </p>
               {backup.problems.map((problem) => (
                 <p key={problem}>
-                  <strong>Problem:</strong> {problem}
+                  <strong>Problem:</strong> <VisibleText text={problem} />
                 </p>
               ))}
               <p>Last proven by a restore: {timeText(backup.provenAt)}.</p>

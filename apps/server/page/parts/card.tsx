@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact'
+import { VisibleText, visibleText } from './visible-text.js'
 
 interface CardProps {
   title: string
@@ -10,10 +11,12 @@ interface CardProps {
 
 export function Card({ title, hint, actions, children }: CardProps) {
   return (
-    <section class="card" aria-label={title}>
+    <section class="card" aria-label={visibleText(title)}>
       <div>
         <div class="row spread">
-          <h2>{title}</h2>
+          <h2>
+            <VisibleText text={title} />
+          </h2>
           {actions && <div class="row">{actions}</div>}
         </div>
         {hint && <p class="hint">{hint}</p>}
@@ -64,6 +67,6 @@ export const Bar = ({ part, of, color }: { part: number; of: number; color?: str
 export const ErrorNotice = ({ text }: { text: string | undefined }) =>
   text === undefined ? null : (
     <p class="notice bad" role="alert">
-      {text}
+      <VisibleText text={text} />
     </p>
   )

@@ -3,6 +3,7 @@ import { clockText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
 import { Bar, Card } from './card.js'
 import { colorOf } from './node-name.js'
+import { VisibleText } from './visible-text.js'
 
 export function ClusterEvents({ live: { changes, transfers } }: { live: LiveState }) {
   return (
@@ -22,7 +23,7 @@ export function ClusterEvents({ live: { changes, transfers } }: { live: LiveStat
           <li key={at + text} class={level}>
             <time class="hint">{clockText(at)}</time>
             <span class="dot" />
-            {text}
+            <VisibleText text={text} />
           </li>
         ))}
       </ol>

@@ -1,6 +1,7 @@
 import { clockText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
 import { pageOf } from '../node-ports.js'
+import { VisibleText, visibleText } from './visible-text.js'
 
 const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wait' }
 
@@ -28,12 +29,14 @@ export function HealthLine({ live, isDisconnected }: { live: LiveState | undefin
           ))}
         </p>
       ) : (
-        <p>{live?.health.sentences.join(' ')}</p>
+        <p>
+          <VisibleText text={live?.health.sentences.join(' ') ?? ''} />
+        </p>
       )}
       <span class="unseen" role="status">
         {live?.changes
           .filter(({ at }) => at === live.changes[0]!.at)
-          .map(({ text }) => text)
+          .map(({ text }) => visibleText(text))
           .reverse()
           .join(' ')}
       </span>

@@ -1,5 +1,6 @@
 import type { Explanation } from '../../src/admin/cluster-schema.js'
 import { NodeName } from './node-name.js'
+import { VisibleText } from './visible-text.js'
 
 function roleOf({ state, leads, complete }: Explanation['copies'][number]): string {
   if (state !== 'alive') return state === 'dead' ? 'dead' : 'does not answer'
@@ -23,7 +24,16 @@ export function KeyReplicas({
         </li>
         {bucket && (
           <li>
-            is in the {bucket.kind} <b>{bucket.prefix === '' ? 'default bucket' : `bucket ${bucket.prefix}`}</b>
+            is in the {bucket.kind}{' '}
+            <b>
+              {bucket.prefix === '' ? (
+                'default bucket'
+              ) : (
+                <>
+                  bucket <VisibleText text={bucket.prefix} />
+                </>
+              )}
+            </b>
           </li>
         )}
         {bucket?.kind !== 'multi-master' && (

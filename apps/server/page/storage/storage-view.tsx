@@ -5,6 +5,7 @@ import type { LiveState } from '../live.js'
 import { Bar, Card } from '../parts/card.js'
 import { NodeName } from '../parts/node-name.js'
 import { BitcaskStorage } from './bitcask-storage.js'
+import { BucketsCard } from './buckets-card.js'
 import { LsmStorage } from './lsm-storage.js'
 import { TasksCard } from './tasks-card.js'
 
@@ -31,17 +32,18 @@ export function StorageView({ live: { nodes, self, at } }: { live: LiveState }) 
           <Disk storage={storage} />
         </div>
       )}
+      <BucketsCard at={at} />
       {storage && tasks && <TasksCard tasks={tasks} at={at} />}
     </>
   )
 }
 
-function Disk({ storage: { keys, diskBytes, disk } }: { storage: Storage }) {
+function Disk({ storage: { keys, bucketKeys, diskBytes, disk } }: { storage: Storage }) {
+  const count = countText(keys) + (bucketKeys === undefined ? '' : ` strong and ${countText(bucketKeys)} multi-master`)
   return (
     <Card title="Disk" hint="If it gets full, the node refuses writes. Reads and deletes still work.">
       <p>
-        <span class="figure">{bytesText(diskBytes)}</span> for about {countText(keys)} records, with space set aside for
-        the log
+        <span class="figure">{bytesText(diskBytes)}</span> for about {count} records, with space set aside for the log
       </p>
       {disk && (
         <div>

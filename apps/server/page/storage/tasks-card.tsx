@@ -1,6 +1,7 @@
 import type { TaskReport } from '../../src/admin/cluster-schema.js'
 import { taskCells, taskColumns } from '../../src/admin/task-text.js'
 import { Card } from '../parts/card.js'
+import { VisibleText } from '../parts/visible-text.js'
 
 export function TasksCard({ tasks, at }: { tasks: TaskReport[]; at: number }) {
   return (
@@ -17,7 +18,13 @@ export function TasksCard({ tasks, at }: { tasks: TaskReport[]; at: number }) {
           {tasks.map((task) => (
             <tr key={task.name}>
               {taskCells(task, at).map((text, i) =>
-                i === 0 ? <th key={taskColumns[i]}>{text}</th> : <td key={taskColumns[i]}>{text}</td>,
+                i === 0 ? (
+                  <th key={taskColumns[i]}>{text}</th>
+                ) : (
+                  <td key={taskColumns[i]}>
+                    <VisibleText text={text} />
+                  </td>
+                ),
               )}
             </tr>
           ))}

@@ -9,6 +9,7 @@ import {
 } from '@caskade/engine/internal'
 import { percentDecode, percentEncode } from '../../keyspace/percent-bytes.js'
 import { type KeySample, sampledKeyBytesMax } from '../../routing/request/traffic.js'
+import type { BucketSizes } from './bucket-sizes.js'
 import { rankedKeysMax, topKeys } from './hot-keys.js'
 import type { RankedKey } from './update.js'
 
@@ -27,11 +28,12 @@ const listingFilter = { purpose: 'listed', database: 0 } as const
 
 /**
  * Tracks the keys with the largest values for the admin page. Candidates come from sampled operations, and from a slow
- * background scan of the store.
+ * background scan of the strong store and of the multi-master buckets.
  */
 export class BigKeys {
   readonly stop: () => void
   readonly #env: DatabaseEnv
+  readonly #buckets: BucketSizes | undefined
   #biggest: RankedKey[] = []
   /** The key after which the background store scan resumes, or `undefined` to start from the beginning. */
   #after: Uint8Array | undefined
@@ -44,8 +46,9 @@ export class BigKeys {
   #overrunMs = 0
   readonly #scanTask: TaskHandle
 
-  constructor(env: DatabaseEnv) {
+  constructor(env: DatabaseEnv, buckets?: BucketSizes) {
     this.#env = env
+    this.#buckets = buckets
     this.#scanTask = env.tasks.add({
       name: 'big-keys',
       isWanted: () => !this.#isBusy && env.store.capabilities.ordered,
@@ -72,22 +75,26 @@ export class BigKeys {
   }
 
   #measure(key: Uint8Array): void {
+    const bytes = this.#buckets?.of(key)
+    if (bytes !== undefined) return void this.#track(key, bytes)
     const { store } = this.#env
     const record = withoutReadTracking(store, () => store.borrow(key, 0, key.length))
-    if (record !== undefined) this.#track(key, record.valueEnd - record.valueStart, record.tag)
+    if (record !== undefined && isListedIn(listingFilter, { key, tag: record.tag }))
+      this.#track(key, record.valueEnd - record.valueStart)
   }
 
   async #scanPage(round: TaskRound): Promise<void> {
     const range = { ...listingFilter, after: this.#after, workMax }
     const { entries, last } = await round.through(listPage(this.#env.store, range))
-    for (const { key, value, tag } of entries) this.#track(key, value.length, tag)
+    for (const { key, value } of entries) this.#track(key, value.length)
     round.done = this.#scanned = (this.#after === undefined ? 0 : this.#scanned) + entries.length
     this.#after = last
+    if (this.#buckets !== undefined) await round.through(this.#buckets.scan((key, bytes) => this.#track(key, bytes)))
   }
 
-  #track(key: Uint8Array, bytes: number, tag: number): void {
+  #track(key: Uint8Array, bytes: number): void {
     const smallest = this.#biggest[rankedKeysMax - 1]?.amount ?? 0
-    if (bytes <= smallest || !isListedIn(listingFilter, { key, tag }) || key.length > sampledKeyBytesMax) return
+    if (bytes <= smallest || key.length > sampledKeyBytesMax) return
     const sizes = new Map(this.#biggest.map(({ key, amount }) => [key, amount]))
     this.#biggest = topKeys(sizes.set(percentEncode(key), bytes))
   }

@@ -4,6 +4,7 @@ import { type Cancel, type DatabaseEnv, lazyImport, sleepUnless } from '@caskade
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Logger } from '../../log.js'
+import type { ClusterParts } from '../../routing/cluster-parts.js'
 import type { NodeEviction } from '../../routing/database/node-eviction.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import type { Traffic } from '../../routing/request/traffic.js'
@@ -22,6 +23,7 @@ export interface LiveSources {
   store: Store
   env: DatabaseEnv
   localMember: LocalMember | undefined
+  clusterParts: ClusterParts | undefined
   cluster: ClusterView
   resp: RespStats
   traffic: Traffic
@@ -120,7 +122,7 @@ export class LiveView {
 
   /**
    * Returns this node's latest sample and keeps the sampler running. Returns `undefined` while the sampler is still
-   * loading.
+   * starting.
    */
   #sample(): NodeSample | undefined {
     this.#keepSampling().catch((error: unknown) => this.#fail(error))
@@ -136,6 +138,7 @@ export class LiveView {
     }
     this.#cancelUnwatch?.()
     this.#cancelUnwatch = this.#sources.env.runtime.after(samplingTimeoutMs, () => this.#stopSampling())
+    await this.#sampler.countBucketKeys()
   }
 
   #stopSampling(): void {

@@ -2,6 +2,8 @@ import { statfsSync } from 'node:fs'
 import { storeStats } from '../../routing/member/store-stats.js'
 import { kind } from '../../routing/request/operation-kinds.js'
 import { BigKeys } from './big-keys.js'
+import { BucketKeyCount } from './bucket-key-count.js'
+import { BucketSizes } from './bucket-sizes.js'
 import { HotKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'
 import type { OperationStats } from './rates.js'
@@ -43,12 +45,14 @@ export class NodeSampler {
   readonly #sources: LiveSources
   readonly #hotKeys = new HotKeys()
   readonly #bigKeys: BigKeys
+  readonly #bucketKeyCount: BucketKeyCount
   #totals: Totals
   #latest: NodeSample | undefined
 
   constructor(sources: LiveSources) {
     this.#sources = sources
-    this.#bigKeys = new BigKeys(sources.env)
+    this.#bigKeys = new BigKeys(sources.env, sources.clusterParts && new BucketSizes(sources.clusterParts))
+    this.#bucketKeyCount = new BucketKeyCount(sources.env.runtime, sources.clusterParts)
     this.#totals = totalsOf(sources)
   }
 
@@ -56,7 +60,14 @@ export class NodeSampler {
     this.#bigKeys.stop()
   }
 
-  sample(): NodeSample {
+  /** Updates the number of multi-master keys for the next samples. */
+  countBucketKeys(): Promise<void> {
+    return this.#bucketKeyCount.refresh()
+  }
+
+  /** Returns `undefined` until the multi-master keys have been counted. */
+  sample(): NodeSample | undefined {
+    if (!this.#bucketKeyCount.isKnown) return undefined
     const before = this.#totals
     if (this.#latest !== undefined && this.#sources.env.runtime.nowMs() - before.atMs < sampleTtlMs) return this.#latest
     const { traffic, localMember, warnings } = this.#sources
@@ -73,7 +84,7 @@ export class NodeSampler {
     this.#latest = {
       byKind,
       errorsPerSecond: Math.max(0, now.errors - before.errors) / seconds,
-      storage: storageOf(this.#sources),
+      storage: storageOf(this.#sources, this.#bucketKeyCount.keys),
       hotKeys: this.#hotKeys.add(keys, seconds),
       bigKeys: this.#bigKeys.step(
         keys,
@@ -115,11 +126,12 @@ function totalsOf({ env, resp, traffic }: LiveSources): Totals {
   }
 }
 
-function storageOf({ store, localMember, config }: LiveSources): Storage {
+function storageOf({ store, localMember, config }: LiveSources, bucketKeys: number | undefined): Storage {
   const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = storeStats(store, localMember)
   return {
     keys,
-    wasWritten: sequence > 0,
+    bucketKeys,
+    wasWritten: sequence > 0 || (bucketKeys ?? 0) > 0,
     diskBytes,
     disk: diskOf(store.directory),
     cacheBytesMax: config.cacheBytes,

@@ -67,8 +67,11 @@ export type LiveNode = ClusterReport['nodes'][number] & {
 }
 
 export interface Storage {
-  /** Estimated key count. After many deletions it can be 0 even though keys remain. */
+  /** Estimated number of strong keys. After many deletions it can be 0 even though keys remain. */
   keys: number
+  /** Estimated number of multi-master keys. Absent if the cluster has no such bucket. */
+  bucketKeys?: number
+  /** False if no strong key was ever written, and the node has no multi-master keys. */
   wasWritten: boolean
   diskBytes: number
   /** Free and total space of the file system. Absent if `statfs` fails. */

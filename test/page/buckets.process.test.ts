@@ -1,0 +1,161 @@
+import { foundTogether } from '@caskade/cluster'
+import { multiMasterKind, strongKind } from '@caskade/server/bucket-kinds'
+import { createTestCluster } from '@caskade/server/testing'
+import type { Browser, Page } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { button, card, confirm, hasChromium, showView, startBrowser } from './browser.js'
+import { expectAccessible, openPage } from './page-checks.js'
+import { start } from './page-node.js'
+
+const found = (page: Page) =>
+  expect.poll(async () => (await card(page, 'Find keys').getByRole('link').allTextContents()).sort(), {
+    timeout: 20_000,
+  })
+
+async function edit(page: Page, value: string): Promise<void> {
+  await page.getByRole('textbox', { name: 'Value' }).fill(value)
+  await confirm(page, 'Save')
+}
+
+describe.skipIf(!hasChromium)('the admin page with buckets', () => {
+  let browser: Browser
+  beforeAll(async () => {
+    browser = await startBrowser()
+  })
+  afterAll(() => browser.close())
+
+  test('it counts both stores, and lists the buckets', async () => {
+    const { url, put, putBucket, fill } = await start(multiMasterKind, {
+      maxmemory: 100 << 20,
+      maxmemoryPolicy: 'allkeys-lru',
+    })
+    await putBucket('cart:', { kind: 'multi-master', rule: 'siblings' })
+    await putBucket('lock:', { kind: 'strong', ttlSeconds: 3600 })
+    await fill(['a', 'b', 'cart:1'])
+    const { page, problems } = await openPage(browser, url)
+    await page.getByText('Healthy').waitFor()
+    expect(await page.getByText('no keys yet').count()).toBe(0)
+    expect(await card(page, 'Eviction').textContent()).toContain('Multi-master keys are neither counted nor evicted.')
+    await put('lock:1', '{"value": 1}')
+    await showView(page, 'Storage')
+    await card(page, 'Disk').getByText('for about 1 strong and 3 multi-master records').waitFor()
+    const rows = card(page, 'Buckets').locator('tbody tr')
+    await expect
+      .poll(async () => (await rows.allInnerTexts()).map((row) => row.split('\t')))
+      .toEqual([
+        ['cart:', 'multi-master', '3', '2', '2', 'siblings (up to 16)', '-'],
+        ['lock:', 'strong', '-', '-', '-', '-', '3600 s'],
+        ['(default)', 'multi-master', '3', '2', '2', 'lww', '-'],
+      ])
+    await expectAccessible(page)
+    expect(problems).toEqual([])
+  })
+
+  test('typing scans no multi-master bucket, and Enter searches it together with those nested in it', async () => {
+    const { url, putBucket, fill } = await start(multiMasterKind)
+    await putBucket('user:locks:', { kind: 'strong' })
+    const users = Array.from({ length: 70 }, (_, i) => `user:${i}`)
+    await fill([...users, 'other'])
+    await fill(['user:locks:1'])
+    const { page, problems } = await openPage(browser, `${url}/#/keys`)
+    await card(page, 'Find keys').getByText('50 keys, and more').waitFor()
+    const listed: (string | null)[] = []
+    page.on('request', (request) => {
+      const { pathname, searchParams } = new URL(request.url())
+      if (pathname === '/api/v1/kv') listed.push(searchParams.get('prefix'))
+    })
+    const input = page.getByLabel('Prefix')
+    await input.pressSequentially('user:1')
+    await found(page).toEqual(['user:1'])
+    await input.fill('*1')
+    await found(page).toEqual([])
+    await page.getByText('Press Enter').waitFor()
+    await input.fill('user:locks:')
+    await found(page).toEqual(['user:locks:1'])
+    expect(listed).toEqual(['user:locks:'])
+
+    await input.fill('user:')
+    await input.press('Enter')
+    await card(page, 'Find keys').getByText('50 keys, and more').waitFor()
+    const first = await card(page, 'Find keys').getByRole('link').allTextContents()
+    await button(page, 'Next').click()
+    await found(page).toEqual([...users, 'user:locks:1'].filter((key) => !first.includes(key)).sort())
+    expect(problems).toEqual([])
+  })
+
+  test('an edit stays plain where the quorums need no majority', async () => {
+    const { url, put, get, putBucket } = await start(strongKind, { partitions: 4 })
+    await putBucket('likes:', { kind: 'multi-master', r: 1, w: 1 })
+    await put('likes:1', '{"value": "old"}')
+    const { page } = await openPage(browser, `${url}/#/keys/likes%3A1`)
+    await button(page, 'Edit').click()
+    await put('likes:1', '{"value": "newer"}')
+    await edit(page, 'edited')
+    await page.getByText('Saved likes:1.').waitFor()
+    expect(await get('likes:1')).toContain('edited')
+  })
+
+  test('multi-master keys are found, edited and deleted before upgrade finish too', async () => {
+    const { node, url, put, get, putBucket } = await start(strongKind, {
+      partitions: 4,
+      testCluster: { isFounder: true },
+    })
+    const { founder } = node.partitions!.node
+    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 8 }) }], 4)
+    await putBucket('cart:', { kind: 'multi-master' })
+    await put('cart:ada', '{"value": "milk"}')
+    const { page } = await openPage(browser, `${url}/#/keys`)
+    await page.getByLabel('Prefix').fill('cart:a')
+    await found(page).toEqual([])
+    await button(page, 'Search').click()
+    await card(page, 'Find keys').getByRole('link', { name: 'cart:ada' }).click()
+    await button(page, 'Edit').click()
+    await edit(page, 'tea')
+    await page.getByText('Saved cart:ada.').waitFor()
+    expect(await get('cart:ada')).toContain('tea')
+    await confirm(page, 'Delete')
+    await page.getByText('There is no record with this key.').waitFor()
+  })
+
+  test('keys and prefixes are shown with their invisible characters escaped', async () => {
+    const { url, put, putBucket } = await start(strongKind, { partitions: 4 })
+    const [prefix, shown] = [' a\u202e', '\\x20a\\u{202e}']
+    const key = encodeURIComponent(`${prefix}k`)
+    await putBucket(prefix, { kind: 'multi-master', n: 1 })
+    await put('../history', '{}')
+    await put('../indexes/i', JSON.stringify({ prefix: ' i\u202e', paths: ['p\u202e'] }))
+    await put(encodeURIComponent(' i\u202ek'), '{"value": {"p\u202e": 1}}')
+    const { page, problems } = await openPage(browser, `${url}/#/changes`)
+    const expectEscaped = async (name: string, text: string) => {
+      await card(page, name).getByText(text).first().waitFor()
+      expect(await page.locator('main').evaluate((main) => main.outerHTML)).not.toContain('\u202e')
+    }
+    await page.getByText('Waiting for changes.').waitFor()
+    await put(key, '{"value": 1}')
+    await expectEscaped('Changes', `${shown}k`)
+    await showView(page, 'Storage')
+    await expectEscaped('Buckets', shown)
+    await showView(page, 'Indexes')
+    await expectEscaped('Indexes', '\\x20i\\u{202e}*')
+    await page.goto(`${url}/#/keys/${key}`)
+    await expectEscaped('Find keys', `${shown}k`)
+    await expectEscaped('Big keys', `${shown}k`)
+    await expectEscaped(`${shown}k`, `bucket ${shown}`)
+    await confirm(page, 'Delete')
+    await page.getByText(`Deleted ${shown}k.`).waitFor()
+    expect(problems).toEqual([])
+  })
+
+  test('a prefix cannot turn the health line backwards', async () => {
+    const cluster = await createTestCluster({ nodes: 2, partitions: 2 })
+    onTestFinished(() => cluster.close())
+    const url = `http://127.0.0.1:${cluster.node(1).server.http.port}`
+    await fetch(`${url}/api/v1/buckets/${encodeURIComponent('a\u202e')}`, {
+      method: 'PUT',
+      headers: { 'content-type': 'application/json' },
+      body: '{"kind": "multi-master", "n": 1}',
+    })
+    const { page } = await openPage(browser, url)
+    await card(page, 'Health').getByText('In the bucket "a\\u{202e}", keys have only 1 copy').waitFor()
+  })
+})
