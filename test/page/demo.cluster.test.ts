@@ -1,13 +1,15 @@
+import { ciCases } from '@caskade/engine/testing'
+import { bucketKinds } from '@caskade/server/bucket-kinds'
 import { expect, test } from 'vitest'
 import { button, card, confirm, hasChromium, showView, startBrowser } from './browser.js'
 import { startDemo } from './demo-process.js'
 import { expectAccessible, openPage } from './page-checks.js'
 
-test.skipIf(!hasChromium)(
-  'a new user finds a key, edits it, kills a node of the demo and reads what happened',
-  async () => {
+test.skipIf(!hasChromium).each(ciCases(bucketKinds, 0))(
+  'a new user finds a key, edits it, kills a node of the demo and reads what happened ($name)',
+  async (kind) => {
     await using browser = await startBrowser()
-    await using demo = await startDemo()
+    await using demo = await startDemo(kind.name)
     const { page, problems } = await openPage(browser, demo.url)
     await card(page, 'Health').getByText('Every partition has a leader and 3 copies. Any one node can fail').waitFor()
     await button(page, 'Send example requests').click()
@@ -19,6 +21,7 @@ test.skipIf(!hasChromium)(
 
     await page.getByRole('link', { name: 'change a key' }).click()
     await page.getByLabel('Prefix').fill('example:user:7')
+    if (kind.differs('listingOrder')) await page.keyboard.press('Enter')
     await card(page, 'Find keys').getByText('1 key', { exact: true }).waitFor()
     await card(page, 'Find keys').getByRole('link').click()
     await button(page, 'Edit').click()
@@ -28,7 +31,8 @@ test.skipIf(!hasChromium)(
 
     await page.getByRole('link', { name: 'Show it on the ring' }).click()
     await card(page, 'Where is a key?')
-      .getByRole('row', { name: /leads \d+/ })
+      .getByRole('row', { name: kind.differs('versions') ? /has a copy \d+/ : /leads \d+/ })
+      .first()
       .waitFor()
     await card(page, 'Nodes')
       .getByRole('listitem')

@@ -60,7 +60,7 @@ function terminalHtml({ buffer, rows, cols }: Terminal): string {
   return `<pre style="width: ${cols}ch; padding: 20px; background: #161a24; font: 14px/1.4 monospace">${lines.join('')}</pre>`
 }
 
-await using demo = await startDemo([7379, 7380, 7381])
+await using demo = await startDemo('strong', [7379, 7380, 7381])
 await using browser = await startBrowser()
 const page = await browser.newPage({ viewport: desktop })
 page.setDefaultTimeout(120_000)

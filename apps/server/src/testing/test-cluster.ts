@@ -18,9 +18,10 @@ function leads({ partitions }: Node): boolean {
 }
 
 /** Starts a cluster of three nodes in this process, on free ports. Resolves when all partitions have a leader. */
-export async function createTestCluster(config: Partial<NodeConfig> = {}): Promise<TestCluster> {
+export async function createTestCluster({ defaultBucket, ...config }: Partial<NodeConfig> = {}): Promise<TestCluster> {
   const cluster = await create({
     nodes: 3,
+    defaultBucket,
     partitions: testPartitions,
     config: { requestTimeoutMs: 30_000, ...config },
   })
