@@ -61,6 +61,10 @@ export const bucketDifferences = {
     row: 'timestamps of conditional writes',
     reason: 'They are reserved by the leader to order the writes, so they need not equal the time of the request.',
   },
+  contexts: {
+    row: 'causal contexts',
+    reason: 'Versions do not order the writes of a key, so HTTP responses have a context that names those seen.',
+  },
   streamedStates: {
     row: 'change streams',
     reason: 'Replicas publish the states of a key after its writes, so quick writes merge and a retry repeats one.',
