@@ -40,6 +40,13 @@ export function clientOf(node: Node) {
   return { node, url, ask, put, get, batch, write, transact }
 }
 
+/** Returns a successful response, and throws the error of any other, with its `code`. */
+export async function succeeded(pending: Promise<ApiResponse>): Promise<ApiResponse> {
+  const response = await pending
+  if (response.status >= 300) throw Object.assign(new Error(response.body.error.message), response.body.error)
+  return response
+}
+
 /** Sends one Redis command on a new connection, and resolves to the raw reply, as latin1 text. */
 export async function redis(port: number, ...args: (string | Buffer)[]): Promise<string> {
   const client = await RespClient.connect(port)

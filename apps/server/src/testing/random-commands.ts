@@ -2,7 +2,7 @@ import type { SeededRandom } from '@caskade/engine/testing'
 
 export type CommandArgs = (string | Buffer)[]
 
-const defaultKeys = [
+export const defaultKeys: readonly (string | Buffer)[] = [
   'a',
   'b',
   'c',

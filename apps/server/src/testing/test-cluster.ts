@@ -1,6 +1,8 @@
+import { afterAll, beforeAll } from 'vitest'
 import type { NodeConfig } from '../config/node-config.js'
 import type { Node } from '../node.js'
 import { createTestCluster as create } from '../test-cluster/index.js'
+import { type BucketKind, bucketKinds } from './bucket-kinds.js'
 
 /** Number of partitions in the three-node test cluster. With only two partitions, one node leads none. */
 export const testPartitions = 2
@@ -27,4 +29,14 @@ export async function createTestCluster({ defaultBucket, ...config }: Partial<No
   })
   const nodes = cluster.nodes.map(({ server }) => server).sort((a, b) => Number(leads(b)) - Number(leads(a)))
   return { nodes, close: () => cluster.close() }
+}
+
+/** Starts a cluster for each kind of default bucket before the tests of a file, and closes them afterwards. */
+export function sharedClusters(): (kind: BucketKind) => TestCluster {
+  const clusters = new Map<BucketKind, TestCluster>()
+  beforeAll(async () => {
+    for (const kind of bucketKinds) clusters.set(kind, await createTestCluster({ defaultBucket: kind.name }))
+  })
+  afterAll(() => Promise.all(Array.from(clusters.values(), (cluster) => cluster.close())))
+  return (kind) => clusters.get(kind)!
 }

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import type { NodeConfig } from '../config/node-config.js'
 import { type Node, startNode } from '../node.js'
-import { createTestCluster } from './test-cluster.js'
+import { multiMasterKind, strongKind } from './bucket-kinds.js'
+import { createTestCluster, testPartitions } from './test-cluster.js'
 
 /** Creates a directory that is removed after the test. */
 export async function temporaryDirectory(): Promise<string> {
@@ -44,8 +45,28 @@ async function forwardingNode(config: Partial<NodeConfig> = {}): Promise<TestNod
 
 /** Cases for `describe.each` that run a test on a standalone node, and on a cluster node that forwards all commands. */
 export const deployments = [
-  { where: 'at a node alone', testNode },
-  { where: 'at a node that leads nothing', testNode: forwardingNode },
+  { where: 'at a node alone', kind: strongKind, testNode },
+  { where: 'at a node that leads nothing', kind: strongKind, testNode: forwardingNode },
+]
+
+/** Like `testNode`, but with a multi-master default bucket, which makes the node a cluster of its own. */
+export const multiMasterNode = (config: Partial<NodeConfig> = {}): Promise<TestNode> =>
+  testNode({
+    defaultBucket: 'multi-master',
+    peerPort: 0,
+    partitions: testPartitions,
+    requestTimeoutMs: 30_000,
+    ...config,
+  })
+
+/** `deployments`, and a cluster with a multi-master default bucket. */
+export const deploymentsOfBothKinds = [
+  ...deployments,
+  {
+    where: 'in a multi-master cluster',
+    kind: multiMasterKind,
+    testNode: (config: Partial<NodeConfig> = {}) => forwardingNode({ ...config, defaultBucket: 'multi-master' }),
+  },
 ]
 
 /** Sends the chunks, and resolves to everything that the node sends until it closes the connection. */
