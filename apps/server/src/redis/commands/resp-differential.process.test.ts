@@ -6,7 +6,8 @@ import { SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { RespServer } from '../../resp/resp-server.js'
-import { type CommandArgs, RandomCommands } from '../../testing/random-commands.js'
+import { type BucketKind, multiMasterKind, strongKind } from '../../testing/bucket-kinds.js'
+import { type CommandArgs, defaultKeys, RandomCommands } from '../../testing/random-commands.js'
 import type { RedisProcess } from '../../testing/redis-process.js'
 import { hasReference, startReference } from '../../testing/reference-redis.js'
 import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
@@ -69,25 +70,49 @@ function same(words: CommandArgs, theirs: string, ours: string): boolean {
 /** Matches commands that a multi-node cluster rejects or answers differently inside MULTI. See docs/server/resp.md. */
 const differsInCluster = (words: CommandArgs) => /^(keys|scan|dbsize|randomkey|flush|wait)/i.test(String(words[0]))
 
+/** Whether the kind of bucket explains that this command was refused. */
+function mayRefuse(kind: BucketKind, words: CommandArgs, isQueued: boolean): boolean {
+  const name = String(words[0])
+  const isAtomic =
+    /^(watch|rename|renamenx|copy|move|bitop)$/i.test(name) || (/^msetnx$/i.test(name) && words.length > 3)
+  return isQueued ? kind.differs('scripts') : isAtomic && kind.differs('transactions')
+}
+
+/** An unknown command, which Redis gets instead of a refused one. It has no effect either, and also aborts a MULTI. */
+const refusedCommand: CommandArgs = ['REFUSED']
+
+/** Reads the keys of the databases that the commands select, and ends in database 0. */
+const readsOfAllKeys: CommandArgs[] = ['15', '1', '0'].flatMap((database) => [
+  ['SELECT', database],
+  ['KEYS', '*'],
+  ['MGET', ...defaultKeys],
+  ...defaultKeys.map((key) => ['PEXPIRETIME', key]),
+])
+
 // Use `each`, because `describe.for` would ignore `skipIf`.
-describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%s against redis-server 7', (kind) => {
+describe.skipIf(!hasReference).each([
+  ['memory store', strongKind],
+  ['lsm store', strongKind],
+  ['cluster', strongKind],
+  ['multi-master cluster', multiMasterKind],
+])('%s against redis-server 7', (subject, kind) => {
   let redis: RedisProcess
   let server: RespServer | undefined
   let port: number
   let store: Store | undefined
   let cluster: TestCluster | undefined
   let directory: string
-  const isCluster = kind === 'cluster'
+  const isCluster = subject.endsWith('cluster')
 
   beforeAll(async () => {
     redis = await startReference()
     directory = mkdtempSync(join(tmpdir(), 'caskade-resp-'))
     if (isCluster) {
-      cluster = await createTestCluster()
+      cluster = await createTestCluster({ defaultBucket: kind.name })
       port = cluster.nodes[2]!.resp.port
       return
     }
-    store = kind === 'lsm store' ? await openStore(directory) : new MemoryStore()
+    store = subject === 'lsm store' ? await openStore(directory) : new MemoryStore()
     server = new RespServer({ store })
     port = (await server.listen(0, '127.0.0.1')).port
   })
@@ -104,9 +129,9 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
     test.each(seeds)(`RESP${protocol}, seed %i: the same replies, byte for byte`, async (seed) => {
       const commands = new RandomCommands(new SeededRandom(seed * 2 + Number(protocol)))
       // In a cluster, the second client connects to a node that leads some partitions, and so runs some of the commands
-      // without forwarding them.
+      // without forwarding them. The third only compares the data.
       const pairs = await Promise.all(
-        [0, 1].map(async (client) => ({
+        [0, 1, 2].map(async (client) => ({
           theirs: await RespClient.connect(redis.port),
           ours: await RespClient.connect(cluster?.nodes[2 - client]?.resp.port ?? port),
         })),
@@ -120,18 +145,22 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
         // Send AUTH with a user name only at the start of a batch: Redis 7.2 does not answer a failed login while
         // earlier replies are unsent.
         const batch = short.filter((words, i) => i === 0 || !/^auth$/i.test(String(words[0])) || words.length !== 3)
-        const bytes = Buffer.concat(batch.map(encodeCommand))
-        theirs.send(bytes)
-        ours.send(bytes)
-        const [expected, actual] = await Promise.all([theirs.replies(batch.length), ours.replies(batch.length)])
+        ours.send(Buffer.concat(batch.map(encodeCommand)))
+        const actual = await ours.replies(batch.length)
+        const isRefused = (i: number): boolean =>
+          actual[i]?.startsWith('-WRONGBUCKET ') === true && mayRefuse(kind, batch[i]!, batch[0]![0] === 'MULTI')
+        theirs.send(Buffer.concat(batch.map((words, i) => encodeCommand(isRefused(i) ? refusedCommand : words))))
+        const expected = await theirs.replies(batch.length)
         for (const [i, words] of batch.entries()) {
-          if (same(words, expected[i] ?? '(closed)', actual[i] ?? '(closed)')) continue
+          if (isRefused(i) || same(words, expected[i] ?? '(closed)', actual[i] ?? '(closed)')) continue
           const queued = words[0] === 'EXEC' ? JSON.stringify(batch.map((each) => each.map(String))) : ''
           differences.push(
             `${JSON.stringify(words.map(String))} ${queued}\n` +
               `  redis: ${JSON.stringify(expected[i])}\n  ours:  ${JSON.stringify(actual[i])}`,
           )
         }
+        // Later commands may overwrite what a refused one has changed, so compare the data at once.
+        if (batch.some((_, i) => isRefused(i))) await run(2, readsOfAllKeys)
       }
       for (const client of [0, 1]) await run(client, [['HELLO', protocol]])
       await run(0, [['FLUSHALL']])
@@ -154,6 +183,7 @@ describe.skipIf(!hasReference).each(['memory store', 'lsm store', 'cluster'])('%
         await run(client, batch)
         done += batch.length
       }
+      await run(2, readsOfAllKeys)
       for (const { theirs, ours } of pairs) {
         theirs.close()
         ours.close()

@@ -68,9 +68,15 @@ export class BucketListing {
     const table = this.#localMember.buckets!.stored
     const hasStrongKeys = !skipsStrong && this.hasStrongKeys(range)
     const current = table.multiMasterOf(range.after)
+    const pageOf = async (bucket: MultiMasterBucket, after?: Uint8Array): Promise<EntryPage | undefined> => {
+      const page = await this.#pageOf(bucket, range, after, deadline)
+      if (page.last !== undefined || (!hasStrongKeys && bucket === buckets.at(-1))) return page
+      // The bucket has ended, but other keys may follow.
+      return page.entries.length === 0 ? undefined : { ...page, last: page.entries.at(-1)!.key }
+    }
     if (current !== undefined && buckets.includes(current)) {
-      const page = await this.#pageOf(current, range, range.after.length === 0 ? undefined : range.after, deadline)
-      if (page.last !== undefined) return page
+      const page = await pageOf(current, range.after.length === 0 ? undefined : range.after)
+      if (page !== undefined) return page
     }
     for (let after: Uint8Array = current?.bytes ?? range.after; ; ) {
       const { entries, last } = hasStrongKeys ? await listStrong(after) : noEntries
@@ -79,8 +85,8 @@ export class BucketListing {
         if (last !== undefined && compareBytes(bucket.bytes, last) > 0) break
         const before = entries.filter(({ key }) => compareBytes(key, bucket.bytes) < 0)
         if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
-        const page = await this.#pageOf(bucket, range, undefined, deadline)
-        if (page.last !== undefined) return page
+        const page = await pageOf(bucket)
+        if (page !== undefined) return page
       }
       // A strong page may end at a deleted key that now belongs to a multi-master bucket. As a cursor, that key would
       // lead back into the bucket.
@@ -90,10 +96,7 @@ export class BucketListing {
     }
   }
 
-  /**
-   * Returns the next page of one bucket. `last` is `undefined` only if the page is empty and the bucket has no more
-   * keys.
-   */
+  /** Returns the next page of one bucket. `last` is `undefined` if the bucket has no more keys. */
   async #pageOf(
     bucket: MultiMasterBucket,
     range: ListedPageRange,
@@ -121,9 +124,9 @@ export class BucketListing {
         return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
       })
       // The scan may end at the tombstone of a key that now belongs to a nested bucket, which is no cursor of this one.
-      if (last !== undefined && this.#localMember.buckets?.stored.of(last)?.prefix === bucket.prefix)
+      if (last === undefined || this.#localMember.buckets?.stored.of(last)?.prefix === bucket.prefix)
         return { entries, last }
-      if (last === undefined || entries.length > 0) return { entries, last: entries.at(-1)?.key }
+      if (entries.length > 0) return { entries, last: entries.at(-1)!.key }
       from = last
     }
   }
