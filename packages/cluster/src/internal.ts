@@ -28,6 +28,7 @@ export {
   overlappingQuorum,
   responsesNeeded,
 } from './multi-master/replication/quorum.js'
+export { keyBytesMax as multiMasterKeyBytesMax } from './multi-master/replication/stored-key.js'
 export type { Tolerance } from './placement/failure-domains.js'
 export { type DiskSpace, spaceNeededFor } from './placement/space-policy.js'
 export { takeoverFactor } from './placement/takeover.js'

@@ -90,6 +90,10 @@ export class CommandRequest implements Request {
     return mayUseOtherKeys(this)
   }
 
+  get hasChannels(): boolean {
+    return this.command.group === 'pubsub'
+  }
+
   get allowsEmptyKey(): boolean {
     const { command } = this
     if (command.runOnKeys === undefined || command.recordSpec !== undefined || this.#node.router.mayHaveOldLeaders)
@@ -115,9 +119,7 @@ export class CommandRequest implements Request {
   }
 
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
-    const { name, group, script, recordSpec, merge } = this.command
-    // The arguments of pub/sub commands are channels, not keys.
-    if (group === 'pubsub') return undefined
+    const { name, script, recordSpec, merge } = this.command
     if (this.#isQueued) return needsStrongMessage('MULTI', bucket, databaseAdvice)
     if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket, databaseAdvice)
     // CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.

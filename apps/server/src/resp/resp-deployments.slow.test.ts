@@ -1,28 +1,26 @@
 import { encodeCommand } from '@caskade/loadgen/testing'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
+import { type BucketKind, bucketKinds, multiMasterKind, strongKind } from '../testing/bucket-kinds.js'
 import { connectTo, startRespServer as start } from '../testing/resp-server-start.js'
-import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
+import { sharedClusters } from '../testing/test-cluster.js'
 
-let cluster: TestCluster
-beforeAll(async () => {
-  cluster = await createTestCluster()
-})
-afterAll(() => cluster.close())
+const clusterOf = sharedClusters()
 
 /**
  * Flushes the cluster, and returns a way to connect to one of its nodes: by default the one that leads no partition.
  */
-async function startClustered(node = 2) {
-  const connect = () => connectTo(cluster.nodes[node]!.resp.port)
+async function startClustered(kind: BucketKind, node = 2) {
+  const connect = () => connectTo(clusterOf(kind).nodes[node]!.resp.port)
   expect(await (await connect()).call('FLUSHALL')).toBe('+OK\r\n')
   return { connect }
 }
 
 describe.each([
-  { where: 'at a node alone', start },
-  { where: 'at a node that leads nothing', start: () => startClustered() },
-  { where: 'at a leader', start: () => startClustered(0) },
-])('$where', ({ start }) => {
+  { where: 'at a node alone', kind: strongKind, start },
+  { where: 'at a node that leads nothing', kind: strongKind, start: () => startClustered(strongKind) },
+  { where: 'at a leader', kind: strongKind, start: () => startClustered(strongKind, 0) },
+  { where: 'in a multi-master cluster', kind: multiMasterKind, start: () => startClustered(multiMasterKind) },
+])('$where', ({ kind, start }) => {
   test('replies stay in order, also with long commands between', async () => {
     const { connect } = await start()
     const client = await connect()
@@ -53,19 +51,32 @@ describe.each([
   test('a value may be larger than one read or write', async () => {
     const { connect } = await start()
     const client = await connect()
-    const value = Buffer.alloc(8 * 1024 * 1024, 'abc')
+    const value = Buffer.alloc((kind.differs('sizeLimits') ? 4 : 8) * 1024 * 1024, 'abc')
     expect(await client.call('SET', 'big', value)).toBe('+OK\r\n')
     expect(await client.call('STRLEN', 'big')).toBe(`:${value.length}\r\n`)
     expect(await client.call('GET', 'big')).toBe(`$${value.length}\r\n${value.toString('latin1')}\r\n`)
   })
 
-  test('a key of 0 or more than 65,535 bytes is refused; so is a value that is announced too large', async () => {
+  test('an empty or too long key is refused; so is a value that is announced too large', async () => {
     const { connect } = await start()
     const client = await connect()
-    expect(await client.call('SET', 'k'.repeat(65_535), 'v')).toBe('+OK\r\n')
-    expect(await client.call('SET', 'k'.repeat(65_536), 'v')).toBe(
-      '-ERR invalid key: a key must have 1 to 65535 bytes, got 65536\r\n',
-    )
+    const [bytesMax, what] = kind.differs('sizeLimits')
+      ? [32_000, 'key in the multi-master default bucket']
+      : [65_535, 'key']
+    const tooLong = 'k'.repeat(bytesMax + 1)
+    expect(await client.call('SET', tooLong.slice(1), 'v')).toBe('+OK\r\n')
+    for (const command of [
+      ['SET', tooLong, 'v'],
+      ['MSET', 'a', 'v', tooLong, 'v'],
+      ['INCR', tooLong],
+      ['GET', tooLong],
+    ])
+      expect(await client.call(...command), command[0]).toBe(
+        `-ERR invalid key: a ${what} must have 1 to ${bytesMax} bytes, got ${bytesMax + 1}\r\n`,
+      )
+    expect(await client.call('EXISTS', 'a')).toBe(':0\r\n')
+    // A channel is in no bucket.
+    expect(await client.call('SPUBLISH', 'k'.repeat(40_000), 'v')).toBe(':0\r\n')
     expect(await client.call('SET', '', '1')).toBe('-ERR invalid key: a key must have 1 to 65535 bytes, got 0\r\n')
     client.send(`*3\r\n$3\r\nSET\r\n$1\r\na\r\n$${8 * 1024 * 1024 + 1}\r\n`)
     expect(await client.untilClosed()).toBe(
@@ -123,9 +134,9 @@ describe.each([
   })
 })
 
-test('1,000 concurrent INCR through all nodes of a cluster count to 1,000', async () => {
-  await startClustered()
-  const each = cluster.nodes.flatMap(({ resp }) => Array.from({ length: 4 }, () => resp.port))
+test.each(bucketKinds)('1,000 concurrent INCR through all nodes of a $name cluster count to 1,000', async (kind) => {
+  await startClustered(kind)
+  const each = clusterOf(kind).nodes.flatMap(({ resp }) => Array.from({ length: 4 }, () => resp.port))
   const connected = await Promise.all(each.map((port) => connectTo(port)))
   for (let i = 0; i < 1000; i++) connected[i % connected.length]!.send(encodeCommand(['INCR', 'counter']))
   const counts = connected.map((_, i) => Math.ceil((1000 - i) / connected.length))
@@ -135,6 +146,6 @@ test('1,000 concurrent INCR through all nodes of a cluster count to 1,000', asyn
 })
 
 test('INFO has the figures of the cluster', async () => {
-  const client = await (await startClustered()).connect()
+  const client = await (await startClustered(strongKind)).connect()
   expect(await client.call('INFO', 'caskade')).toMatch(/\r\ncluster_nodes_alive:3\r\ncluster_nodes:3\r\n/)
 })

@@ -1,4 +1,5 @@
-import type { BucketTable, MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { multiMasterKeyBytesMax } from '@caskade/cluster/internal'
+import { type BucketTable, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { type KeyList, keyProblem } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Request } from './request.js'
@@ -7,20 +8,30 @@ import type { Request } from './request.js'
  * Validates a request's keys and their buckets. Returns the error for the client, or `undefined` if the request may
  * run.
  */
-export function refusalOf(request: Request, buckets: BucketTable | undefined): RequestError | undefined {
-  const byBucket = buckets && bucketProblem(buckets, request)
-  if (byBucket !== undefined) return new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
+export function refusalOf(request: Request, table: BucketTable | undefined): RequestError | undefined {
+  const buckets = table && request.hasChannels !== true ? table : undefined
   const { keyCount } = request
   // A key that is written to another database gets that database's prefix, which may make it too long. For a single-key
   // command such as MOVE, do not check that here, because the key may not exist, and then nothing is written. `KeyView`
   // checks the length when it writes the key.
   const database = (keyCount > 1 && request.targetDatabase) || request.database
   for (let i = 0; i < keyCount; i++) {
-    const problem = keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
+    const problem =
+      (buckets && lengthProblem(buckets, request, i)) ??
+      keyProblem(database, request.keyBytes(i), request.keyStart(i), request.keyEnd(i))
     if (problem === undefined || request.isPage?.(i) === true) continue
     if (!isEmpty(request, i) || request.allowsEmptyKey !== true) return new RequestError('CASKADE_INVALID_KEY', problem)
   }
-  return undefined
+  const byBucket = buckets && bucketProblem(buckets, request)
+  return byBucket === undefined ? undefined : new RequestError('CASKADE_WRONG_BUCKET_KIND', byBucket)
+}
+
+/** Returns an error message if a key is too long for its multi-master bucket. */
+function lengthProblem(buckets: BucketTable, request: Request, index: number): string | undefined {
+  const length = request.keyEnd(index) - request.keyStart(index)
+  const bucket = length > multiMasterKeyBytesMax ? bucketAt(buckets, request, index) : undefined
+  if (bucket === undefined) return undefined
+  return `a key in the multi-master ${bucketLabel(bucket)} must have 1 to ${multiMasterKeyBytesMax} bytes, got ${length}`
 }
 
 const isEmpty = (keys: KeyList, index: number): boolean => keys.keyStart(index) === keys.keyEnd(index)

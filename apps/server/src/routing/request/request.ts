@@ -20,6 +20,8 @@ export interface Request extends KeyList {
   readonly hasOtherKeys?: boolean
   /** Whether the request may use the empty key, which never has a record. */
   readonly allowsEmptyKey?: boolean
+  /** Whether the keys are pub/sub channels, which are in no bucket. */
+  readonly hasChannels?: boolean
   /** An idempotency token, with which the request runs at most once. */
   readonly token?: Uint8Array | undefined
   /**

@@ -2,6 +2,7 @@ import { databaseOfKey, databasePrefixes, slotOfKey } from '@caskade/engine'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { storedKey } from '../../../keyspace/keys.js'
 import type { Node } from '../../../node.js'
+import { multiMasterKind, strongKind } from '../../../testing/bucket-kinds.js'
 import { redisClient } from '../../../testing/redis-client.js'
 import { createTestCluster, type TestCluster } from '../../../testing/test-cluster.js'
 import { testNode } from '../../../testing/test-node.js'
@@ -31,15 +32,21 @@ test('FLUSHDB that runs in slices answers when its last deletion is durable', as
   expect(durableSequence).toBe(node.store.stats().sequence)
 })
 
-describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
+describe.each([
+  ['lsm', 'strong'],
+  ['bitcask', 'strong'],
+  ['cluster', 'strong'],
+  ['cluster', 'multi-master'],
+] as const)('%s, %s', (subject, defaultBucket) => {
+  const kind = defaultBucket === 'strong' ? strongKind : multiMasterKind
   let cluster: TestCluster | undefined
   beforeAll(async () => {
-    if (kind === 'cluster') cluster = await createTestCluster()
+    if (subject === 'cluster') cluster = await createTestCluster({ defaultBucket })
   })
   afterAll(() => cluster?.close())
 
   async function emptyNode() {
-    const node = kind === 'cluster' ? cluster!.nodes[2]! : (await testNode({ store: kind })).node
+    const node = subject === 'cluster' ? cluster!.nodes[2]! : (await testNode({ store: subject })).node
     const client = await redisClient(node)
     await client.last('FLUSHALL')
     return { node, ...client }
@@ -49,7 +56,7 @@ describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
     return ((await response.json()) as { items: unknown[] }).items.length
   }
 
-  if (kind !== 'bitcask')
+  if (subject !== 'bitcask')
     test('SCAN seeks to the plain start of its pattern', async () => {
       const { all, last } = await emptyNode()
       await all('SELECT 5', ...Array.from({ length: 50 }, (_, i) => `SET key${i} 1`))
@@ -118,7 +125,8 @@ describe.each(['lsm', 'bitcask', 'cluster'] as const)('%s', (kind) => {
     const long = 'x'.repeat(65_522)
     const tooLong = '-ERR invalid key: a key must have 1 to 65521 bytes, got 65522'
     await all(`SET ${long} 1`, 'MSET a 1 b 1')
-    expect(await all(`MOVE ${long} 1`, `COPY a ${long} DB 1`, `COPY b ${long} DB 1`)).toEqual(Array(3).fill(tooLong))
+    const moved = kind.differs('sizeLimits') ? expect.stringMatching(/^-ERR invalid key: .* 32000 bytes/) : tooLong
+    expect(await all(`MOVE ${long} 1`, `COPY a ${long} DB 1`, `COPY b ${long} DB 1`)).toEqual([moved, tooLong, tooLong])
     expect(await raw.call('GET', storedKey(1, Buffer.from('a')))).toMatch(/^-ERR invalid key/)
     expect(await last('SELECT 1', `GET ${long}`)).toBe(tooLong)
     expect(await last(`SET ${long.slice(1)} 1`)).toBe('+OK')
