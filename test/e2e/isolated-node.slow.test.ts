@@ -103,9 +103,20 @@ test('the clients work again after a restart without the others', async () => {
   await expectClientsWork('restarted')
 })
 
-test('the replicas converge when the network is back', async () => {
+test('a session read with only a session token waits for a quorum, which has its write', async () => {
   await ioredisOf(first).set('kept:other', 'v')
+  const headers = { authorization: `Bearer ${password}`, 'content-type': 'application/json' }
+  const written = await fetch(`${first.url}/api/v1/kv/safe:own`, { method: 'PUT', headers, body: '{"value": 1}' })
+  const path = 'kv/safe:own?consistency=session'
+  const session = written.headers.get('caskade-session') ?? ''
+  const read = fetch(`${alone.url}/api/v1/${path}`, { headers: { ...headers, 'caskade-session': session } })
+  // A new session has written nothing, so the node answers alone.
+  expect((await ask(alone, 'GET', path)).status).toBe(404)
   cluster.heal()
+  expect((await read).status).toBe(200)
+})
+
+test('the replicas converge when the network is back', async () => {
   const keys = ['kept:cut', 'kept:restarted', 'kept:other', 'cart:kept:cut', 'safe:c', 'safe:d']
   const deleted = ['gone:cut', 'cart:gone:restarted', 'safe:a', 'safe:b']
   for (const node of cluster.nodes) {

@@ -5,6 +5,7 @@ import { createTestCluster, type TestCluster } from './test-cluster/index.js'
 import type { TestNodeConfig } from './test-cluster/options.js'
 import { clientOf } from './testing/api-client.js'
 import { bucketClient } from './testing/bucket-client.js'
+import { type BucketKind, multiMasterKind, strongKind } from './testing/bucket-kinds.js'
 import { redisClient } from './testing/redis-client.js'
 import { temporaryDirectory } from './testing/test-node.js'
 
@@ -93,18 +94,20 @@ const ports: Record<string, Port> = {
 
 let standalone: TestCluster
 let cluster: TestCluster
+let multiMaster: TestCluster
 let keyNumber = 0
 
 async function startNodes(more: TestNodeConfig = {}): Promise<void> {
   const config = { requestTimeoutMs: 60_000, ...more }
   standalone = await createTestCluster({ nodes: 1, partitions: 2, config })
   cluster = await createTestCluster({ nodes: 3, partitions: 2, config })
+  multiMaster = await createTestCluster({ nodes: 3, partitions: 2, defaultBucket: 'multi-master', config })
   const { create } = bucketClient(cluster.nodes[0]!)
   expect((await create('lww:')).status).toBe(200)
   expect((await create('siblings:', { rule: 'siblings' })).status).toBe(200)
   await cluster.ready()
 }
-const closeNodes = () => Promise.all([standalone?.close(), cluster?.close()])
+const closeNodes = () => Promise.all([standalone?.close(), cluster?.close(), multiMaster?.close()])
 
 beforeAll(() => startNodes())
 afterAll(closeNodes)
@@ -128,11 +131,19 @@ const routes = [
   { route: 'over two partitions', node: member(false), prefix: 'k', partitions: [0, 1] },
   { route: 'in a multi-master bucket', node: member(false), prefix: 'lww:', partitions: [0] },
   { route: 'in a multi-master bucket with siblings', node: member(false), prefix: 'siblings:', partitions: [0] },
+  {
+    route: 'in a multi-master default bucket',
+    node: () => multiMaster.nodes[0]!.server,
+    prefix: 'any',
+    partitions: [0],
+  },
 ]
+
+const kindOf = (prefix: string): BucketKind => (prefix === 'k' ? strongKind : multiMasterKind)
 
 /** Returns the expected rejection, if any. A multi-master bucket rejects transactions and scripts. */
 const refusal = (port: string, prefix: string): Outcome | undefined =>
-  prefix !== 'k' && (port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
+  kindOf(prefix).differs('scripts') && (port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
 
 const tooMuch = 'this-does-not-fit'
 
@@ -149,7 +160,8 @@ async function fillDisks(): Promise<void> {
   }
   const slice = (bytes: Uint8Array, start: number, end: number) => bytes.subarray(start, end)
   refuse(standalone.nodes[0]!.server.store, 'putFrom', (...all) => slice(all[3]!, all[4]!, all[5]!))
-  for (const { server } of cluster.nodes) refuse(server.partitions!.node.replicaStore!, 'put', (...all) => all[2]!)
+  for (const { server } of [...cluster.nodes, ...multiMaster.nodes])
+    refuse(server.partitions!.node.replicaStore!, 'put', (...all) => all[2]!)
   // Open a record log only to get its prototype, which the replicated logs of all nodes share.
   const log = await openRecordLog(await temporaryDirectory())
   await log.close()
@@ -281,9 +293,10 @@ describe('with history, an index, collections and users', () => {
   beforeAll(async () => {
     await closeNodes()
     await startNodes({ clusterSecret: { secrets: ['a secret that only the nodes know'], tls: 'required' } })
-    for (const { ask } of [standalone, cluster].map(({ nodes }) => clientOf(nodes[0]!.server))) {
+    for (const each of [standalone, cluster, multiMaster]) {
+      const { ask } = clientOf(each.nodes[0]!.server)
       expect((await ask('PUT', '/api/v1/history', '{}')).body).toMatchObject({ isOn: true })
-      await ask('PUT', indexPath, JSON.stringify({ prefix: 'k', paths: ['name'] }))
+      if (each !== multiMaster) await ask('PUT', indexPath, JSON.stringify({ prefix: 'k', paths: ['name'] }))
     }
     for (const { server } of [...standalone.nodes, ...cluster.nodes])
       await vi.waitUntil(async () => (await clientOf(server).ask('GET', indexPath)).body.isReady, pollOptions)
@@ -311,13 +324,16 @@ describe('with history, an index, collections and users', () => {
       await expectValue('old')
     })
 
-    if (prefix !== 'k') {
+    const kind = kindOf(prefix)
+    if (kind.differs('collections') && kind.differs('indexes'))
       test('collections and indexes are refused', async () => {
         const { last } = await redisClient(node())
         const commands = [...Object.values(additions), 'CASKADE.INDEX CREATE other ? name']
         for (const command of commands) expect(outcomeOf(await last(command.replace('?', prefix)))).toBe('wrong bucket')
+        expect(await last(`EXISTS ${prefix}`)).toBe(':0')
       })
 
+    if (kind.differs('streamedStates')) {
       test.each(served)('the change stream has the state after each write through %s', async (port) => {
         const { keys, write, records } = newKeys(route, port)
         const { last } = await redisClient(node())

@@ -1,9 +1,10 @@
 import { connect } from 'node:net'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { transactionKeysMax } from '../routing/strong/partitions.js'
-import { clientOf, redis } from '../testing/api-client.js'
-import { createTestCluster, type TestCluster } from '../testing/test-cluster.js'
-import { testNode } from '../testing/test-node.js'
+import { clientOf, redis, succeeded } from '../testing/api-client.js'
+import { type BucketKind, bucketKinds, multiMasterKind, strongKind } from '../testing/bucket-kinds.js'
+import { sharedClusters } from '../testing/test-cluster.js'
+import { multiMasterNode, testNode } from '../testing/test-node.js'
 
 const octets = { 'content-type': 'application/octet-stream' }
 
@@ -12,29 +13,48 @@ async function api(config = {}) {
   return clientOf(node)
 }
 
-let cluster: TestCluster
-beforeAll(async () => {
-  cluster = await createTestCluster()
-})
-afterAll(() => cluster.close())
+const multiMasterApi = async (config = {}) => clientOf((await multiMasterNode(config)).node)
+
+const clusterOf = sharedClusters()
 
 /** Deletes the records of earlier tests, and returns a client of a node that leads no partition. */
-async function clusterApi() {
-  const node = cluster.nodes[2]!
+async function clusterApi(kind: BucketKind) {
+  const node = clusterOf(kind).nodes[2]!
   expect(await redis(node.resp.port, 'FLUSHALL')).toBe('+OK\r\n')
   return clientOf(node)
 }
 
+/** What responses about a record also have in a multi-master bucket. */
+const contextIn = (kind: BucketKind, more: object = {}): object =>
+  kind.differs('contexts') ? { context: expect.any(String), ...more } : {}
+
+/** The query of a batch write in a test that does not depend on atomicity. */
+const batchQuery = (kind: BucketKind): string => (kind.differs('transactions') ? '?atomic=false' : '')
+
+const inKeyOrder = (kind: BucketKind, listed: string[]): string[] =>
+  kind.differs('listingOrder') ? listed.toSorted() : listed
+
+const singleNodes = [
+  { where: 'at a node alone', kind: strongKind, api, isStandalone: true },
+  { where: 'at a multi-master node', kind: multiMasterKind, api: multiMasterApi, isStandalone: false },
+]
 const deployments = [
-  { where: 'at a node alone', api, isStandalone: true },
-  { where: 'at a node that leads nothing', api: clusterApi, isStandalone: false },
+  singleNodes[0]!,
+  { where: 'at a node that leads nothing', kind: strongKind, api: () => clusterApi(strongKind), isStandalone: false },
+  {
+    where: 'in a multi-master cluster',
+    kind: multiMasterKind,
+    api: () => clusterApi(multiMasterKind),
+    isStandalone: false,
+  },
 ]
 
-describe.each(deployments)('one record $where', ({ api, isStandalone }) => {
+describe.each(deployments)('one record $where', ({ kind, api, isStandalone }) => {
   test('is written, read, replaced and deleted', async () => {
     const { put, get, ask } = await api()
     const first = await put('greeting', '{"value": "hello"}')
-    expect([first.status, first.body]).toEqual([200, { success: true, version: expect.any(Number) }])
+    const context = contextIn(kind, { timestamp: expect.any(Number) })
+    expect([first.status, first.body]).toEqual([200, { success: true, version: expect.any(Number), ...context }])
     const found = await get('greeting')
     expect(found.status).toBe(200)
     expect(found.body).toEqual({
@@ -42,13 +62,18 @@ describe.each(deployments)('one record $where', ({ api, isStandalone }) => {
       value: 'hello',
       version: first.body.version,
       timestamp: expect.any(Number),
+      ...contextIn(kind),
     })
     expect(found.headers.get('etag')).toBe(`"${first.body.version}"`)
     const second = await put('greeting', '{"value": [1, {"a": null}]}')
-    expect(second.body.version).toBeGreaterThan(first.body.version)
+    if (kind.differs('versions')) expect(second.body.version).not.toBe(first.body.version)
+    else expect(second.body.version).toBeGreaterThan(first.body.version)
     expect((await get('greeting')).body.value).toEqual([1, { a: null }])
     const deleted = await ask('DELETE', '/api/v1/kv/greeting')
-    expect([deleted.status, deleted.body]).toEqual([200, { success: true }])
+    expect([deleted.status, deleted.body]).toEqual([
+      200,
+      { success: true, ...contextIn(kind, { version: 0, timestamp: expect.any(Number) }) },
+    ])
     const missing = await get('greeting')
     expect([missing.status, missing.body.error.code]).toEqual([404, 'CASKADE_NOT_FOUND'])
     expect((await ask('DELETE', '/api/v1/kv/greeting')).status).toBe(200)
@@ -176,32 +201,33 @@ describe.each(deployments)('one record $where', ({ api, isStandalone }) => {
     await redis(port, 'DEL', 'text')
     expect((await ask('GET', '/api/v1/kv/text')).status).toBe(404)
   })
+})
 
-  if (isStandalone)
-    test('expires after ttlSeconds, in body or query, or at expiresAt', async () => {
-      let now = 1_700_000_000_000
-      const { put, get, ask } = await api({ clock: () => now })
-      await put('a', '{"value": 1, "ttlSeconds": 1.5}')
-      await ask('PUT', '/api/v1/kv/b?ttlSeconds=2', 'x', octets)
-      await put('c', `{"value": 1, "expiresAt": ${now + 3000}}`)
-      expect((await get('a')).body).toMatchObject({ expiresAt: now + 1500, timestamp: now })
-      const raw = await get('b', { accept: 'application/octet-stream' })
-      expect(raw.headers.get('caskade-timestamp')).toBe(String(now))
-      expect(raw.headers.get('caskade-expires-at')).toBe(String(now + 2000))
-      now += 1499
-      expect((await get('a')).status).toBe(200)
-      now += 1
-      expect((await get('a')).status).toBe(404)
-      now += 500
-      expect([(await get('b')).status, (await get('c')).status]).toEqual([404, 200])
-      for (const [path, body] of [
-        ['/api/v1/kv/d?ttlSeconds=0', '{"value":1}'],
-        ['/api/v1/kv/d?ttlSeconds=x', '{"value":1}'],
-        ['/api/v1/kv/d?ttlSeconds=5', '{"value":1,"ttlSeconds":5}'],
-        ['/api/v1/kv/d?ttl=5', '{"value":1}'],
-      ] as const)
-        expect((await ask('PUT', path, body)).status, path + body).toBe(400)
-    })
+describe.each(singleNodes)('a record $where', ({ api }) => {
+  test('expires after ttlSeconds, in body or query, or at expiresAt', async () => {
+    let now = 1_700_000_000_000
+    const { put, get, ask } = await api({ clock: () => now })
+    await put('a', '{"value": 1, "ttlSeconds": 1.5}')
+    await ask('PUT', '/api/v1/kv/b?ttlSeconds=2', 'x', octets)
+    await put('c', `{"value": 1, "expiresAt": ${now + 3000}}`)
+    expect((await get('a')).body).toMatchObject({ expiresAt: now + 1500, timestamp: now })
+    const raw = await get('b', { accept: 'application/octet-stream' })
+    expect(raw.headers.get('caskade-timestamp')).toBe(String(now))
+    expect(raw.headers.get('caskade-expires-at')).toBe(String(now + 2000))
+    now += 1499
+    expect((await get('a')).status).toBe(200)
+    now += 1
+    expect((await get('a')).status).toBe(404)
+    now += 500
+    expect([(await get('b')).status, (await get('c')).status]).toEqual([404, 200])
+    for (const [path, body] of [
+      ['/api/v1/kv/d?ttlSeconds=0', '{"value":1}'],
+      ['/api/v1/kv/d?ttlSeconds=x', '{"value":1}'],
+      ['/api/v1/kv/d?ttlSeconds=5', '{"value":1,"ttlSeconds":5}'],
+      ['/api/v1/kv/d?ttl=5', '{"value":1}'],
+    ] as const)
+      expect((await ask('PUT', path, body)).status, path + body).toBe(400)
+  })
 })
 
 describe.each(deployments)('conditions $where', ({ api }) => {
@@ -258,13 +284,13 @@ describe.each(deployments)('conditions $where', ({ api }) => {
   })
 })
 
-describe('reads of a cluster', () => {
+describe.each(bucketKinds)('reads of a $name cluster', (kind) => {
   test('see what the client has seen, at each node, or may be older if it wants that', async () => {
-    const { put, ask } = await clusterApi()
+    const { put, ask } = await clusterApi(kind)
     for (let value = 1; value <= 20; value++) {
       const written = await put('k', `{"value": ${value}}`)
       const session = written.headers.get('caskade-session')!
-      for (const { url } of cluster.nodes.map(clientOf)) {
+      for (const { url } of clusterOf(kind).nodes.map(clientOf)) {
         const response = await fetch(`${url}/api/v1/kv/k?consistency=session`, {
           headers: { 'caskade-session': session },
         })
@@ -276,11 +302,28 @@ describe('reads of a cluster', () => {
     }
     expect((await ask('GET', '/api/v1/kv/k?consistency=weak')).status).toBe(400)
     const broken = await ask('GET', '/api/v1/kv/k', undefined, { 'caskade-session': '?' })
-    expect(broken.status).toBe(400)
+    expect(broken.status).toBe(kind.differs('contexts') ? 200 : 400)
+  })
+
+  test('and its writes pass on the session of earlier ones', async () => {
+    const { ask } = await clusterApi(kind)
+    const session = 'zzzzzzzzzz'
+    for (const [method, path, body] of [
+      ['GET', 'kv/k'],
+      ['PUT', 'kv/k', '{"value": 1}'],
+      ['PUT', 'kv/k', '{"value": 1, "condition": "ifNotExists"}'],
+      ['GET', 'kv/k'],
+      ['POST', 'kv/batch', '{"keys": ["k"]}'],
+      ['POST', 'kv/batch/write?atomic=false', '{"operations": [{"key": "k", "value": 2}]}'],
+      ['DELETE', 'kv/k'],
+    ] as const) {
+      const { headers } = await ask(method, `/api/v1/${path}`, body, { 'caskade-session': session })
+      expect(headers.get('caskade-session'), `${method} ${path}`).toBe(session)
+    }
   })
 
   test('of many long values get all of them', async () => {
-    const { put, batch } = await clusterApi()
+    const { put, batch } = await clusterApi(kind)
     const keys = Array.from({ length: 12 }, (_, i) => `long${i}`)
     const value = 'x'.repeat(1_000_000)
     for (const key of keys) await put(key, JSON.stringify({ value: key + value }))
@@ -292,10 +335,10 @@ describe('reads of a cluster', () => {
   })
 })
 
-describe('the timestamp', () => {
+describe.each(singleNodes)('the timestamp $where', ({ kind, api, isStandalone }) => {
   test('is the time of the last write, over HTTP and Redis', async () => {
     let now = 1_700_000_000_000
-    const { node, put, get, ask, batch, write } = await api({ clock: () => now })
+    const { node, put, get, ask, batch } = await api({ clock: () => now })
     const resp = (...args: string[]) => redis(node.resp.port, ...args)
     const timestamp = async (key: string) => {
       const each = (await get(key)).body.timestamp
@@ -305,7 +348,7 @@ describe('the timestamp', () => {
       return each
     }
     await put('a', '{"value": "1"}')
-    await write({ key: 'b', value: '2' })
+    await ask('POST', `/api/v1/kv/batch/write${batchQuery(kind)}`, '{"operations": [{"key": "b", "value": "2"}]}')
     await resp('SET', 'c', '3')
     await resp('MSET', 'd', '4', 'e', '5')
     const first = now
@@ -331,21 +374,25 @@ describe('the timestamp', () => {
     ]
     for (const [key, ...args] of changes) {
       now += 10
-      expect(await resp(...args)).not.toMatch(/^-/)
-      expect([args[0], await timestamp(key)]).toEqual([args[0], now])
+      const change = async () => {
+        expect(await resp(...args)).not.toMatch(/^-/)
+        expect([args[0], await timestamp(key)]).toEqual([args[0], now])
+      }
+      await (/RENAME|COPY/.test(args[0]!) ? kind.unlessRefused('transactions', change) : change())
     }
   })
 
-  test('is absent if the record was written without one', async () => {
-    const { node, get, ask } = await api()
-    node.store.putSync(Buffer.from('old'), Buffer.from('1'))
-    expect(Object.keys((await get('old')).body)).toEqual(['key', 'value', 'version'])
-    const raw = await ask('GET', '/api/v1/kv/old', undefined, { accept: 'application/octet-stream' })
-    expect(raw.headers.get('caskade-timestamp')).toBeNull()
-  })
+  if (isStandalone)
+    test('is absent if the record was written without one', async () => {
+      const { node, get, ask } = await api()
+      node.store.putSync(Buffer.from('old'), Buffer.from('1'))
+      expect(Object.keys((await get('old')).body)).toEqual(['key', 'value', 'version'])
+      const raw = await ask('GET', '/api/v1/kv/old', undefined, { accept: 'application/octet-stream' })
+      expect(raw.headers.get('caskade-timestamp')).toBeNull()
+    })
 })
 
-describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
+describe.each(deployments)('batches $where', ({ kind, api, isStandalone }) => {
   test('read in the order of the keys', async () => {
     const { put, batch } = await api()
     await put('a', '{"value": "A"}')
@@ -362,6 +409,7 @@ describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
       value: 'A',
       version: expect.any(Number),
       timestamp: expect.any(Number),
+      ...contextIn(kind),
     })
     expect((await batch()).body).toEqual({ items: [] })
   })
@@ -369,13 +417,21 @@ describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
   test('write all operations or none, in order', async () => {
     const { put, get, write, batch } = await api()
     const { version } = (await put('{t}old', '{"value": 1}')).body
-    const done = await write(
+    const operations = [
       { key: '{t}a', value: 1 },
       { type: 'put', key: '{t}b', value: 'AP8=', encoding: 'base64' },
       { type: 'delete', key: '{t}old', condition: { ifVersion: version } },
       { key: '{t}a', value: 2, condition: 'ifNotExists' },
-    )
-    expect(done.body).toEqual({ success: true, count: 4, version: isStandalone ? version + 4 : expect.any(Number) })
+    ]
+    await kind.unlessRefused('transactions', async () => {
+      const done = await succeeded(write(...operations))
+      expect(done.body).toEqual({ success: true, count: 4, version: isStandalone ? version + 4 : expect.any(Number) })
+    })
+    if (kind.differs('transactions')) {
+      const { items } = (await batch('{t}a', '{t}b', '{t}old')).body
+      expect(items).toMatchObject([{ found: false }, { found: false }, { version }])
+      return
+    }
     expect((await get('{t}a')).body.value).toBe(2)
     expect((await get('{t}old')).status).toBe(404)
     const refused = await write({ key: '{t}c', value: 1 }, { key: '{t}a', value: 9, condition: 'ifNotExists' })
@@ -390,10 +446,12 @@ describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
     const { ask, get } = await api()
     const lines =
       '{"key": "{t}x", "value": {"deep": [1]}}\n\n{"key":"{t}y","value":"two"}\r\n{"type":"delete","key":"{t}x"}'
-    const done = await ask('POST', '/api/v1/kv/batch/write', lines, { 'content-type': 'application/x-ndjson' })
+    const done = await ask('POST', `/api/v1/kv/batch/write${batchQuery(kind)}`, lines, {
+      'content-type': 'application/x-ndjson',
+    })
     expect(done.body).toMatchObject({ success: true, count: 3 })
     expect([(await get('{t}x')).status, (await get('{t}y')).body.value]).toEqual([404, 'two'])
-    const broken = await ask('POST', '/api/v1/kv/batch/write', '{"key":"{t}z","value":1}\n{"key":', {
+    const broken = await ask('POST', `/api/v1/kv/batch/write${batchQuery(kind)}`, '{"key":"{t}z","value":1}\n{"key":', {
       'content-type': 'application/x-ndjson',
     })
     expect([broken.status, broken.body.error.code]).toEqual([400, 'CASKADE_INVALID_JSON'])
@@ -407,21 +465,25 @@ describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
     const puts = keys.map((key) => ({ key, value: 1 }))
     const found = async () =>
       (await batch(...keys.slice(0, 3))).body.items.map((item: { found: boolean }) => item.found)
-    const long = await write(...puts)
-    expect([long.status, await found()]).toEqual(
-      isStandalone ? [200, [true, true, true]] : [413, [false, false, false]],
-    )
     const conflict = { key: 'other', value: 1, condition: 'ifExists' }
-    const refused = await write(...puts.slice(3), conflict, { ...conflict, key: 'another' })
-    expect([refused.status, refused.body.failed]).toEqual([
-      412,
-      [
-        { operation: keys.length - 3, version: 0 },
-        { operation: keys.length - 2, version: 0 },
-      ],
-    ])
-    const done = await write(...puts.slice(2), { type: 'delete', key: keys[2] })
-    expect([done.status, await found()]).toEqual([200, [isStandalone, isStandalone, false]])
+    await kind.unlessRefused('transactions', async () => {
+      const long = await write(...puts)
+      if (long.status === 400) throw long.body.error
+      expect([long.status, await found()]).toEqual(
+        isStandalone ? [200, [true, true, true]] : [413, [false, false, false]],
+      )
+      const refused = await write(...puts.slice(3), conflict, { ...conflict, key: 'another' })
+      expect([refused.status, refused.body.failed]).toEqual([
+        412,
+        [
+          { operation: keys.length - 3, version: 0 },
+          { operation: keys.length - 2, version: 0 },
+        ],
+      ])
+      const done = await write(...puts.slice(2), { type: 'delete', key: keys[2] })
+      expect(done.status).toBe(200)
+    })
+    expect(await found()).toEqual([isStandalone, isStandalone, false])
     const apart = (operations: unknown[]) =>
       ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
     expect([(await apart(puts)).status, await found()]).toEqual([200, [true, true, true]])
@@ -448,7 +510,7 @@ describe.each(deployments)('batches $where', ({ api, isStandalone }) => {
   })
 })
 
-describe.each(deployments)('listing $where', ({ api, isStandalone }) => {
+describe.each(deployments)('listing $where', ({ kind, api }) => {
   test('pages in key order, by prefix, with and without values', async () => {
     const { ask, put } = await api()
     for (let i = 0; i < 25; i++) await put(`p/${String(i).padStart(2, '0')}`, `{"value": ${i}}`)
@@ -467,55 +529,77 @@ describe.each(deployments)('listing $where', ({ api, isStandalone }) => {
       pages++
     } while (cursor !== undefined)
     expect(pages).toBe(3)
-    expect(seen).toEqual(Array.from({ length: 25 }, (_, i) => `p/${String(i).padStart(2, '0')}`))
+    expect(inKeyOrder(kind, seen)).toEqual(Array.from({ length: 25 }, (_, i) => `p/${String(i).padStart(2, '0')}`))
     const { body: keys } = await ask('GET', '/api/v1/kv?values=false&limit=1000')
     expect(keys.items).toHaveLength(27)
-    expect(keys.items[0]).toEqual({ key: 'p/00', version: expect.any(Number), timestamp: expect.any(Number) })
-    expect(keys.items[26]).toMatchObject({ key: { base64: '/wE=' } })
+    const first = { key: 'p/00', version: expect.any(Number), timestamp: expect.any(Number) }
+    const ends = [first, expect.objectContaining({ key: { base64: '/wE=' } })]
+    if (kind.differs('listingOrder')) expect(keys.items).toEqual(expect.arrayContaining(ends))
+    else expect([keys.items[0], keys.items[26]]).toEqual(ends)
     expect((await ask('GET', '/api/v1/kv?prefix=%ff')).body.items).toHaveLength(1)
     expect((await ask('GET', '/api/v1/kv?prefix=none')).body).toEqual({ items: [] })
     for (const query of ['limit=0', 'limit=1001', 'cursor=zzz', 'prefix=%zz', 'nope=1'])
       expect((await ask('GET', `/api/v1/kv?${query}`)).status, query).toBe(400)
   })
 
-  if (isStandalone)
-    test('as NDJSON is valid input for batch/write', async () => {
-      const { ask, write, put } = await api()
-      const lines =
-        '{"key": "a", "value": {"n": 1.50, "s": "é"}}\n{"key": "b", "value": "text"}\n{"key": "c", ' +
-        '"value": "AP8=", "encoding": "base64"}\n'
-      await ask('POST', '/api/v1/kv/batch/write', lines, { 'content-type': 'application/x-ndjson' })
-      const listed = await ask('GET', '/api/v1/kv?limit=2', undefined, { accept: 'application/x-ndjson' })
-      expect(listed.text).toBe(
-        lines
-          .split('\n')
-          .slice(0, 2)
-          .map((line) => `${line}\n`)
-          .join(''),
-      )
-      const cursor = listed.headers.get('caskade-cursor')
-      const rest = await ask('GET', `/api/v1/kv?limit=2&cursor=${cursor}`, undefined, {
-        accept: 'application/x-ndjson',
-      })
-      expect([rest.text, rest.headers.get('caskade-cursor')]).toEqual([`${lines.split('\n')[2]}\n`, null])
-      await put('d', '{"value": [\n1\r\n]}')
-      await put('e', '{"value": 1, "expiresAt": 99999999999999}')
-      const more = await ask('GET', '/api/v1/kv?cursor=aYw', undefined, { accept: 'application/x-ndjson' })
-      expect(more.text).toBe('{"key": "d", "value": [ 1  ]}\n{"key": "e", "value": 1, "expiresAt": 99999999999999}\n')
-      expect((await ask('GET', '/api/v1/kv', undefined, { accept: 'text/html' })).status).toBe(406)
-      expect((await write()).status).toBe(200)
-    })
+  test('as NDJSON is valid input for batch/write', async () => {
+    const { ask, write, put } = await api()
+    const lines =
+      '{"key": "a", "value": {"n": 1.50, "s": "é"}}\n{"key": "b", "value": "text"}\n{"key": "c", ' +
+      '"value": "AP8=", "encoding": "base64"}\n'
+    await ask('POST', `/api/v1/kv/batch/write${batchQuery(kind)}`, lines, { 'content-type': 'application/x-ndjson' })
+    const list = (query: string) => ask('GET', `/api/v1/kv?${query}`, undefined, { accept: 'application/x-ndjson' })
+    const linesOf = (text: string) => inKeyOrder(kind, text.split(/(?<=\n)/))
+    const listed = await list('limit=2')
+    const rest = await list(`limit=2&cursor=${listed.headers.get('caskade-cursor')}`)
+    expect([linesOf(listed.text).length, rest.headers.get('caskade-cursor')]).toEqual([2, null])
+    expect(linesOf(listed.text + rest.text)).toEqual(linesOf(lines))
+    await put('d', '{"value": [\n1\r\n]}')
+    await put('e', '{"value": 1, "expiresAt": 99999999999999}')
+    const more = kind.differs('listingOrder')
+      ? linesOf((await list('')).text)
+          .slice(3)
+          .join('')
+      : (await list('cursor=aYw')).text
+    expect(more).toBe('{"key": "d", "value": [ 1  ]}\n{"key": "e", "value": 1, "expiresAt": 99999999999999}\n')
+    expect((await ask('GET', '/api/v1/kv', undefined, { accept: 'text/html' })).status).toBe(406)
+    expect((await write()).status).toBe(200)
+  })
 
   test('a page has fewer records if values are large', async () => {
     const { ask } = await api()
     for (const key of ['a', 'b', 'c']) await ask('PUT', `/api/v1/kv/${key}`, new Uint8Array(700_000), octets)
     const { body } = await ask('GET', '/api/v1/kv')
-    expect(body.items.map((item: { key: string }) => item.key)).toEqual(['a', 'b'])
-    expect(body.cursor).toBeDefined()
+    expect(body.items).toHaveLength(2)
+    const rest = (await ask('GET', `/api/v1/kv?cursor=${body.cursor}`)).body
+    expect(
+      inKeyOrder(
+        kind,
+        [...body.items, ...rest.items].map(({ key }) => key),
+      ),
+    ).toEqual(['a', 'b', 'c'])
   })
 })
 
-describe('errors', () => {
+describe.each(singleNodes)('errors $where', ({ kind, api }) => {
+  test('a key that is too long is invalid, and the rest of its batch is not written', async () => {
+    const { ask, batch } = await api()
+    const longest = 'k'.repeat(kind.differs('sizeLimits') ? 32_000 : 65_535)
+    const write = (...keys: string[]) =>
+      ask(
+        'POST',
+        '/api/v1/kv/batch/write?atomic=false',
+        JSON.stringify({ operations: keys.map((key) => ({ key, value: 1 })) }),
+      )
+    expect((await write(longest)).status).toBe(200)
+    for (const { body } of [await write('a', `${longest}k`), await batch('a', `${longest}k`)])
+      expect(body.error).toEqual({
+        code: 'CASKADE_INVALID_KEY',
+        message: expect.stringContaining(`${longest.length} bytes`),
+      })
+    expect((await batch('a', longest)).body.items).toMatchObject([{ found: false }, { found: true }])
+  })
+
   test('have a status and a code', async () => {
     const { ask, put, get } = await api()
     const codes = async (response: ReturnType<typeof ask>) => [

@@ -300,7 +300,7 @@ const consistency = Type.Optional(
         'The consistency level. For strong keys, a `strong` read (the default) sees every acknowledged write, a ' +
         '`session` read sees all that its `caskade-session` covers, and an `eventual` read may be stale. For multi-master ' +
         'keys, `one`, `quorum` (the default) or `all` replicas must respond, an `eventual` write uses a sloppy quorum, and ' +
-        'a `session` read sees all that its `caskade-context` covers.',
+        'a `session` read sees all that its `caskade-context` covers, or with only `caskade-session` is a `quorum` read.',
     },
   ),
 )

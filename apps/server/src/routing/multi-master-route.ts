@@ -172,9 +172,11 @@ export class MultiMasterRoute {
     quorum: Quorum,
     requester: Requester,
   ): Promise<BucketEntry | undefined> {
+    // A session token says nothing about multi-master keys. Without a context, only a quorum has the session's writes.
+    const hasOnlyToken = quorum.consistency === 'session' && !requester.context && Boolean(requester.session)
     const context = quorum.consistency === 'session' ? joinedContexts(requester.context ?? '') : undefined
     const result = await this.#deps.multiMaster.read(bucket, key, {
-      level: levelOf(quorum, bucket),
+      level: hasOnlyToken ? 'quorum' : levelOf(quorum, bucket),
       r: quorum.r,
       context,
       isPlain: true,

@@ -45,7 +45,7 @@ import type { Consistency, OperationsResult, Requester, Route } from './route.js
 import { StandaloneRoute } from './standalone-route.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 import type { CommandServices } from './strong/leader-executor.js'
-import { SessionToken } from './strong/session-token.js'
+import { emptySession, SessionToken } from './strong/session-token.js'
 import { checkStrongQuorum } from './strong/strong-quorum.js'
 import { StrongRoute } from './strong-route.js'
 
@@ -209,8 +209,9 @@ export class Router {
   async read(key: Buffer, quorum: Quorum, requester: Requester): Promise<BucketEntry | undefined> {
     this.#admit(new OperationsRequest([withoutValue('get', key)]), requester)
     const bucket = this.multiMasterOf(key)
-    if (bucket !== undefined) return this.multiMaster!.read(bucket, key, quorum, requester)
-    return (await this.#readStrong([key], quorum, requester, false))[0]
+    if (bucket === undefined) return (await this.#readStrong([key], quorum, requester, false))[0]
+    keepSession(requester)
+    return this.multiMaster!.read(bucket, key, quorum, requester)
   }
 
   /**
@@ -262,6 +263,7 @@ export class Router {
     const buckets = keys.map((key) => this.multiMasterOf(key))
     const strongKeys = keys.filter((_, i) => buckets[i] === undefined)
     if (strongKeys.length === keys.length) return this.#readStrong(keys, quorum, requester, isAtomic)
+    keepSession(requester)
     const strong = strongKeys.length === 0 ? [] : await this.#readStrong(strongKeys, quorum, requester, isAtomic)
     const found: (BucketEntry | undefined)[] = buckets.map((bucket) =>
       bucket === undefined ? strong.shift() : undefined,
@@ -298,7 +300,10 @@ export class Router {
     const request = new OperationsRequest([operation])
     this.#admit(request, requester)
     const bucket = this.multiMasterOf(operation.key)
-    if (bucket !== undefined) return this.multiMaster!.writeOne(bucket, operation, quorum, requester)
+    if (bucket !== undefined) {
+      keepSession(requester)
+      return this.multiMaster!.writeOne(bucket, operation, quorum, requester)
+    }
     this.#checkStrong(operation, quorum, operation.key)
     const { failed, version = 0 } = await this.route.run(request, requester)
     for (const { version: found } of failed) checkConditions(operation.conditions, found)
@@ -406,6 +411,9 @@ export class Router {
     return this.route.clearRanges(ranges)
   }
 }
+
+/** Returns the session token unchanged, because clients send that of their latest response, whatever its bucket. */
+const keepSession = (requester: Requester): void => requester.setSession(requester.session || emptySession)
 
 const needsMultiMaster = (what: string) =>
   new RequestError(

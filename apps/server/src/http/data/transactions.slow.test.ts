@@ -1,11 +1,12 @@
 import { join } from 'node:path'
 import { tokenMs } from '@caskade/cluster'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { startNode } from '../../node.js'
 import { Partitions } from '../../routing/strong/partitions.js'
 import { SessionToken } from '../../routing/strong/session-token.js'
-import { clientOf, redis } from '../../testing/api-client.js'
-import { createTestCluster, type TestCluster } from '../../testing/test-cluster.js'
+import { clientOf, redis, succeeded } from '../../testing/api-client.js'
+import { type BucketKind, multiMasterKind, strongKind } from '../../testing/bucket-kinds.js'
+import { sharedClusters } from '../../testing/test-cluster.js'
 import { temporaryDirectory, testNode } from '../../testing/test-node.js'
 
 const get = (key: string) => ({ type: 'get', key })
@@ -13,14 +14,11 @@ const put = (key: string, value: unknown, condition?: unknown) => ({ type: 'put'
 const check = (key: string, condition: unknown) => ({ type: 'check', key, condition })
 const remove = (key: string, condition?: unknown) => ({ type: 'delete', key, condition })
 
-let cluster: TestCluster
-beforeAll(async () => {
-  cluster = await createTestCluster()
-})
-afterAll(() => cluster.close())
+const clusterOf = sharedClusters()
 
 /** Deletes the records of earlier tests, and returns a client for each of the three nodes. */
-async function clusterApi() {
+async function clusterApi(kind: BucketKind = strongKind) {
+  const cluster = clusterOf(kind)
   expect(await redis(cluster.nodes[2]!.resp.port, 'FLUSHALL')).toBe('+OK\r\n')
   return cluster.nodes.map(clientOf).reverse()
 }
@@ -157,7 +155,7 @@ describe.each(deployments)('transactions $where', ({ api }) => {
   test('a batch read with atomic=false has the same items, and is no transaction', async () => {
     const [client] = await api()
     const { ask, transact, node } = client!
-    const isCluster = cluster.nodes.includes(node)
+    const isCluster = clusterOf(strongKind).nodes.includes(node)
     await transact(keys.map((key) => put(key, key.toUpperCase())))
     const transactions = vi.spyOn(Partitions.prototype, 'submitTransaction')
     onTestFinished(() => transactions.mockRestore())
@@ -214,6 +212,23 @@ describe.each(deployments)('transactions $where', ({ api }) => {
     await client!.put('a', '{"value": 0}')
     expect((await client!.transact(operations, 'retried')).status).toBe(200)
     expect(await valuesOf(client!, 'a', 'b')).toEqual([1, 1])
+  })
+})
+
+describe('transactions in a multi-master cluster', () => {
+  test.each([
+    ['writes', [put('a', 2), remove('b'), put('c', 2)]],
+    ['conditions', [check('a', 'ifExists'), put('c', 2, 'ifNotExists')]],
+    ['reads', [get('a'), get('b')]],
+  ])('with %s are refused, and do not use up their token', async (token, operations) => {
+    const [client] = await clusterApi(multiMasterKind)
+    const { node, ask, batch, transact } = client!
+    await redis(node.resp.port, 'MSET', 'a', '1', 'b', '1')
+    const before = (await batch(...keys)).text
+    await multiMasterKind.unlessRefused('transactions', () => succeeded(transact(operations, token)))
+    expect((await batch(...keys)).text).toBe(before)
+    await succeeded(ask('PUT', '/api/v1/buckets/strong:', '{"kind": "strong"}'))
+    await succeeded(transact([put('strong:a', 1)], token))
   })
 })
 

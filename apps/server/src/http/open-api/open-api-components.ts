@@ -18,7 +18,7 @@ const integer = (description: string) => ({ description, schema: { type: 'intege
 export const responseHeaders = {
   ETag: text('The version of the record, in double quotes. For a raw value, it has a leading 0.'),
   'caskade-session': text(
-    'The session token. Send it with the next request to read with `consistency=session`. Only for strong keys in a cluster.',
+    'The session token. Send it with the next request to read with `consistency=session`. Only in a cluster.',
   ),
   'caskade-context': text(
     'The causal context of a multi-master key. A write that includes it replaces the values that it covers.',

@@ -5,6 +5,9 @@ const partitionsMax = 16
 const digits = '0123456789abcdefghijklmnopqrstuvwxyz'
 const digitsMax = 11
 
+/** The text of a token that has seen nothing. */
+export const emptySession = '0'
+
 /**
  * Records the newest version that a client has seen in each partition, for session consistency. `StrongRoute` parses
  * the token from each request, and returns the updated token in the response.
