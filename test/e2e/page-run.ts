@@ -1,10 +1,11 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
 import { freePorts } from '@caskade/loadgen/testing'
+import { type BucketKind, strongKind } from '@caskade/server/bucket-kinds'
 import { caskadePath } from '@caskade/server/processes'
 import { ClassicLevel } from 'classic-level'
 import { open as openLmdb } from 'lmdb'
@@ -19,6 +20,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 // - Blocks that begin with a comment with a file name are written to that file.
 // - Other `js` blocks run as modules; the comment after a console.log must be what it prints.
 // - `sh`: packages to install, and commands of npm: test/packed runs those. The other blocks find the packages here.
+// With a multi-master default bucket, each `caskade bucket put PREFIX --kind strong` in the page's text runs first.
 // Ports and directories of the system are replaced by those of the test.
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const run = promisify(execFile)
@@ -46,6 +48,14 @@ const startsCluster = (page: string): boolean =>
 
 export const pagesWithCluster = pages.filter(startsCluster)
 export const pagesWithoutCluster = pages.filter((page) => !startsCluster(page))
+
+/** The guides whose examples use a node. */
+export const guidesWithNode = pages.filter(
+  (page) => page.startsWith('docs/guides/') && blocksOf(page).some(({ text }) => /73[78]\d|^\$ caskade /m.test(text)),
+)
+
+const bucketCommandsOf = (page: string): string[] =>
+  readFileSync(join(root, page), 'utf8').match(/(?<=`)caskade bucket put \S+ --kind strong(?=`)/g) ?? []
 
 const fileNameOf = (text: string) => /^(?:\/\/|#) ([\w-]+\.\w+|\/etc\/\S+)\n/.exec(text)?.[1]
 
@@ -117,10 +127,12 @@ interface PageOptions {
   readonly redisProgram?: string
   /** A directory in which npm has installed the page's packages. Only the first example runs, with those packages. */
   readonly project?: string
+  /** The default bucket of the page's nodes. */
+  readonly kind?: BucketKind
 }
 
 export async function runPage(page: string, { skip }: TestContext, options: PageOptions = {}): Promise<void> {
-  const { redisProgram = 'redis-server', project } = options
+  const { redisProgram = 'redis-server', project, kind = strongKind } = options
   const all = blocksOf(page)
   const blocks = project === undefined ? all : [all.find(({ language }) => language !== 'sh')!]
   const commands = commandsOf(page)
@@ -170,6 +182,7 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
     // A cluster forms faster with few partitions. Pages that show or choose their number keep it.
     ...(startsCluster(page) &&
       !blocks.some(({ text }) => /1,024|--partitions/.test(text)) && { CASKADE_TEST_PARTITIONS: '16' }),
+    ...(kind !== strongKind && { CASKADE_DEFAULT_BUCKET: kind.name, CASKADE_TEST_PARTITIONS: '16' }),
     CASKADE_LOG_LEVEL: 'warn',
     // Whether a command runs long enough to show any depends on the machine.
     CASKADE_PROGRESS: 'false',
@@ -184,6 +197,9 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   // redis-cli formats its output as on a terminal.
   await shell.run('redis-cli() { command redis-cli --no-raw "$@"; }')
   await shell.run(here(systemctl))
+  if (kind !== strongKind)
+    for (const command of bucketCommandsOf(page))
+      expect(await shell.run(command), command).toMatch(/^PREFIX .* strong /s)
 
   for (const [i, { language, text }] of blocks.entries()) {
     const name = fileNameOf(text)
