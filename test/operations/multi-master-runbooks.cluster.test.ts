@@ -1,0 +1,4 @@
+import { multiMasterKind } from '@caskade/server/bucket-kinds'
+import { testRunbooks } from './runbook-suite.js'
+
+testRunbooks(multiMasterKind)
