@@ -1,5 +1,7 @@
+import { randomBytes } from 'node:crypto'
 import { runInNewContext } from 'node:vm'
 import { connect as connectClient } from '@caskade/client'
+import { RespClient } from '@caskade/loadgen/testing'
 import { multiMasterKind, strongKind } from '@caskade/server/bucket-kinds'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
@@ -10,7 +12,7 @@ import Keyv from 'keyv'
 import { createStorage, type StorageValue } from 'unstorage'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { keyvSuite } from '../adapters/keyv-suite.js'
-import { patient, urlOf } from './test-servers.js'
+import { eventually, patient, urlOf } from './test-servers.js'
 
 const deployments = [
   ['one node', await createTestCluster(), strongKind],
@@ -68,6 +70,27 @@ describe.each(deployments)('%s', (name, cluster, kind) => {
       'database',
     ])
     expect(await (await fetch(`${cluster.url}/api/v1/kv/b`)).json()).toMatchObject({ value: { n: 2 } })
+  })
+
+  test('Redis clients have collections, and keep the keys that they track in their caches', async () => {
+    const redis = redisClient()
+    await kind.unlessRefused('collections', () => redis.sadd('set', 'member'))
+    expect(await redis.del('set')).toBe(kind.differs('collections') ? 0 : 1)
+    if (cluster.nodes.length > 1 && !kind.differs('clientCaches')) return
+    const client = await RespClient.connect(cluster.port)
+    onTestFinished(() => client.close())
+    for (const command of ['HELLO 3', 'CLIENT TRACKING ON', 'GET tracked']) await client.call(...command.split(' '))
+    expect(await client.call('PING')).toMatch(kind.differs('clientCaches') ? 'invalidate' : 'PONG')
+  })
+
+  test('a cache evicts keys', async () => {
+    const [redis, other] = [redisClient(), redisClient(1)]
+    const keys = Array.from({ length: 50 }, (_, i) => `page:${i}`)
+    for (const client of [redis, other]) await Promise.all(keys.map((key) => client.set(key, randomBytes(50_000))))
+    await redis.config('SET', 'maxmemory-policy', 'allkeys-random', 'maxmemory', '1mb')
+    onTestFinished(async () => void (await redis.config('SET', 'maxmemory', 0)))
+    await eventually(async () => expect(await other.exists(keys)).toBeLessThan(keys.length))
+    await eventually(async () => expect((await redis.exists(keys)) === keys.length).toBe(kind.differs('eviction')))
   })
 
   test('the client refuses arguments of a wrong type, and takes bytes of another realm', async () => {

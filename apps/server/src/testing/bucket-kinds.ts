@@ -15,7 +15,7 @@ interface Difference {
  */
 export const bucketDifferences = {
   transactions: {
-    row: 'transactions, `WATCH` and atomic batches of several keys',
+    row: 'transactions, atomic batches, `WATCH`, and commands such as `RENAME` that change keys together',
     isRefused: true,
     reason: 'Plain writes pass no leader, so nothing can isolate several keys from them.',
   },
@@ -68,6 +68,14 @@ export const bucketDifferences = {
   streamedStates: {
     row: 'change streams',
     reason: 'Replicas publish the states of a key after its writes, so quick writes merge and a retry repeats one.',
+  },
+  clientCaches: {
+    row: 'client-side caching',
+    reason: 'No node sees all writes of a key, so none can tell a client when its copy is outdated.',
+  },
+  eviction: {
+    row: 'eviction',
+    reason: 'A leader ranks the keys of its strong store, and does not see all reads of the others.',
   },
   sizeLimits: {
     row: 'largest key and value',
