@@ -18,7 +18,7 @@ export const readPlan = () => readJson('.ci/plan.json')
 /** Number of files that run at once, for two cores: many tests wait for leases, disks or the registry. */
 export const workers = 4
 /** Maximum listed seconds of each part of a run. Installation, checks, `npm test` and the simulator take the rest of 30 minutes. */
-export const secondsMax = { always: 440, shard: 730, sample: 220 }
+export const secondsMax = { always: 460, shard: 800, sample: 220 }
 
 /** @type {(source: string) => string} */
 export const compiledPath = (source) => source.replace(/^(.*)\/src\/|^(\w+)\//, '$1$2/dist/').replace(/ts$/, 'js')
