@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer'
+import { restoreKey } from '@caskade/engine/internal'
 import { expect, test } from 'vitest'
 import { type BackupRecord, encodeRecords } from './backup-record-format.js'
 import { countKeys } from './key-counts.js'
@@ -27,4 +28,9 @@ test('keys count if they existed at the recovery point, and as expired if they h
 test('a multi-master key counts once, and expires with its last sibling', () => {
   const list = listOf('sibling', ['a', 150], ['a', 0], ['a', 50], ['b', 50], ['b', 150], ['c', 50], ['c', 60])
   expect(countKeys(list, times)).toEqual({ records: 2, expiredRecords: 1 })
+})
+
+test('the marker of a restore does not count', () => {
+  const none = { records: 0, expiredRecords: 0 }
+  expect(countKeys(listOf('put', [Buffer.from(restoreKey).toString(), 0]), times)).toEqual(none)
 })
