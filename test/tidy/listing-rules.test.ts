@@ -30,10 +30,11 @@ const scanning: Record<string, readonly string[]> = {
     'cluster/strong/journal/range-records',
     'cluster/strong/journal/store-pass',
   ],
-  'the command line prints a store that no node has open': [
+  'the command line reads a store that no node has open': [
     'cluster/runtime/salvaged-store',
     'cluster/runtime/stored-buckets',
     'server/admin/scrub/replaced-records',
+    'server/backup/backup-counts',
   ],
   'another node gets its answer in one turn: a limited number of records, after sorting in steps': [
     'cluster/scrub/record-marks',

@@ -89,7 +89,8 @@ export class BigKeys {
     for (const { key, value } of entries) this.#track(key, value.length)
     round.done = this.#scanned = (this.#after === undefined ? 0 : this.#scanned) + entries.length
     this.#after = last
-    if (this.#buckets !== undefined) await round.through(this.#buckets.scan((key, bytes) => this.#track(key, bytes)))
+    if (this.#buckets !== undefined)
+      await round.through(this.#buckets.visitNext((key, bytes) => this.#track(key, bytes)))
   }
 
   #track(key: Uint8Array, bytes: number): void {

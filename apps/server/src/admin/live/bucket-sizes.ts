@@ -24,7 +24,7 @@ export class BucketSizes {
   }
 
   /** Visits the next keys. After the last bucket, the next call starts again with the first. */
-  *scan(visit: (key: Uint8Array, bytes: number) => void): Steps<void> {
+  *visitNext(visit: (key: Uint8Array, bytes: number) => void): Steps<void> {
     const { localMember, bucketKeys, multiMaster } = this.#parts
     for (let pages = 0; pages < pagesPerScan; pages++) {
       const [bucket] = (localMember.buckets?.multiMaster ?? [])
