@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { inTurns, median, medianRatio, option, rounded, startBench, sum } from '../runner/index.js'
 import { exactCpuUsOf } from './measured-server.js'
@@ -112,6 +113,8 @@ async function round(clients: Clients, kind: Kind, count: number): Promise<Round
     timesUs.push(1000 * (performance.now() - startMs))
     if (!reply.includes(kind.expected)) throw new Error(`${kind.name}: ${clients.server.name} has replied ${reply}`)
   }
+  // The kernel updates the CPU time of a running thread only at a tick, which a short round may not reach.
+  while (cpuUs() === startCpuUs) await sleep(1)
   return { p50Us: median(timesUs), cpuUs: (cpuUs() - startCpuUs) / count }
 }
 
