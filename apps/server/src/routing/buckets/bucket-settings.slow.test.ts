@@ -157,7 +157,9 @@ test('the ports list each key of nested buckets once, and the default bucket end
     `:${keys.length}`,
     ':1',
     ':1',
-    expect.stringMatching(/^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong"$/),
+    expect.stringMatching(
+      /^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong", or .* databases 1 to 15/,
+    ),
   ])
   keys.sort()
   expect((await b.keys('limit=70')).sort()).toEqual(keys)
