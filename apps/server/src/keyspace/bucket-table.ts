@@ -174,5 +174,8 @@ export const needsStrongMessage = (what: string, bucket: KeyBucket, alternative?
   `${what} needs a strong bucket, but the key is in the multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}` +
   (alternative === undefined ? '' : `, or ${alternative}`)
 
+export const needsStrongError = (what: string, bucket: KeyBucket, alternative?: string): RequestError =>
+  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket, alternative))
+
 export const bucketChangingError = (bucket: Pick<KeyBucket, 'prefix'>): RequestError =>
   new RequestError('CASKADE_UNAVAILABLE', `the ${bucketLabel(bucket)} is being created or deleted: try again`)

@@ -1,7 +1,7 @@
 import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
 import { gates, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
-import { isMultiMaster, type MultiMasterBucket, needsStrongMessage, quorumAdvice } from '../keyspace/bucket-table.js'
+import { isMultiMaster, type MultiMasterBucket, needsStrongError, quorumAdvice } from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { decodeOutcome } from '../keyspace/forwarded-command-format.js'
 import { type KeyList, keyHash, keyName } from '../keyspace/keys.js'
@@ -484,8 +484,7 @@ function batchError(errors: readonly unknown[], keyCount: number): unknown {
 }
 
 function levelOf({ consistency }: Quorum, bucket: MultiMasterBucket): Level | undefined {
-  if (consistency === 'strong')
-    throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('consistency=strong', bucket, quorumAdvice))
+  if (consistency === 'strong') throw needsStrongError('consistency=strong', bucket, quorumAdvice)
   return consistency
 }
 

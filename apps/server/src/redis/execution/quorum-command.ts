@@ -1,5 +1,6 @@
 import type { CommandStore, EncodedCommand } from '@caskade/cluster'
 import { ownedCopy } from '@caskade/engine'
+import { needsStrongError } from '../../keyspace/bucket-table.js'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { ConditionalRequest } from '../../routing/multi-master/conditions/conditional-run.js'
@@ -12,7 +13,6 @@ import type { Deadline } from '../../routing/request/request-timeouts.js'
 import { type Command, findCommand } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureReply } from '../commands/client/failure-reply.js'
-import { wrongKind } from '../commands/client/record-specs.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
@@ -129,7 +129,7 @@ class QuorumCommand implements ExpiryRequest {
     let bucket = bucketAt(buckets, request, 0)
     for (let i = 1; bucket === undefined; i++) bucket = bucketAt(buckets, request, i)
     try {
-      if (args.count !== -arity) throw wrongKind('a batch or a transaction', bucket)
+      if (args.count !== -arity) throw needsStrongError('a batch or a transaction', bucket)
       const plan = recordSpec!.inBucket(args, bucket, this.#node.router.clusterParts!.conditionalWrites.areSupported)
       if ('modifies' in plan) return this.#atLeader(plan)
       this.access = plan.access

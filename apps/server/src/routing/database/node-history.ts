@@ -7,9 +7,8 @@ import {
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import { bucketLabel, type MultiMasterBucket, needsStrongMessage } from '../../keyspace/bucket-table.js'
+import { bucketLabel, type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
-import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { requireGate } from '../member/protocol-gate.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
@@ -115,10 +114,6 @@ export class NodeHistory implements StoreHistory {
       return
     }
     const bucket = this.enclosingBucket(prefix, false)
-    if (bucket !== undefined)
-      throw new RequestError(
-        'CASKADE_WRONG_BUCKET_KIND',
-        needsStrongMessage('a change stream without the option multiMaster', bucket),
-      )
+    if (bucket !== undefined) throw needsStrongError('a change stream without the option multiMaster', bucket)
   }
 }

@@ -1,6 +1,6 @@
 import type { Level } from '@caskade/cluster'
 import { majority } from '@caskade/cluster/internal'
-import { type MultiMasterBucket, needsStrongMessage, quorumAdvice } from '../../../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongError, quorumAdvice } from '../../../keyspace/bucket-table.js'
 import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { loadOperations } from '../../../keyspace/key-loading.js'
@@ -81,9 +81,6 @@ export const writeSpec: RecordCommandSpec = {
   replyFrom: ({ isWritten, result }, out) => out.integer(isWritten ? result!.version || 1 : 0),
 }
 
-export const wrongKind = (what: string, bucket: MultiMasterBucket, alternative?: string): RequestError =>
-  new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage(what, bucket, alternative))
-
 /** Returns the quorum that a `level` argument asks for, or `undefined` for that of the bucket. */
 function quorumOf(text: string, bucket: MultiMasterBucket): ReadOptions | undefined {
   if (text === '') return undefined
@@ -92,7 +89,7 @@ function quorumOf(text: string, bucket: MultiMasterBucket): ReadOptions | undefi
   // that the client has written or read.
   if (name === 'session') return undefined
   if (name === 'strong')
-    throw wrongKind('a transaction, or the consistency strong,', bucket, `for a single call ${quorumAdvice}`)
+    throw needsStrongError('a transaction, or the consistency strong,', bucket, `for a single call ${quorumAdvice}`)
   const level = levels.find((each) => each === name)
   if (level !== undefined) return { level }
   const { n } = bucket.replication
@@ -130,7 +127,7 @@ function writeInBucket(
     )
   const operations = scratchOperations.reset(args)
   const type = operations.typeOf(0)
-  if (type === 'check') throw wrongKind('a transaction', bucket)
+  if (type === 'check') throw needsStrongError('a transaction', bucket)
   const levelText = args.length(tailAt + tail.level) === 0 ? '' : args.text(tailAt + tail.level)
   const update = levelText === '' ? null : updateLevel.exec(levelText)
   const quorum = quorumOf(update?.[1] ?? levelText, bucket)

@@ -1,9 +1,8 @@
 import { type CollectionType, collectionTypeOf, Fields, Members, noPage, SortedMembers } from '@caskade/engine'
-import { databaseAdvice, needsStrongMessage } from '../../../keyspace/bucket-table.js'
+import { databaseAdvice, needsStrongError } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { multiMasterBucketOf } from '../../../keyspace/key-view.js'
 import { keyProblem } from '../../../keyspace/keys.js'
-import { RequestError } from '../../../keyspace/request-error.js'
 import { noAclChecks, readsAllKeys } from '../../acl-checks.js'
 import { lookup } from '../../command-replies.js'
 import { integerAt, readDouble, syntaxError } from './arguments.js'
@@ -58,8 +57,7 @@ function valueFor(call: CollectionCall, pattern: string, element: Buffer): Buffe
   call.onPage()
   if (keyProblem(0, key, 0, key.length) !== undefined) return undefined
   const bucket = multiMasterBucketOf(call.heads, key)
-  if (bucket !== undefined)
-    throw new RequestError('CASKADE_WRONG_BUCKET_KIND', needsStrongMessage('A pattern of SORT', bucket, databaseAdvice))
+  if (bucket !== undefined) throw needsStrongError('A pattern of SORT', bucket, databaseAdvice)
   const record = call.heads.borrow(key, 0, key.length)
   if (record === undefined || collectionTypeOf(record.tag) !== (field === undefined ? undefined : 'hash'))
     return undefined
