@@ -3,7 +3,7 @@ import { createTestCluster } from '@caskade/server/testing'
 import { open, type ScanOptions } from 'caskade'
 import { Redis } from 'ioredis'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
-import { advertised, patient, urlOf } from './test-servers.js'
+import { advertised, patient, putBucket, urlOf } from './test-servers.js'
 
 /* Compares ranges with a limit over nested buckets of both kinds with those of an embedded store. */
 
@@ -14,12 +14,8 @@ for (const [prefix, kind] of Object.entries({
   bb: 'strong',
   bbb: 'multi-master',
   d: 'multi-master',
-})) {
-  const headers = { 'content-type': 'application/json' }
-  const body = JSON.stringify({ kind })
-  const response = await fetch(`${cluster.url}/api/v1/buckets/${prefix}`, { method: 'PUT', headers, body })
-  if (!response.ok) throw new Error(await response.text())
-}
+}))
+  await putBucket(cluster, prefix, { kind })
 const [db, model] = [await open(urlOf(cluster), patient), await open(':memory:')]
 afterAll(() => Promise.all([db.close(), model.close()]).then(() => cluster.close()))
 

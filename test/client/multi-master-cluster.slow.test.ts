@@ -4,7 +4,7 @@ import { open, type RemoteDatabase, type StreamChange, type StreamOptions } from
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { patient, urlOf, withCode } from './test-servers.js'
+import { patient, putBucket, urlOf, withCode } from './test-servers.js'
 
 /* Uses a cluster whose default bucket is multi-master. */
 
@@ -14,12 +14,7 @@ const cluster = await createTestCluster({
   defaultBucket: 'multi-master',
   config: { requestTimeoutMs: 30_000, keyspaceEvents: 'KEA' },
 })
-const body = '{"kind": "strong"}'
-await fetch(`${cluster.url}/api/v1/buckets/bull:`, {
-  method: 'PUT',
-  headers: { 'content-type': 'application/json' },
-  body,
-})
+await putBucket(cluster, 'bull:', { kind: 'strong' })
 const address = (node: number) => cluster.node(node).server.resp
 const [redis, inDatabase1] = [new Redis(address(1)), new Redis({ ...address(2), db: 1 })]
 beforeEach(async () => void (await redis.flushall()))
@@ -115,12 +110,7 @@ async function eventsOf(db: RemoteDatabase, options: StreamOptions, isLast: (eve
 
 test('watch delivers siblings, and a context with which put and del replace only those', async () => {
   await using db = await open(urlOf(cluster), patient)
-  const body = '{"kind": "multi-master", "rule": "siblings"}'
-  await fetch(`${cluster.url}/api/v1/buckets/cart:`, {
-    method: 'PUT',
-    headers: { 'content-type': 'application/json' },
-    body,
-  })
+  await putBucket(cluster, 'cart:', { kind: 'multi-master', rule: 'siblings' })
   const { newest: since } = (await db.history(true)) as { newest: string }
   for (const item of ['tea', 'milk']) await db.put('cart:ada', [item], { context: '', ttl: 600_000 })
   const changeWith = async (options: Partial<StreamOptions>, from = db) =>
@@ -175,13 +165,7 @@ test('a snapshot with strong and multi-master keys has the latter only on reques
 
 test('a stream that omits multi-master keys by default warns once, and one that would lie in them is refused', async () => {
   await using db = await open(urlOf(cluster), patient)
-  const put = (prefix: string, kind: string) =>
-    fetch(`${cluster.url}/api/v1/buckets/${prefix}`, {
-      method: 'PUT',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ kind }),
-    })
-  await put('bull:log:', 'multi-master')
+  await putBucket(cluster, 'bull:log:', { kind: 'multi-master' })
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const firstOf = async (from: RemoteDatabase, options: object) => {
@@ -208,6 +192,6 @@ test('a stream that omits multi-master keys by default warns once, and one that 
   const changes = db.watch({ prefix: 'bull:new:' })[Symbol.asyncIterator]()
   const ended = expect(changes.next()).rejects.toMatchObject(withCode('TOO_OLD'))
   await db.get('bull:1')
-  await put('bull:new:', 'multi-master')
+  await putBucket(cluster, 'bull:new:', { kind: 'multi-master' })
   await ended
 })

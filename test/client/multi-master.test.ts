@@ -3,7 +3,7 @@ import { open, type RequestOptions, type UpdateOptions } from 'caskade'
 import { Redis } from 'ioredis'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { FaultyProxy } from './faulty-proxy.js'
-import { eventually, patient, urlOf, withCode } from './test-servers.js'
+import { eventually, patient, putBucket, urlOf, withCode } from './test-servers.js'
 
 // Each client reaches only the node in its URL.
 const cluster = await createTestCluster({
@@ -11,15 +11,8 @@ const cluster = await createTestCluster({
   config: { advertiseResp: '127.0.0.1:1', requestTimeoutMs: 30_000 },
 })
 const buckets = { 'cart:': { rule: 'siblings' }, 'seen:': {}, 'likes:': { r: 1, w: 1 }, 'read:': { r: 1, w: 3 } }
-for (const [prefix, settings] of Object.entries(buckets)) {
-  const body = JSON.stringify({ kind: 'multi-master', ...settings })
-  const answer = await fetch(`${cluster.url}/api/v1/buckets/${prefix}`, {
-    method: 'PUT',
-    headers: { 'content-type': 'application/json' },
-    body,
-  })
-  if (!answer.ok) throw new Error(await answer.text())
-}
+for (const [prefix, settings] of Object.entries(buckets))
+  await putBucket(cluster, prefix, { kind: 'multi-master', ...settings })
 const db = await open(urlOf(cluster), patient)
 afterAll(() => db.close().then(() => cluster.close()))
 

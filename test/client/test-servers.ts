@@ -22,3 +22,9 @@ export const advertised = (cluster: TestCluster): Promise<unknown> =>
       ),
     { timeout: 60_000, interval: 10 },
   )
+
+export async function putBucket({ url }: TestCluster, prefix: string, settings: object): Promise<void> {
+  const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(settings) }
+  const response = await fetch(`${url}/api/v1/buckets/${prefix}`, request)
+  if (!response.ok) throw new Error(await response.text())
+}
