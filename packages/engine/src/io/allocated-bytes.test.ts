@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { allocatedBytes } from './allocated-bytes.js'
+import { installedMmap } from './load-mmap.js'
+import { openReadFile } from './node-read-file.js'
 
 function newDirectory(): string {
   const directory = fs.mkdtempSync(join(tmpdir(), 'caskade-allocated-'))
@@ -39,3 +41,19 @@ test('allocatedBytes leaves out files that are removed meanwhile, and fails for 
   expect(await during).toBeLessThan(before)
   await expect(allocatedBytes(join(directory, 'missing'))).rejects.toMatchObject({ code: 'CASKADE_IO' })
 })
+
+test.each([true, false])(
+  'allocatedBytes counts a deleted file until it is closed, with mapping: %s',
+  async (isMapped) => {
+    const [directory, other] = [newDirectory(), newDirectory()]
+    const [empty, path] = [await allocatedBytes(directory), join(directory, 'table')]
+    fs.writeFileSync(path, randomBytes(1 << 20))
+    const full = await allocatedBytes(directory)
+    const file = openReadFile(path, isMapped ? installedMmap() : undefined, () => false)
+    expect(await allocatedBytes(directory)).toBe(full)
+    fs.rmSync(path)
+    expect([await allocatedBytes(directory), await allocatedBytes(other)]).toEqual([empty + (1 << 20), empty])
+    file.close()
+    expect(await allocatedBytes(directory)).toBe(empty)
+  },
+)

@@ -5,3 +5,16 @@ import { installedMmap } from './load-mmap.js'
 export function adviseFile(file: Descriptor, advice: 'random' | 'will-need', offset = 0, length = 0): void {
   if (file.isOpen) installedMmap()?.adviseFile(file.fd, advice, offset, length)
 }
+
+/** Linux reads only a device's maximum readahead for one request, which is this little on some disks. */
+const requestBytesMax = 128 << 10
+
+/** Splits a `will-need` hint into requests that the kernel serves in full. */
+export function inReadaheadRequests(
+  offset: number,
+  length: number,
+  request: (offset: number, length: number) => void,
+): void {
+  for (let done = 0; done < length; done += requestBytesMax)
+    request(offset + done, Math.min(requestBytesMax, length - done))
+}

@@ -51,6 +51,21 @@ describe.skipIf(!available())('a load of mapped pages', () => {
     ])
   })
 
+  test('of a deleted file asks for all its pages, in requests that every disk serves in full', async () => {
+    const { residency, path, advise, checks } = coldFile()
+    fs.rmSync(path)
+    const requested = new Set<number>()
+    const stepsOf = (offset = 0, length = 0) => Array.from({ length: length >> 17 }, (_, i) => (offset >> 17) + i)
+    advise.mockImplementation((_, offset) => void requested.add(offset! >> 17))
+    checks.mockImplementation((offset, length) => ({
+      residentPages: +stepsOf(offset, length).every((step) => requested.has(step)),
+      pages: 1,
+    }))
+    await residency.load(1 << 17, 3 << 20, false)
+    expect([...requested]).toEqual(stepsOf(1 << 17, 3 << 20))
+    expect(checks.mock.calls.length).toBeLessThan(10)
+  })
+
   test('waits in at most two threads, and stops once its file is closed', async () => {
     const { residency, reads, mapping } = coldFile()
     const held: (() => void)[] = []
@@ -88,8 +103,14 @@ describe.skipIf(!available())('a load of mapped pages', () => {
     cache.isFull = true
     const at = 1 << 20
     await residency.load(at, (1 << 20) - 4096, true)
+    advise.mockClear()
     for (const mayReadAround of [true, true, false, true]) await residency.load(at, 10, mayReadAround)
     const page = ['will-need', at, 4096]
-    expect(advise.mock.calls.slice(1)).toEqual([page, ['will-need', at - (128 << 10), 260 << 10], page, page])
+    const around = [
+      ['will-need', at - (128 << 10), 128 << 10],
+      ['will-need', at, 128 << 10],
+      ['will-need', at + (128 << 10), 4096],
+    ]
+    expect(advise.mock.calls).toEqual([page, ...around, page, page])
   })
 })

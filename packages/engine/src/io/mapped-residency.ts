@@ -3,7 +3,7 @@ import type { Mapping } from '@caskade/mmap'
 import { CorruptionError } from '../errors.js'
 import { nextTurn, sleep } from '../real-timers.js'
 import { Descriptor } from './descriptor.js'
-import { adviseFile } from './file-advice.js'
+import { adviseFile, inReadaheadRequests } from './file-advice.js'
 import type { Residency } from './storage.js'
 import { attempt } from './storage-error.js'
 import { pageBytes } from './unreadable.js'
@@ -13,8 +13,9 @@ import { pageBytes } from './unreadable.js'
  * queued load still makes progress, because the kernel is already reading its pages.
  */
 const runningMax = 2
+/** A load reads, or asks the kernel for, at most this much at a time. */
 const chunkBytes = 1 << 20
-/** Without a descriptor for the file, a load checks every millisecond whether it is done, at most this many times. */
+/** Without a descriptor for the file, a load checks every millisecond whether a chunk is there, at most this many times. */
 const pollsMax = 1000
 /** Bytes on each side of a range that a load requests once it reads around. */
 const aroundBytes = 128 << 10
@@ -73,7 +74,12 @@ export class MappedResidency implements Residency {
       else next()
     }
     // A compaction has deleted the file, or no descriptor is free. Neither affects the mapping.
-    for (let polls = 0; polls < pollsMax && !this.isResident(offset, length); polls++) await sleep(1)
+    let pollsLeft = pollsMax
+    for (let done = 0; done < length && pollsLeft > 0; done += chunkBytes) {
+      const bytes = Math.min(chunkBytes, length - done)
+      this.#advise(offset + done, offset + Math.min(length, done + 2 * chunkBytes))
+      for (pollsLeft = pollsMax; pollsLeft > 0 && !this.isResident(offset + done, bytes); pollsLeft--) await sleep(1)
+    }
     return true
   }
 
@@ -82,9 +88,15 @@ export class MappedResidency implements Residency {
     if (mapping.closed) return
     this.#requestedBytes = mayReadAround ? this.#requestedBytes + length : 0
     const around = this.#requestedBytes > Math.max(aroundAfterBytesMin, mapping.length / 16) ? aroundBytes : 0
-    const from = Math.max(0, offset - around)
-    const to = Math.min(mapping.length, offset + length + around)
-    attempt('advise on', this.#path, () => mapping.advise('will-need', from, to - from))
+    this.#advise(Math.max(0, offset - around), offset + Math.min(length, chunkBytes) + around)
+  }
+
+  #advise(from: number, to: number): void {
+    const mapping = this.#mapping
+    if (mapping.closed) return
+    inReadaheadRequests(from, Math.min(to, mapping.length) - from, (offset, length) =>
+      attempt('advise on', this.#path, () => mapping.advise('will-need', offset, length)),
+    )
   }
 
   async #read(offset: number, length: number): Promise<void> {

@@ -1,8 +1,9 @@
 import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
 import { CaskadeError, CorruptionError } from '../errors.js'
+import { type OpenFile, openFiles } from './allocated-bytes.js'
 import { Descriptor, endOfFile } from './descriptor.js'
-import { adviseFile } from './file-advice.js'
+import { adviseFile, inReadaheadRequests } from './file-advice.js'
 import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
 import { MappedResidency } from './mapped-residency.js'
@@ -38,6 +39,7 @@ class MappedReadFile implements ReadFile {
   readonly size: number
   readonly residency: Residency
   readonly #mapping: Mapping
+  readonly #listed: OpenFile
   #bytes: Uint8Array | undefined
   /** One bit for each page that `isReadable` has loaded. */
   readonly #loaded: Uint8Array
@@ -46,6 +48,8 @@ class MappedReadFile implements ReadFile {
     this.path = path
     this.size = mapping.length
     this.#mapping = mapping
+    this.#listed = { path, size: this.size }
+    openFiles.add(this.#listed)
     this.residency = new MappedResidency(path, mapping, () => this.setLoaded(false))
     this.#bytes = mapping.bytes
     this.#loaded = new Uint8Array(Math.ceil(this.size / pageBytes / 8))
@@ -116,11 +120,15 @@ class MappedReadFile implements ReadFile {
 
   advise(offset: number, length: number, advice: Advice): void {
     const within = Math.min(length, this.size - offset)
-    if (within > 0) attempt('advise on', this.path, () => this.#mapping.advise(advice, offset, within))
+    const request = (from: number, bytes: number): void =>
+      attempt('advise on', this.path, () => this.#mapping.advise(advice, from, bytes))
+    if (advice === 'will-need') inReadaheadRequests(offset, within, request)
+    else if (within > 0) request(offset, within)
   }
 
   close(): void {
     this.#bytes = undefined
+    openFiles.delete(this.#listed)
     unmap(this.#mapping)
   }
 }
@@ -130,11 +138,14 @@ export class PreadFile implements ReadFile {
   readonly mapping: undefined
   readonly #file: Descriptor
   readonly #readNow: ReadNow
+  readonly #listed: OpenFile
 
   constructor(file: Descriptor, size: number, readNow: ReadNow) {
     this.#readNow = readNow
     this.#file = file
     this.size = size
+    this.#listed = { path: file.path, size }
+    openFiles.add(this.#listed)
   }
 
   get path(): string {
@@ -154,10 +165,13 @@ export class PreadFile implements ReadFile {
   }
 
   advise(offset: number, length: number, advice: Advice): void {
-    if (advice === 'random' || advice === 'will-need') adviseFile(this.#file, advice, offset, length)
+    if (advice === 'random') adviseFile(this.#file, advice, offset, length)
+    else if (advice === 'will-need')
+      inReadaheadRequests(offset, length, (from, bytes) => adviseFile(this.#file, advice, from, bytes))
   }
 
   close(): void {
+    openFiles.delete(this.#listed)
     this.#file.close()
   }
 }
