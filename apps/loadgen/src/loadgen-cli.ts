@@ -112,7 +112,9 @@ export async function loadgenMain(argv: readonly string[], output: Output, signa
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
     // The value of a misspelt `--name=value` may be a password.
-    const message = error.message.replace(/(unknown option '--[^=']*)=.*/s, "$1'")
+    const message = error.message
+      .replace(/(unknown option '--[^=']*)=.*/s, "$1'")
+      .replace(/(?!\n)[\p{Cc}\p{Bidi_Control}]/gu, encodeURIComponent)
     if (error.exitCode !== 0) output.note(`${message}\nSee loadgen --help`)
     return error.exitCode === 0 ? 0 : exitUsage
   }

@@ -53,12 +53,25 @@ export function changeStream<K extends Key>(
       }))
         for (const event of events) {
           signal?.throwIfAborted()
-          yield event.multiMaster === undefined
-            ? changeOf(event, decoder)
-            : multiMasterChangeOf(event, decoder, entryOf)
+          yield decoded(event, decoder, entryOf)
           await turn.spend(1)
         }
     },
+  }
+}
+
+/** An event that cannot be decoded would end each resumed stream too, so its error has the cursor after it. */
+function decoded<K extends Key>(
+  event: StreamEvent,
+  decoder: RecordDecoder<K>,
+  entryOf: EntryDecoder<K>,
+): StreamChange<unknown, K> {
+  try {
+    return event.multiMaster === undefined ? changeOf(event, decoder) : multiMasterChangeOf(event, decoder, entryOf)
+  } catch (error) {
+    if (!(error instanceof TypeError) || event.cursor === 'snapshot') throw error
+    const message = `${error.message}. To skip this change, resume from the cursor ${event.cursor}`
+    throw Object.assign(new TypeError(message, { cause: error }), { cursor: event.cursor })
   }
 }
 

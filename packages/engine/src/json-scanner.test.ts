@@ -67,7 +67,8 @@ describe('JsonScanner', () => {
     ['"\\u12g4"', 'four hexadecimal digits'],
     ['"a', 'the closing quote'],
     ['"a\nb"', 'control characters'],
-    ['\ufeff1', 'a value, found byte 0xef at byte 0'],
+    ['\ufeff1', 'a value, found a byte order mark at byte 0: use UTF-8 without one'],
+    ['\ufefe1', 'a value, found byte 0xef at byte 0'],
     ['', 'a value, found the end at byte 0'],
     ["'a'", 'a value'],
   ])('refuses %j', (text, message) => {

@@ -99,6 +99,14 @@ export class JsonScanner {
           : byte > 0x20 && byte < 0x7f
             ? JSON.stringify(String.fromCharCode(byte))
             : `byte 0x${byte.toString(16).padStart(2, '0')}`
+    const start = Buffer.from(this.bytes.subarray(at, Math.min(at + 3, this.#end))).toString('hex')
+    if (/^(efbbbf|fffe|feff)/.test(start))
+      throw new JsonSyntaxError(
+        `expected ${expected}, found a byte order mark`,
+        at,
+        undefined,
+        `at byte ${at}: use UTF-8 without one`,
+      )
     throw new JsonSyntaxError(`expected ${expected}, found ${found}`, at)
   }
 

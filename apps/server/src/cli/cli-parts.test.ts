@@ -63,7 +63,7 @@ test('columns are aligned, and long lines are cut', () => {
   ]
   table.fit(rows)
   expect(table.header() + table.rows(rows)).toBe('KEY          N  VAL…\na            1  x\nlong-key  1000  a v…\n')
-  expect(printable('a\nb\x1b[2J\u0085\u2028')).toBe('a\\nb\\x1b[2J\\x85\\x2028')
+  expect(printable('a\nb\x1b[2J\u0085\u2028')).toBe('a\\nb\\x1b[2J\\x85\\u2028')
 })
 
 test('every flag of every command is a setting', () => {

@@ -137,6 +137,8 @@ const endpoint = '--s3-endpoint http://127.0.0.1:1'
 
 test.each([
   [`get a --pasword=${secret}`, "unknown option '--pasword'\n(Did you mean --password?)"],
+  ['get a --\x1b[2J\u202e', "unknown option '--\\x1b[2J\\u202e'"],
+  ['\x1b[2J', '\\x1b[2J'],
   [`get a --colour=${secret}`, 'unknown option \'--colour\'\n("caskade help"'],
   [`version --password=${secret}`, 'unknown option \'--password\'\n("caskade help"'],
   [`get a --url htp://ada:${secret}/x@127.0.0.1:1`, 'got htp://…@127.0.0.1:1'],

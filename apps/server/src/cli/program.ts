@@ -9,7 +9,7 @@ import { type CommandDefinition, commandDefinitions } from './commands.js'
 import { type ExitCode, exitCode } from './exit-code.js'
 import { flagGroups, flagsOf } from './flag-help.js'
 import { helpSections } from './help-sections.js'
-import { escapingOutput } from './output/terminal-text.js'
+import { escapingOutput, printable } from './output/terminal-text.js'
 
 export type ProgramStreams = Pick<CommandContext, 'out' | 'err' | 'input' | 'parent'>
 
@@ -66,7 +66,7 @@ export function createProgram(
     .configureOutput({
       writeOut: (text) => streams.out.write(text),
       writeErr: (text) => streams.err.write(text),
-      outputError: (text, write) => write(withoutFlagValue(text)),
+      outputError: (text, write) => write(withoutFlagValue(text).split('\n').map(printable).join('\n')),
     })
     .showHelpAfterError('("caskade help" lists all commands)')
   program.enablePositionalOptions()

@@ -277,5 +277,16 @@ export function historySuite(name: string, open: () => Promise<Database>, kind: 
       since = oldest
       expect((await eventsUntil(db, { since }, isOf('b'))).map(brief)).toEqual(['put b.'])
     })
+
+    // It comes last, because any stream without a prefix would meet this key.
+    test('a key that is not UTF-8 ends the stream with the cursor that skips it', async () => {
+      await db.put(Buffer.of(0xff), 1)
+      const error = await eventsUntil(db, { since }, () => false).catch((error) => error)
+      expect(error).toBeInstanceOf(TypeError)
+      expect(error.message).toMatch(`keyEncoding: 'bytes'. To skip this change, resume from the cursor ${error.cursor}`)
+      await db.put('next', 1)
+      expect(await eventsUntil(db, { since: error.cursor }, isOf('next'))).toMatchObject([{ key: 'next' }])
+      await db.clear()
+    })
   })
 }

@@ -11,7 +11,13 @@ const hex = (character: string, digits: number) => character.charCodeAt(0).toStr
 /** Escapes all control characters, including newlines and tabs, so that the text stays on one line. */
 export const printable = (text: string): string =>
   text.replace(controls, (character) =>
-    character === '\n' ? '\\n' : character === '\t' ? '\\t' : `\\x${hex(character, 2)}`,
+    character === '\n'
+      ? '\\n'
+      : character === '\t'
+        ? '\\t'
+        : character <= '\xff'
+          ? `\\x${hex(character, 2)}`
+          : `\\u${hex(character, 4)}`,
   )
 
 /**
