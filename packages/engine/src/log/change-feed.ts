@@ -1,6 +1,7 @@
 import { CaskadeError } from '../errors.js'
 import { nextTurn } from '../real-timers.js'
 import type { Change, Changes, ChangesOptions } from '../store.js'
+import { type ChangeListener, ChangeSubscription } from './change-subscription.js'
 
 /** The store or log from which a `ChangeFeed` reads. */
 export interface ChangeSource {
@@ -12,6 +13,13 @@ export interface ChangeSource {
   watch(): void
 }
 
+/** What `Store.changes` returns. */
+export interface FeedChanges extends Changes {
+  subscribe(listener: ChangeListener): ChangeSubscription
+}
+
+const closedError = (): CaskadeError => new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
+
 /** Number of changes that an asynchronous iteration delivers before yielding to the event loop. */
 const changesPerTurn = 256
 
@@ -21,6 +29,7 @@ const changesPerTurn = 256
  */
 export class ChangeFeed {
   readonly #source: ChangeSource
+  readonly #subscriptions = new Set<ChangeSubscription>()
   #waiting: (() => void)[] = []
   #closed = false
 
@@ -28,12 +37,30 @@ export class ChangeFeed {
     this.#source = source
   }
 
-  changes(since: number, { limit = Infinity, live = false, signal }: ChangesOptions): Changes {
+  changes(since: number, { limit = Infinity, live = false, signal }: ChangesOptions): FeedChanges {
     const upTo = this.#source.sequence
     return {
       [Symbol.iterator]: () => this.#source.read(since, upTo, limit)[Symbol.iterator](),
       [Symbol.asyncIterator]: () => this.#follow(since, live ? Infinity : upTo, limit, signal),
+      subscribe: (listener) => this.#subscribe(since, listener),
     }
+  }
+
+  #subscribe(since: number, listener: ChangeListener): ChangeSubscription {
+    if (this.#closed) throw closedError()
+    const onStop = (): void => void this.#subscriptions.delete(subscription)
+    const subscription = new ChangeSubscription(this.#source, since, listener, onStop)
+    this.#subscriptions.add(subscription)
+    return subscription
+  }
+
+  /** The sequence number up to which all subscriptions have read. The owner must keep the later changes, or `drain` first. */
+  get deliveredSequence(): number {
+    return Math.min(...Array.from(this.#subscriptions, ({ sequence }) => sequence))
+  }
+
+  drain(): void {
+    for (const subscription of this.#subscriptions) subscription.drain()
   }
 
   async *#follow(
@@ -45,7 +72,7 @@ export class ChangeFeed {
     let sequence = since
     for (let left = limit; left > 0; ) {
       signal?.throwIfAborted()
-      if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
+      if (this.#closed) throw closedError()
       const newest = this.#source.sequence
       for (const change of this.#source.read(sequence, Math.min(upTo, newest), Math.min(left, changesPerTurn))) {
         sequence = change.sequence
@@ -78,11 +105,14 @@ export class ChangeFeed {
 
   wake(): void {
     for (const wake of this.#waiting.splice(0)) wake()
+    if (this.#subscriptions.size > 0) for (const subscription of this.#subscriptions) subscription.wake()
   }
 
   /** Wakes all waiting readers, which then throw `CASKADE_CLOSED`. */
   close(): void {
     this.#closed = true
+    this.drain()
+    for (const subscription of this.#subscriptions) subscription.end(closedError())
     this.wake()
   }
 }

@@ -1,7 +1,8 @@
 import { checkChanges } from '../arguments.js'
-import { TooOldError } from '../errors.js'
+import { CaskadeError, TooOldError } from '../errors.js'
 import type { SequenceJump } from '../manifest/manifest-state.js'
 import { sequenceBefore } from '../manifest/sequence-jump-policy.js'
+import { inNextTurn } from '../real-timers.js'
 import type { Change, Changes, ChangesOptions } from '../store.js'
 import { ChangeFeed } from './change-feed.js'
 import { type ChangeSegment, type FramePosition, segmentChanges } from './segment-changes.js'
@@ -37,6 +38,8 @@ export class LogChanges {
   #stopped = { number: 0, offset: framesStart, sequence: 0 }
   readonly #feed: ChangeFeed
   readonly #sequenceJump: SequenceJump | undefined
+  /** Dropped segments that a subscription has not read yet. Each stays open until its `release`. */
+  readonly #held: (ChangeLogSegment & { release(): void })[] = []
 
   /** `newestFirst` lists the log's readable segments, newest first. */
   constructor(
@@ -46,20 +49,54 @@ export class LogChanges {
   ) {
     this.#log = log
     this.#sequenceJump = sequenceJump
-    this.#newestFirst = newestFirst
-    const onWrite = () => {
-      log.onWrite = undefined
-      this.#feed.wake()
-    }
+    this.#newestFirst = () =>
+      this.#held.length === 0
+        ? newestFirst()
+        : [...new Map([...newestFirst(), ...this.#held].map((part) => [part.number, part])).values()].sort(
+            (a, b) => b.largestSequence - a.largestSequence,
+          )
     this.#feed = new ChangeFeed({
       get sequence() {
         return log.sequence
       },
       read: (since, upTo, limit) => this.#read(since, upTo, limit),
       watch: () => {
-        log.onWrite = onWrite
+        log.onWrite = this.#onWrite
       },
     })
+  }
+
+  readonly #onWrite = (): void => {
+    this.#log.onWrite = undefined
+    this.#releaseHeld()
+    this.#feed.wake()
+  }
+
+  /**
+   * Keeps those of the segments open that a subscription has not read. Call it before they are dropped. They are read
+   * after the next write or in the next turn, because the log may be inside an atomic batch now.
+   */
+  beforeDrop(numbers: readonly number[]): void {
+    const delivered = this.#feed.deliveredSequence
+    if (delivered >= this.#log.sequence) return
+    for (const part of [...this.#newestFirst()]) {
+      if (part.largestSequence <= delivered || !numbers.includes(part.number)) continue
+      try {
+        const { segment, end, release } = part.open()
+        this.#held.push({ ...part, open: () => ({ segment, end, release() {} }), release })
+      } catch (error) {
+        // The subscription will report the gap.
+        if (!(error instanceof CaskadeError)) throw error
+      }
+      this.#log.onWrite = this.#onWrite
+      inNextTurn(() => this.#releaseHeld())
+    }
+  }
+
+  #releaseHeld(): void {
+    if (this.#held.length === 0) return
+    this.#feed.drain()
+    for (const part of this.#held.splice(0)) part.release()
   }
 
   changes(since: number, options: ChangesOptions): Changes {
@@ -73,6 +110,7 @@ export class LogChanges {
   /** Wakes all waiting readers, which then throw `CASKADE_CLOSED`. */
   close(): void {
     this.#feed.close()
+    this.#releaseHeld()
   }
 
   *#read(since: number, upTo: number, limit: number): Generator<Change, undefined> {

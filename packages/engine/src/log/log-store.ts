@@ -558,6 +558,7 @@ export abstract class LogStore<S extends SegmentWriter> {
 
   changes(since: number, options: ChangesOptions = {}): Changes {
     if (this.isClosed) throw closedError()
+    this.live.beforeDrop ??= (segments) => this.feed.beforeDrop(segments)
     return this.feed.changes(since, options)
   }
 

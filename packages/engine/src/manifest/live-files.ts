@@ -37,6 +37,8 @@ const filesInSmallJobs = 32
  * lists missing files. No deletion starts while a `pin` is held, or after `halt`.
  */
 export class LiveFiles {
+  /** Called before each edit, with the numbers of the log segments that it drops. */
+  beforeDrop: ((segments: readonly number[]) => void) | undefined
   readonly manifest: ManifestLog
   /** Passes the broken invariants of this store or record log to `onFailure`. */
   readonly guard: InvariantGuard
@@ -61,6 +63,7 @@ export class LiveFiles {
    * failed call has no effect.
    */
   apply(edit: ManifestEdit, obsolete: readonly string[] = []): void {
+    this.beforeDrop?.([...(edit.dropSegments ?? []), ...(edit.dropKept ?? [])])
     this.manifest.append(edit)
     this.#obsolete.push(...obsolete)
     this.#removeObsolete()

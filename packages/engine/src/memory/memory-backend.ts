@@ -109,7 +109,7 @@ export class MemoryBackend implements Store {
 
   constructor(options: Pick<OpenOptions, 'clock' | 'changesBytes'>, addFeatures: AddFeatures) {
     checkKnownOptions('MemoryStore', options)
-    const changes = new RetainedChanges(options.changesBytes ?? 1 << 20)
+    const changes = new RetainedChanges(options.changesBytes ?? 1 << 20, () => this.#feed.drain())
     this.#changes = changes
     const sequence = () => this.#sequence
     this.#feed = new ChangeFeed({

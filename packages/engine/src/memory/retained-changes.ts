@@ -7,12 +7,14 @@ import type { Change } from '../store.js'
  */
 export class RetainedChanges {
   readonly #bytesMax: number
+  readonly #beforeTrim: () => void
   #changes: Change[] = []
   #bytes = 0
   /** All changes after this sequence number are retained. */
   #oldest = 0
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, beforeTrim: () => void) {
+    this.#beforeTrim = beforeTrim
     this.#bytesMax = bytesMax
   }
 
@@ -59,6 +61,7 @@ export class RetainedChanges {
   #trim(): void {
     // Trim only at twice the limit, because trimming copies all remaining changes.
     if (this.#bytes <= 2 * this.#bytesMax) return
+    this.#beforeTrim()
     let first = 0
     while (this.#bytes > this.#bytesMax) this.#bytes -= bytesOf(this.#changes[first++]!)
     this.#changes = this.#changes.slice(first)
