@@ -30,7 +30,7 @@ import {
   type StoredRecord,
 } from './records.js'
 import { type Argument, encodeCommand, type Reply } from './resp.js'
-import { Watch } from './watch.js'
+import { Watches } from './watch.js'
 import { WriteLanes } from './write-lanes.js'
 
 type Key = Operation['key']
@@ -86,16 +86,17 @@ export class Client implements AsyncDisposable {
   readonly #map: ClusterMap
   readonly #requests: PendingRequests
   readonly #lanes: WriteLanes | undefined
-  readonly #watches = new Set<Watch>()
+  readonly #watches: Watches
   readonly #clears = new ClusterClears()
-  readonly #omissions = new OmittedBuckets()
   readonly #history: HistoryRequests
   #closing: Promise<void> | undefined
 
   /** Not for direct use: call `connect` to create a client. */
   constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
     this.#map = map
-    this.#history = new HistoryRequests(map, this.#omissions)
+    const omissions = new OmittedBuckets()
+    this.#history = new HistoryRequests(map, omissions)
+    this.#watches = new Watches(map, omissions)
     this.#requests = new PendingRequests(map, pendingBytesMax)
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
@@ -385,14 +386,7 @@ export class Client implements AsyncDisposable {
     if (!isData(prefix)) throw typeError('prefix', 'a string or a Uint8Array', prefix)
     checkCall(call)
     if (this.#closing !== undefined) throw closed()
-    const watch: Watch = new Watch(
-      this.#map,
-      Buffer.from(prefix),
-      call,
-      multiMaster === false ? undefined : this.#omissions,
-      () => this.#watches.delete(watch),
-    )
-    this.#watches.add(watch)
+    const watch = this.#watches.add(Buffer.from(prefix), multiMaster !== false, call)
     this.#requests.holdUntil(watch.ready)
     return watch
   }
@@ -472,7 +466,7 @@ export class Client implements AsyncDisposable {
    * ```
    */
   close(): Promise<void> {
-    for (const watch of this.#watches) watch.end()
+    this.#watches.close()
     this.#history.close()
     this.#closing ??= this.#requests.close().then(() => this.#map.close())
     return this.#closing

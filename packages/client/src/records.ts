@@ -1,5 +1,5 @@
 import { isUint8Array } from 'node:util/types'
-import { isOptionsObject, type KeyRange, valueTag } from '@caskade/engine'
+import { isOptionsObject, type KeyRange, keptBuffer, valueTag } from '@caskade/engine'
 import { describeValue, typeError } from '@caskade/engine/internal'
 import type { Argument, Reply } from './resp.js'
 
@@ -142,10 +142,16 @@ export function recordOf(key: Uint8Array, reply: Reply): StoredRecord | undefine
   return version === undefined ? undefined : { key, value, tag, version, expiresAt, context, siblings }
 }
 
+const copyOf = (bytes: Uint8Array): Uint8Array => keptBuffer(bytes, 0, bytes.length)
+
+/** The change has its own bytes, because watchers share a reply, and a slow one must not keep it in memory. */
 export function changeOf(reply: Reply): Change {
   const [type, key, detail, lt] = reply as [Change['type'], Buffer, Reply, Buffer]
-  if (type === 'put') return { type, ...recordOf(key, detail)! }
+  if (type === 'put') {
+    const record = recordOf(copyOf(key), detail)!
+    return { type, ...record, value: copyOf(record.value) }
+  }
   const version = detail as number
-  if (type === 'delete') return { type, key, version }
+  if (type === 'delete') return { type, key: copyOf(key), version }
   return { type, range: { gte: new Uint8Array(key), ...(lt.length > 0 && { lt: new Uint8Array(lt) }) }, version }
 }

@@ -1,128 +1,90 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CaskadeError } from '@caskade/engine'
+import { WatchQueue } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
-import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
-import { closed, hasCode, isUnknownForm, unavailable } from './errors.js'
+import { keepProcessAlive, replyTimeoutMs } from './connection.js'
+import { hasCode, isUnknownForm, unavailable } from './errors.js'
 import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
-import { type Change, changeOf } from './records.js'
-import type { Reply } from './resp.js'
+import type { Change } from './records.js'
+import { WatchConnections, type Watcher } from './watch-connections.js'
 
 const retryMs = 100
 
-/**
- * The stream that `Client.watch` returns. It merges the changes of all leaders, with a dedicated connection to each.
- *
- * A leader buffers changes until they are polled, and is polled again only when the reader reaches its previous reply.
- * Once the stream has started, any failure ends it with `CASKADE_TOO_OLD`, so a change is never silently skipped.
- */
-export class Watch implements AsyncIterable<Change> {
+/** The stream that `Client.watch` returns. */
+export interface Watch extends AsyncIterable<Change> {
   /** Resolves once all leaders are collecting changes. */
   readonly ready: Promise<void>
-  readonly #signal: AbortSignal | undefined
-  /** `undefined` if the caller has chosen to omit multi-master keys. */
-  readonly #omissions: OmittedBuckets | undefined
-  readonly #onEnd: () => void
-  #connections: Connection[] = []
-  /** Poll replies that the reader has not reached yet, at most one per connection. */
-  readonly #replies: [from: Connection, changes: Reply[] | CaskadeError][] = []
-  #wake = () => {}
-  #hasEnded = false
+}
 
-  constructor(
-    map: ClusterMap,
-    prefix: Uint8Array,
-    { signal, timeoutMs = defaultTimeoutMs }: CallOptions,
-    omissions: OmittedBuckets | undefined,
-    onEnd: () => void,
-  ) {
+/**
+ * The streams of `Client.watch` for one client. They share a connection to each leader, and each has its own buffer, so
+ * a slow reader delays no other. Once a stream has started, any failure ends it with `CASKADE_TOO_OLD`, so a change is
+ * never silently skipped.
+ */
+export class Watches {
+  readonly #map: ClusterMap
+  readonly #omissions: OmittedBuckets
+  readonly #queues = new Set<WatchQueue<Change>>()
+  #shared: WatchConnections | undefined
+
+  constructor(map: ClusterMap, omissions: OmittedBuckets) {
+    this.#map = map
     this.#omissions = omissions
-    this.#signal = signal
-    this.#onEnd = onEnd
-    signal?.addEventListener('abort', this.end)
-    // Setup gets only half of the timeout. The client holds other requests until `ready`, and they need the other half.
-    this.ready = keepProcessAlive(this.#begin(map, prefix, timeoutMs / 2))
   }
 
-  async #begin(map: ClusterMap, prefix: Uint8Array, timeoutMs: number): Promise<void> {
+  /** With `isAuto`, the nodes refuse or report the multi-master keys that the stream omits. */
+  add(prefix: Uint8Array, isAuto: boolean, { signal, timeoutMs = defaultTimeoutMs }: CallOptions): Watch {
+    const queue: WatchQueue<Change> = new WatchQueue(signal, () => {
+      this.#queues.delete(queue)
+      watcher.leave()
+    })
+    const watcher: Watcher = { prefix, isAuto, queue, isReady: false, leave() {} }
+    this.#queues.add(queue)
+    if (signal?.aborted) queue.cancel()
+    // Setup gets only half of the timeout. The client holds other requests until `ready`, and they need the other half.
+    const ready = keepProcessAlive(this.#begin(watcher, timeoutMs / 2)).catch((error: unknown) => queue.end(error))
+    return {
+      ready,
+      async *[Symbol.asyncIterator]() {
+        await ready
+        yield* queue.changes(keepProcessAlive)
+      },
+    }
+  }
+
+  async #begin(watcher: Watcher, timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs
-    while (!this.#hasEnded && !this.#signal?.aborted) {
+    for (let isShared = true; !watcher.queue.hasEnded; ) {
       try {
-        const { leaders, hello } = map
-        if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
-        this.#connections = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
-        await Promise.all(this.#connections.map((connection) => this.#subscribe(connection, prefix, hello.epoch)))
-        for (const connection of this.#connections) this.#poll(connection)
+        await this.#connections(isShared, timeoutMs).add(watcher, this.#map.hello.epoch)
         return
       } catch (error) {
-        this.#disconnect()
-        if (this.#hasEnded) return
-        if (!hasCode(error, 'CASKADE_UNAVAILABLE') || performance.now() >= deadlineMs) throw error
-        map.refreshIfDue(performance.now())
-        await sleep(retryMs)
-      }
-    }
-  }
-
-  async #subscribe(connection: Connection, prefix: Uint8Array, epoch: number): Promise<Reply> {
-    try {
-      if (this.#omissions !== undefined) return await connection.request('CASKADE.WATCH', prefix, epoch, 'AUTO')
-    } catch (error) {
-      if (!isUnknownForm(error)) throw error
-    }
-    return connection.request('CASKADE.WATCH', prefix, epoch)
-  }
-
-  #poll(connection: Connection): void {
-    const enqueue = (reply: Reply | CaskadeError) => {
-      this.#replies.push([connection, reply as Reply[] | CaskadeError])
-      this.#wake()
-    }
-    connection.request('CASKADE.CHANGES').then(enqueue, enqueue)
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Change, undefined> {
-    try {
-      await this.ready
-      while (this.#isActive()) {
-        const [from, reply] = this.#replies.shift() ?? []
-        if (reply === undefined) await keepProcessAlive(this.#nextReply())
-        else if (reply instanceof CaskadeError) {
-          const message = `changes may be missing (${reply.message}): watch again, then read the records again`
-          throw new CaskadeError('CASKADE_TOO_OLD', message, { cause: reply })
-        } else {
-          this.#poll(from!)
-          for (const item of reply) {
-            const [type, prefix] = item as [string, Buffer]
-            if (type === 'omitted') this.#omissions!.add(prefix)
-            else if (this.#isActive()) yield changeOf(item)
-          }
+        watcher.leave()
+        // The changes that some leaders have sent would be followed by a gap.
+        watcher.queue.clear()
+        if (watcher.queue.hasEnded) return
+        if (isShared && isUnknownForm(error)) isShared = false
+        else if (!hasCode(error, 'CASKADE_UNAVAILABLE') || performance.now() >= deadlineMs) throw error
+        else {
+          this.#map.refreshIfDue(performance.now())
+          await sleep(retryMs)
         }
       }
-    } finally {
-      this.end()
     }
   }
 
-  #nextReply(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = resolve
-    })
+  /** A node of release 0.5.0 or earlier takes one watcher on a connection, so that needs its own. */
+  #connections(isShared: boolean, timeoutMs: number): WatchConnections {
+    if (isShared && this.#shared?.isOpen) return this.#shared
+    const { leaders } = this.#map
+    if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
+    const opened = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
+    const connections = new WatchConnections(opened, isShared, this.#omissions)
+    if (isShared) this.#shared = connections
+    return connections
   }
 
-  #isActive(): boolean {
-    this.#signal?.throwIfAborted()
-    return !this.#hasEnded
-  }
-
-  #disconnect(): void {
-    for (const connection of this.#connections) connection.close(closed())
-  }
-
-  readonly end = (): void => {
-    this.#hasEnded = true
-    this.#signal?.removeEventListener('abort', this.end)
-    this.#disconnect()
-    this.#onEnd()
+  close(): void {
+    for (const queue of this.#queues) queue.cancel()
   }
 }

@@ -234,7 +234,10 @@ export class RespConnection implements SessionLink {
     // serving other connections, unless this connection yields.
     this.#wasReadFull = length >= receiveBytes
     if (!this.#waiting) this.#process(this.#wasReadFull)
-    else if (this.#received.end > receivedAheadMax) this.#socket.pause()
+    else {
+      this.session.onInput?.()
+      if (this.#received.end > receivedAheadMax) this.#socket.pause()
+    }
     // All connections read into one buffer, so copy this connection's remaining bytes out of it before the next read.
     if (this.#received.end > 0 && this.#received.capacity === 0) this.#compact()
   }

@@ -196,6 +196,8 @@ export class Session {
   libraryVersion = ''
   authenticated: boolean
   user: User
+  /** Called when the client sends more while a command runs. A long poll sets it, to end early. */
+  onInput: (() => void) | undefined
   /** Set while a blocking command waits. */
   waiter: { readonly isDone: boolean; wake(): void; end(reply: Uint8Array | undefined): void } | undefined
   /**

@@ -48,7 +48,7 @@ test('streams deliver multi-master keys if their prefix lies in such a bucket, o
   for (const prefix of ['', 'l', 'lock:']) await expectAll(prefix, '&multiMaster=true', '__all_changes__')
   for (const prefix of ['', 'l']) {
     await expectAll(prefix, '', '__changes__')
-    expect(await redis.last(`CASKADE.WATCH ${prefix} 0 AUTO`)).toMatch(
+    expect(await redis.last(`CASKADE.WATCH ${prefix} 0 1 AUTO`)).toMatch(
       /^-WRONGBUCKET.*pass since, pass multiMaster: false/,
     )
   }

@@ -1,165 +1,191 @@
-import { type Change, isChangeUnder, isDerivedChange, isOfCollection, versionMin } from '@caskade/engine'
-import { type Cancel, every } from '@caskade/engine/internal'
+import { type Cancel, every, invariant, tooSlowReason, WatchBacklog, watchedBytes } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
-import { keyProblem } from '../../../keyspace/keys.js'
+import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Session } from '../../sessions/session.js'
+import { LeaderChanges, type VersionedChange, type Watcher } from './leader-changes.js'
 
-type VersionedChange = Change & { readonly version: number }
-
-/**
- * Maximum size of the changes buffered for one client. Its `ChangeCollector` stops if the client falls further behind.
- */
-const collectedBytesMax = 16 << 20
-/** Approximate size of a buffered change, excluding its key and value. */
-const changeBytes = 200
 /**
  * Interval at which a `ChangeCollector` checks its connection and the topology, and sends a waiting client an empty
  * reply.
  */
 const checkEveryMs = 250
+/** A reply ends after about this many bytes, so that a new watcher or the end of one is not held up for long. */
+const replyBytesMax = 4 << 20
+/** Approximate memory of a watcher, without its prefix, and of its id in a buffered change. */
+const [watcherBytes, idBytes] = [500, 8]
+
+/** The id of a watcher without one, which is the only one of its connection. */
+export const soleId = 0
+
+interface CollectedWatcher extends Watcher {
+  readonly id: number
+  /** Whether the client has left it to the node what happens with multi-master keys, instead of omitting them. */
+  readonly isAuto: boolean
+  readonly aclCheck: AclCheck
+  readonly backlog: WatchBacklog
+}
+
+/** A buffered change, once for all watchers of the connection that get it. */
+export interface CollectedChange {
+  readonly change: VersionedChange
+  readonly ids: number[]
+}
+
+export interface Collected {
+  readonly changes: readonly CollectedChange[]
+  readonly omitted: readonly MultiMasterBucket[]
+  /** The watchers that the node has ended. */
+  readonly ended: readonly (readonly [id: number, reason: string])[]
+}
+
+const bytesOfWatcher = ({ prefix }: Watcher): number => watcherBytes + 3 * prefix.length
+const bytesOf = ({ change, ids }: CollectedChange): number => watchedBytes(change) + idBytes * ids.length
 
 /**
- * Buffers the changes under one key prefix for one connection. CASKADE.WATCH creates the collector, and CASKADE.CHANGES
- * drains it with `take`. In a cluster, it collects only the changes of partitions that this node leads.
+ * Buffers the changes for the watchers of one connection. CASKADE.WATCH adds a watcher, and CASKADE.CHANGES drains the
+ * buffer with `take`.
  *
- * The collector ends, and sets `endReason`, as soon as a change could be missed: when a partition's leader or replicas
- * change, the prefix moves into a multi-master bucket, the client reads too slowly, or the connection closes.
+ * A watcher ends if it is too far behind, or if its prefix moves into a multi-master bucket. The whole collector ends,
+ * and sets `endReason`, with its connection or its `LeaderChanges`.
  */
 export class ChangeCollector {
   endReason: string | undefined
-  readonly prefix: Uint8Array
+  readonly watchers = new Map<number, CollectedWatcher>()
   readonly #session: Session
-  /** Whether the client has left it to the node what happens with multi-master keys, instead of omitting them. */
-  readonly #isAuto: boolean
-  readonly #stop = new AbortController()
+  readonly #source: LeaderChanges
   readonly #cancelTimer: Cancel
-  /**
-   * Sum of all partitions' terms when this collector was created (see `#sumOfTerms`). A different sum later means that
-   * a leader or replica set has changed. 0 on a standalone node.
-   */
-  readonly #terms: number
-  /** Latest write version of each partition that this node leads. */
-  readonly #versions = new Map<number, number>()
-  /** Latest write version on a standalone node. */
-  #latest: number
+  readonly #omitted = new Set<MultiMasterBucket>()
+  readonly #ended: [id: number, reason: string][] = []
+  #changes: CollectedChange[] = []
+  #bytes = 0
+  /** The topology epoch in which the watchers' buckets were last checked. */
   #epoch: number | undefined
-  /** The topology epoch in which the client was last told of the omitted buckets. */
-  #reportedEpoch: number | undefined
-  #collected: VersionedChange[] = []
   #wake: (() => void) | undefined
 
-  constructor(session: Session, prefix: Uint8Array, isAuto: boolean) {
+  constructor(session: Session) {
     this.#session = session
-    this.#isAuto = isAuto
-    this.prefix = prefix
+    this.#source = LeaderChanges.join(session.node, this.#end)
+    this.#epoch = session.node.router.route.epoch
     this.#cancelTimer = every(session.node.router.runtime, checkEveryMs, () => this.#check())
-    this.#latest = session.node.store.catalog?.latest ?? 0
-    this.#terms = this.#sumOfTerms()
-    const { topology, strong } = session.node.localMember?.node ?? {}
-    for (const [partition, configs] of topology?.rows.entries() ?? [])
-      if (configs.at(-1)!.leader === strong!.self)
-        this.#versions.set(partition, strong!.status(partition)?.appliedTime ?? 0)
-    this.#collect(prefix).catch((error: Error) => this.#end(error.message))
   }
 
-  /** Removes and returns the buffered changes. If there are none, waits up to `checkEveryMs` for one. */
-  async take(): Promise<VersionedChange[]> {
-    if (this.#collected.length === 0 && this.endReason === undefined)
+  /** Adds a watcher for all later changes. Returns false if the collector has ended. */
+  add(id: number, prefix: Uint8Array, isAuto: boolean): boolean {
+    this.#source.catchUp()
+    if (this.endReason !== undefined) return false
+    const onChange = (change: VersionedChange, round: number): void => this.#collect(watcher, change, round)
+    const watcher = { id, prefix, isAuto, aclCheck: keysUnder(prefix), backlog: new WatchBacklog(), onChange }
+    this.watchers.set(id, watcher)
+    this.#source.watchers.add(watcher)
+    this.#count(bytesOfWatcher(watcher))
+    this.#checkBuckets(watcher)
+    return true
+  }
+
+  /** Removes a watcher, if it exists, and the changes that only it would get. */
+  remove(id: number): void {
+    const watcher = this.watchers.get(id)
+    if (watcher === undefined) return
+    this.watchers.delete(id)
+    this.#source.watchers.delete(watcher)
+    let bytes = bytesOfWatcher(watcher)
+    if (watcher.backlog.bytes > 0)
+      this.#changes = this.#changes.filter(({ change, ids }) => {
+        const at = ids.indexOf(id)
+        if (at >= 0) bytes += idBytes * ids.splice(at, 1).length + (ids.length === 0 ? watchedBytes(change) : 0)
+        return ids.length > 0
+      })
+    this.#count(-bytes)
+  }
+
+  /**
+   * Removes and returns the oldest buffered changes. If there is nothing to report, it waits for up to `checkEveryMs`,
+   * or until the client sends another command.
+   */
+  async take(): Promise<Collected> {
+    const session = this.#session
+    if (this.#changes.length + this.#ended.length + this.#omitted.size === 0 && this.endReason === undefined)
       await new Promise<void>((resolve) => {
         this.#wake = resolve
+        session.onInput = this.#wakeSoon
+        session.node.router.runtime.soon(() => session.link.stats().queryBytes > 0 && resolve())
       })
-    this.#session.setPendingBytes(0)
-    return this.#collected.splice(0)
+    session.onInput = undefined
+    let [count, bytes] = [0, 0]
+    while (count < this.#changes.length && bytes < replyBytesMax) bytes += bytesOf(this.#changes[count++]!)
+    const changes = this.#changes.splice(0, count)
+    for (const { change, ids } of changes)
+      for (const id of ids) this.watchers.get(id)!.backlog.remove(watchedBytes(change))
+    this.#count(-bytes)
+    const omitted = [...this.#omitted]
+    this.#omitted.clear()
+    return { changes, omitted, ended: this.#ended.splice(0) }
   }
 
-  /** Returns the multi-master buckets under the prefix, if the client wants to know them and they may have changed. */
-  takeOmittedBuckets(): MultiMasterBucket[] {
-    if (!this.#isAuto || this.#reportedEpoch === this.#epoch) return []
-    this.#reportedEpoch = this.#epoch
-    return this.#session.node.router.history.omittedBuckets(this.prefix, undefined)
-  }
-
-  async #collect(prefix: Uint8Array): Promise<void> {
-    const session = this.#session
-    const { store, localMember } = session.node
-    let beginsBatch = true
-    for await (const change of store.changes(store.stats().sequence, { live: true, signal: this.#stop.signal })) {
-      // Check the topology first: a node that hands off a partition deletes its records, and these deletions must not
-      // be reported as changes.
-      if (session.closed || localMember?.node.topology?.epoch !== this.#epoch) this.#check()
-      if (session.pendingBytes > collectedBytesMax) this.#end('the client reads the changes too slowly')
-      if (this.endReason !== undefined) return
-      const version = this.#versionOf(change, beginsBatch)
-      beginsBatch = change.batchEnd
-      if (version !== undefined && isChangeUnder(change, prefix)) this.#add({ ...change, version })
+  #collect(watcher: CollectedWatcher, change: VersionedChange, round: number): void {
+    const bytes = watchedBytes(change)
+    if (!watcher.backlog.tryAdd(bytes, round)) {
+      this.#endWatcher(watcher, tooSlowReason)
+      return
     }
-  }
-
-  #add(change: VersionedChange): void {
-    const key = change.type === 'deleteRange' ? change.range.gte! : change.key
-    // Skip internal keys and keys of other databases, but keep any range deletion without an upper bound. The engine
-    // splits such a deletion in two, to spare the internal records of the change history. The second part therefore
-    // starts at an internal key, although it deletes client keys.
-    if (keyProblem(0, key, 0, key.length) !== undefined && !(change.type === 'deleteRange' && !change.range.lt)) return
-    const isHead = change.type === 'put' && isOfCollection(change.tag)
-    this.#collected.push(isHead ? { ...change, value: new Uint8Array() } : change)
-    const bytes = changeBytes + key.length + (change.type === 'put' ? change.value.length : 0)
-    this.#session.setPendingBytes(this.#session.pendingBytes + bytes)
+    const last = this.#changes.at(-1)
+    if (last?.change === change) last.ids.push(watcher.id)
+    else this.#changes.push({ change, ids: [watcher.id] })
+    this.#count(idBytes + (last?.change === change ? 0 : bytes))
     this.#wakeSoon()
   }
 
-  /**
-   * Returns the record version to report with a change. Returns `undefined` if this node must not report the change: it
-   * affects only internal records or, in a cluster, it is a range deletion or another node leads its partition.
-   */
-  #versionOf(change: Change, beginsBatch: boolean): number | undefined {
-    if (isDerivedChange(change)) return undefined
-    if (this.#terms === 0) {
-      const guessed = this.#latest < versionMin ? change.sequence : this.#latest + Number(beginsBatch)
-      this.#latest = change.type === 'put' ? change.version : guessed
-      return this.#latest
-    }
-    if (change.type === 'deleteRange') return undefined
-    const partition = this.#session.node.localMember!.partitionOf(change.key, 0, change.key.length)
-    const latest = this.#versions.get(partition)
-    if (latest === undefined) return undefined
-    // The store keeps no version for a deletion, so derive one from the partition's latest version. It lies between the
-    // versions of the writes before and after the deletion.
-    const version = change.type === 'put' ? change.version : latest + Number(beginsBatch)
-    this.#versions.set(partition, Math.max(latest, version))
-    return version
-  }
-
-  /**
-   * Returns a number that increases whenever a partition's leader or replicas change, or 0 on a standalone node. Also
-   * updates `#epoch`.
-   */
-  #sumOfTerms(): number {
-    const { topology } = this.#session.node.localMember?.node ?? {}
-    this.#epoch = topology?.epoch
-    return topology?.rows.reduce((sum, configs) => sum + configs.at(-1)!.term, 1) ?? 0
+  #count(bytes: number): void {
+    this.#bytes += bytes
+    const { size } = this.watchers
+    invariant(
+      size === 0 ? this.#bytes === 0 : this.#bytes >= size * watcherBytes,
+      'the memory of a connection must match its %s watchers, but counts %s bytes',
+      size,
+      this.#bytes,
+    )
+    if (this.#session.closed) this.#end('the connection is closed')
+    else this.#session.setPendingBytes(this.#bytes)
   }
 
   #check(): void {
     if (this.#session.closed) this.#end('the connection is closed')
-    else if (this.#sumOfTerms() !== this.#terms) this.#end('the leader or the replicas of a partition have changed')
-    else if (this.#session.node.router.history.enclosingBucket(this.prefix, this.#isAuto ? undefined : false))
-      this.#end('the prefix now lies in a multi-master bucket')
+    else this.#source.catchUp()
+    const { epoch } = this.#session.node.router.route
+    if (epoch !== this.#epoch) for (const watcher of this.watchers.values()) this.#checkBuckets(watcher)
+    this.#epoch = epoch
     this.#wakeSoon()
   }
 
-  /**
-   * Wakes the waiting `take` at the end of the event loop turn, so that later changes of this turn join the same reply.
-   */
-  #wakeSoon(): void {
+  #checkBuckets(watcher: CollectedWatcher): void {
+    const { history } = this.#session.node.router
+    if (history.enclosingBucket(watcher.prefix, watcher.isAuto ? undefined : false) !== undefined)
+      this.#endWatcher(watcher, 'the prefix now lies in a multi-master bucket')
+    else if (watcher.isAuto)
+      for (const bucket of history.omittedBuckets(watcher.prefix, undefined)) this.#omitted.add(bucket)
+  }
+
+  /** Wakes the waiting `take` at the end of the event loop turn, so that later changes of this turn join the same reply. */
+  readonly #wakeSoon = (): void => {
     if (this.#wake !== undefined) this.#session.node.router.runtime.soon(this.#wake)
     this.#wake = undefined
   }
 
-  #end(reason: string): void {
-    this.endReason ??= reason
-    this.#cancelTimer?.()
-    this.#stop.abort()
+  #endWatcher({ id }: CollectedWatcher, reason: string): void {
+    if (id === soleId) this.#end(reason)
+    else {
+      this.remove(id)
+      this.#ended.push([id, reason])
+      this.#wakeSoon()
+    }
+  }
+
+  readonly #end = (reason: string): void => {
+    if (this.endReason !== undefined) return
+    this.endReason = reason
+    this.#cancelTimer()
+    for (const watcher of this.watchers.values()) this.#source.watchers.delete(watcher)
+    this.#source.leave(this.#end)
     this.#wakeSoon()
   }
 }
