@@ -32,6 +32,7 @@ import {
   clearedRange,
 } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
+import { Conflicts } from './conflicts.js'
 import type {
   AsBytes,
   BatchOperation,
@@ -58,6 +59,7 @@ import type {
   WatchOptions,
 } from './database.js'
 import { createIndex, IndexResults } from './index-calls.js'
+import { KeyTurns } from './key-turns.js'
 import {
   checkText,
   type Encodings,
@@ -72,10 +74,17 @@ import { runTransaction, type TransactionKey } from './transaction.js'
 
 const conflictPauseMaxMs = 100
 const noBytes = new Uint8Array()
+/** The result of an attempt that must be repeated. */
+const conflict = Symbol('conflict')
 
 /** Randomized exponential backoff after a write conflict, so that the same writers do not collide again. */
 const backOff = (conflicts: number): Promise<void> =>
   sleep(Math.random() * Math.min(2 ** conflicts, conflictPauseMaxMs))
+
+function pauseAfter(conflicts: Conflicts): Promise<void> {
+  conflicts.add()
+  return backOff(conflicts.count - 1)
+}
 
 const remoteOptionNames = [
   ...clientOptionNames,
@@ -91,7 +100,12 @@ export async function openRemote<V>(url: string, options: RemoteOptions<V>): Pro
   refuseUnknown('open() of a server', options, remoteOptionNames)
   const { encoding, keyEncoding, timeoutMs, signal, consistency, merge, ...clientOptions } = options
   const call = checkedOptions({ timeoutMs, signal, consistency, merge })
-  return new ClientDatabase(await connect(url, clientOptions, call), new RecordDecoder({ encoding, keyEncoding }), call)
+  return new ClientDatabase(
+    await connect(url, clientOptions, call),
+    new RecordDecoder({ encoding, keyEncoding }),
+    new KeyTurns(),
+    call,
+  )
 }
 
 function checkedOptions<V>(options: RequestOptions<V>): RequestOptions<V> {
@@ -107,25 +121,30 @@ function checkedOptions<V>(options: RequestOptions<V>): RequestOptions<V> {
  *
  * It encodes keys and values, and builds `update`, `expire` and `transaction` from reads and conditional writes, which
  * it retries after a conflict. Its options never change: `with` and `session` return new instances that share the
- * client, so closing one instance closes all.
+ * client and the turns of its keys, so closing one instance closes all.
  */
 class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   readonly #client: Client
   readonly #decoder: RecordDecoder<K>
+  readonly #turns: KeyTurns
   readonly #call: CallOptions & RequestOptions<V>
 
-  constructor(client: Client, decoder: RecordDecoder<K>, call: CallOptions & RequestOptions<V>) {
+  constructor(client: Client, decoder: RecordDecoder<K>, turns: KeyTurns, call: CallOptions & RequestOptions<V>) {
+    this.#turns = turns
     this.#client = client
     this.#decoder = decoder
     this.#call = call
   }
 
   with(options: RequestOptions<V>): this {
-    return new ClientDatabase(this.#client, this.#decoder, { ...this.#call, ...checkedOptions(options) }) as this
+    return new ClientDatabase(this.#client, this.#decoder, this.#turns, {
+      ...this.#call,
+      ...checkedOptions(options),
+    }) as this
   }
 
   session(token?: string): RemoteSession<V, K> {
-    return new ClientDatabase(this.#client, this.#decoder, {
+    return new ClientDatabase(this.#client, this.#decoder, this.#turns, {
       ...this.#call,
       consistency: undefined,
       session: new Session(token),
@@ -196,8 +215,8 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   async expire(key: Key, ttl: number | null, options?: Pick<Condition, 'ifVersion'>): Promise<number | undefined> {
     checkExpire(ttl, options)
     const ttlMs = ttlOf(ttl ?? undefined)
-    for (let conflicts = 0; ; conflicts++) {
-      const record = await this.#client.get(checkedKey(key), this.#latestCall)
+    return this.#inTurn('expire', key, async () => {
+      const record = await this.#client.get(key, this.#latestCall)
       if (record === undefined || (options?.ifVersion ?? record.version) !== record.version) return undefined
       refuseCollection('expire', record)
       if (record.siblings !== undefined)
@@ -212,9 +231,8 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
         ttlMs,
         ifVersion: record.version,
       }
-      const version = await this.#write([put], conflicts)
-      if (version !== undefined) return version
-    }
+      return (await this.#client.write([put], this.#call)) ?? conflict
+    })
   }
 
   async batch(operations: readonly BatchOperation<V>[], none?: never): Promise<boolean> {
@@ -233,25 +251,53 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     checkFunction('update', change)
     checkOptions('update', options)
     const ttlMs = ttlOf(options?.ttl) ?? 'keep'
-    const deadlineMs = performance.now() + (this.#call.timeoutMs ?? defaultTimeoutMs)
-    for (let conflicts = 0, refusals = 0; ; ) {
-      const record = await this.#client.get(checkedKey(key), conflicts === 0 ? this.#call : this.#latestCall)
-      if (record?.siblings !== undefined && this.#call.merge === undefined)
-        throw new TypeError(
-          'the record has siblings, and update() would keep only one of them: pass the option "merge"',
-        )
-      refuseCollection('update', record)
-      const value = await change(this.#value(record) as T | undefined)
-      try {
-        if ((await this.#replace(record, { ...putOf(key, value), ttlMs }, options?.conditional)) !== undefined)
-          return value
-        await backOff(conflicts++)
-      } catch (error) {
-        // Since the read, concurrent writes have brought the key to its maximum number of siblings. This write was not
-        // applied, so a retry is safe.
-        if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs) throw error
-        await backOff(++refusals)
+    let deadlineMs: number | undefined
+    return this.#inTurn('update', key, async (needsLatest) => {
+      deadlineMs ??= performance.now() + (this.#call.timeoutMs ?? defaultTimeoutMs)
+      for (let refusals = 0; ; await backOff(++refusals)) {
+        const record = await this.#client.get(key, needsLatest ? this.#latestCall : this.#call)
+        if (record?.siblings !== undefined && this.#call.merge === undefined)
+          throw new TypeError(
+            'the record has siblings, and update() would keep only one of them: pass the option "merge"',
+          )
+        refuseCollection('update', record)
+        const value = await change(this.#value(record) as T | undefined)
+        try {
+          const version = await this.#replace(record, { ...putOf(key, value), ttlMs }, options?.conditional)
+          return version === undefined ? conflict : value
+        } catch (error) {
+          // Since the read, concurrent writes have brought the key to its maximum number of siblings. This write was not
+          // applied, so a retry is safe.
+          if ((error as CaskadeError).code !== 'CASKADE_TOO_MANY_SIBLINGS' || performance.now() >= deadlineMs)
+            throw error
+        }
       }
+    })
+  }
+
+  /** Runs a read-modify-write in the key's turn, and repeats it after each conflict. */
+  async #inTurn<T>(
+    name: 'update' | 'expire',
+    key: Key,
+    attempt: (needsLatest: boolean) => Promise<T | typeof conflict>,
+  ): Promise<T> {
+    const turn = this.#turns.begin(checkedKey(key))
+    const conflicts = new Conflicts(name)
+    let failure: unknown
+    try {
+      for (;;) {
+        const waiting = this.#turns.wait(turn, this.#call.signal, this.#call.timeoutMs ?? defaultTimeoutMs)
+        if (waiting !== undefined) await waiting.then(() => conflicts.restart())
+        // The call before it may have written through another session.
+        const result = await attempt(conflicts.count > 0 || (waiting !== undefined && this.#call.session !== undefined))
+        if (result !== conflict) return result
+        await pauseAfter(conflicts)
+      }
+    } catch (error) {
+      failure = error
+      throw error
+    } finally {
+      this.#turns.end(turn, failure)
     }
   }
 
@@ -268,13 +314,15 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
-    let conflicts = 0
+    const conflicts = new Conflicts('transaction')
     return runTransaction(
       {
         read: (key) => this.#client.get(key, this.#strongCall),
         entry: (record, options) => this.#entry(record, options),
         expiryAfter: (ttl) => (ttl === undefined ? 0 : expiryAfter(ttl, Date.now())),
-        commit: (reads, writes) => this.#commit([...reads.map(checkOf), ...writes.map(writeOf)], conflicts++),
+        commit: async (reads, writes) =>
+          (await this.#client.write([...reads.map(checkOf), ...writes.map(writeOf)], this.#call)) !== undefined,
+        afterConflict: () => pauseAfter(conflicts),
       },
       run,
     )
@@ -287,16 +335,6 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   /** Options of a read that sees all acknowledged writes, in either kind of bucket. */
   get #latestCall(): CallOptions {
     return { ...this.#call, consistency: 'quorum' }
-  }
-
-  async #commit(operations: readonly Operation[], conflicts: number): Promise<boolean> {
-    return (await this.#write(operations, conflicts)) !== undefined
-  }
-
-  async #write(operations: readonly Operation[], conflicts: number): Promise<number | undefined> {
-    const version = await this.#client.write(operations, this.#call)
-    if (version === undefined) await backOff(conflicts)
-    return version
   }
 
   async clear(...range: [KeyRange?]): Promise<void> {

@@ -95,3 +95,60 @@ test('a reader of old changes yields to the event loop', async () => {
   expect(await callsPerTurnMax(1, 2500, () => changes.next())).toBeLessThanOrEqual(1200)
   await changes.return?.()
 })
+
+test('simultaneous updates of one key run an async function once each, and other functions at most twice', async () => {
+  const db = await memoryDatabase()
+  let runs = 0
+  const increment = async (count = 0) => count + 1 + 0 * runs++
+  const counts = Array.from({ length: 1000 }, (_, i) => i + 1)
+  expect(await Promise.all(counts.map(() => db.update<number>('a', increment)))).toEqual(counts)
+  expect(runs).toBe(1000)
+  expect(await Promise.all(counts.map(() => db.update<number>('b', (n) => increment(n))))).toEqual(counts)
+  expect(runs).toBe(2999)
+})
+
+test('a synchronous update takes effect in the order of the calls, also while another update has the turn', async () => {
+  const db = await memoryDatabase()
+  const calls = [db.update<string>('a', async (text) => `${text} async`), db.update('a', () => 'first')]
+  expect(db.getSync('a')).toBe('first')
+  await Promise.all([...calls, db.put('a', 'put')])
+  expect(await db.get('a')).toBe('put async')
+})
+
+test('functions that hang or await each other block nobody for good', async () => {
+  const db = await memoryDatabase()
+  void db.update('hung', () => new Promise(() => {}))
+  const both = (key: string, other: string) => {
+    let isFirst = true
+    return db.update<number>(key, async (count = 0) => {
+      await new Promise(setImmediate)
+      if (isFirst) {
+        isFirst = false
+        await db.update<number>(other, async (n = 0) => n + 10)
+      }
+      return count + 1
+    })
+  }
+  await Promise.all([both('a', 'b'), both('b', 'a'), db.update('hung', async () => 1)])
+  expect(await db.getMany(['a', 'b', 'hung'])).toEqual([11, 11, 1])
+})
+
+test('a transaction or an update that awaits only its own reads commits beside busy writers', async () => {
+  const db = await memoryDatabase()
+  let isWriting = true
+  const write = async () => {
+    while (isWriting) await db.update<number>('hot', (count = 0) => count + 1)
+  }
+  const writers = Array.from({ length: 20 }, write)
+  const attempts = { transaction: 0, update: 0 }
+  await db.transaction(async (tx) => {
+    attempts.transaction++
+    tx.put('copy', await tx.get('hot'))
+    for (let i = 0; i < 3000; i++) await tx.get(`account:${i}`)
+  })
+  await db.update<number>('hot', async (count = 0) => count + 0 * attempts.update++)
+  isWriting = false
+  await Promise.all(writers)
+  expect(attempts.transaction).toBe(4)
+  expect(attempts.update).toBeLessThanOrEqual(4)
+})

@@ -592,12 +592,14 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Atomic read-modify-write: replaces a value with the result of `change`, and resolves to the new value. `change`
    * receives `undefined` if the key does not exist, and is called again with the newer value after a conflicting write.
-   * The record keeps its expiry unless `ttl` is given.
+   * The record keeps its expiry unless `ttl` is given. The updates of one key by one database take turns, for up to a
+   * second each.
    *
    * In a multi-master bucket it is a conditional write, unless you have chosen availability: see
    * `UpdateOptions.conditional`. A concurrent update then becomes a sibling, or the last one wins.
    * @throws `TypeError` if the new value is invalid, the key holds a Redis collection, or the record has siblings and
    * the `merge` option is not set.
+   * @throws `CASKADE_TOO_MANY_CONFLICTS` after a minute of conflicts. Nothing was written.
    * @throws `CASKADE_UPGRADE_NEEDED` for `conditional: true` in a multi-master bucket, until a cluster of 0.4.0 has finished
    * its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
@@ -618,8 +620,9 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * Runs an optimistic transaction, and resolves to the result of `run`. The writes made through `tx` commit atomically
    * when `run` returns. If `run` throws, nothing is written and the error is rethrown.
    *
-   * If a record that `run` has read changes before the commit, `run` is called again, without a limit on retries. It
-   * should therefore use only `tx`, and have no side effects.
+   * If a record that `run` has read changes before the commit, `run` is called again. It should therefore use only
+   * `tx`, and have no side effects.
+   * @throws `CASKADE_TOO_MANY_CONFLICTS` after a minute of conflicts. Nothing was written.
    * @throws `CASKADE_WRONG_BUCKET_KIND` if it reads a key in a multi-master bucket.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
@@ -718,7 +721,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
   /**
    * Streams every write made after this call, in order, until the database is closed. Expiry causes no event. In a
    * cluster, changes are ordered only per key. For a resumable stream, pass `since`.
-   * @throws `CASKADE_TOO_OLD` from the iteration if the reader falls so far behind that a change is lost. With a
+   * @throws `CASKADE_TOO_OLD` from the iteration if the reader is over 16 MiB behind in its own changes. With a
    * server, a lost connection or a leader change also causes this error. Watch again, then reread the records.
    * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix lies in a multi-master bucket, which needs
    * `since`. See `WatchOptions.multiMaster`.

@@ -193,6 +193,8 @@ export class RecordDecoder<K extends Key> {
     const { type, version } = change
     if (type === 'put') return { type, ...this.entry(change) }
     if (type === 'delete') return { type: 'del', key: this.key(change.key), version }
-    return { type: 'clear', gte: change.range.gte!, lt: change.range.lt, version }
+    // Watchers share a change, so each gets its own bytes.
+    const { gte, lt } = change.range
+    return { type: 'clear', gte: Buffer.from(gte!), lt: lt && Buffer.from(lt), version }
   }
 }

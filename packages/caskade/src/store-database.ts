@@ -1,3 +1,4 @@
+import { isAsyncFunction } from 'node:util/types'
 import type { StoredRecord } from '@caskade/client'
 import {
   type BorrowedEntry,
@@ -29,6 +30,7 @@ import {
   Collector,
   deleteOrphans,
   envOf,
+  nextTurn,
   notLoaded,
   prefetchAt,
   threadTurn,
@@ -47,6 +49,7 @@ import {
   clearedRange,
 } from './call-options.js'
 import { changeHistory, changeStream } from './change-stream.js'
+import { Conflicts } from './conflicts.js'
 import type {
   AsBytes,
   BatchOperation,
@@ -74,6 +77,7 @@ import type {
   WatchOptions,
 } from './database.js'
 import { createIndex, IndexResults } from './index-calls.js'
+import { KeyTurns } from './key-turns.js'
 import {
   checkText,
   type Encodings,
@@ -84,9 +88,15 @@ import {
   refuseCollection,
 } from './record-codec.js'
 import { notWritten, putDirectly } from './record-writer.js'
-import { changesUnder, type VersionedChange } from './store-changes.js'
 import { pagesUnder, StoreResults } from './store-results.js'
+import { StoreWatchers, type VersionedChange } from './store-watchers.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
+
+/**
+ * After this many conflicts, an attempt starts in an event loop callback of its own. No other caller can then run until
+ * it awaits an event, so a function that awaits only its own reads has no conflict.
+ */
+const conflictsBeforeIsolation = 3
 
 /**
  * Implements `EmbeddedDatabase` on an engine `Store`, for `open` with a directory or `:memory:`.
@@ -102,6 +112,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   readonly #clock: () => number
   readonly #decoder: RecordDecoder<K>
   readonly #scratch = new Utf8Scratch()
+  readonly #turns = new KeyTurns()
+  readonly #watchers: StoreWatchers
   /**
    * Deletes the B-tree pages that deleted Redis collections leave behind. Only a server creates collections, so for
    * most directories this is `undefined`.
@@ -118,6 +130,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   ) {
     this.#store = store
     this.#reads = asyncReadsOf(store)
+    this.#watchers = new StoreWatchers(store)
     this.#clock = store.clock.now
     this.#decoder = new RecordDecoder(encodings)
     if (eviction !== undefined && store.stats().readOnlyReason === undefined) {
@@ -279,35 +292,57 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   ): Promise<T> {
     checkFunction('update', change)
     checkOptions('update', options)
-    for (;;) {
-      const record = this.#borrow(key)
-      refuseCollection('update', record)
-      const version = versionOf(record)
-      const expiresAt = record?.expiresAt ?? 0
-      const changed = change(record && (this.#decoder.value(record) as T))
-      let value: T
-      if (isThenable(changed)) {
-        value = (await changed) as T
-        if (this.#version(key) !== version) {
-          await threadTurn.spend(1)
-          continue
+    // Any other function may be synchronous, and must then take effect now, in the order of the calls.
+    let turn = !this.#turns.isIdle && isAsyncFunction(change) ? this.#turns.begin(key) : undefined
+    let conflicts: Conflicts | undefined
+    try {
+      for (;;) {
+        const waiting = turn && this.#turns.wait(turn)
+        if (waiting !== undefined) {
+          await yieldAfter(waiting, 1)
+          conflicts?.restart()
         }
-      } else value = changed as T
-      this.#write(key, value, options?.ttl === undefined ? expiresAt : this.#expiryAfter(options.ttl))
-      return this.#acknowledge(value, 1)
+        if (conflicts !== undefined && conflicts.count >= conflictsBeforeIsolation) await nextTurn()
+        const record = this.#borrow(key)
+        refuseCollection('update', record)
+        const version = versionOf(record)
+        const expiresAt = record?.expiresAt ?? 0
+        const changed = change(record && (this.#decoder.value(record) as T))
+        let value: T
+        if (isThenable(changed)) {
+          turn ??= this.#turns.begin(key)
+          value = (await changed) as T
+          if (this.#version(key) !== version) {
+            conflicts ??= new Conflicts('embedded update')
+            conflicts.add()
+            await threadTurn.spend(1)
+            continue
+          }
+        } else value = changed as T
+        this.#write(key, value, options?.ttl === undefined ? expiresAt : this.#expiryAfter(options.ttl))
+        return this.#acknowledge(value, 1)
+      }
+    } finally {
+      if (turn !== undefined) this.#turns.end(turn)
     }
   }
 
   transaction<T>(run: (tx: Transaction<V, K>) => T | Promise<T>): Promise<T> {
+    const conflicts = new Conflicts('embedded transaction')
     return runTransaction(
       {
         read: async (key) => {
+          if (conflicts.count >= conflictsBeforeIsolation) return this.#entry(key)
           const stored = this.#readEntry(key)
           return stored instanceof Promise ? stored : yieldIfDue(stored, 1)
         },
         entry: (record, options) => this.#decoder.entry(record, options),
         expiryAfter: (ttl) => this.#expiryAfter(ttl),
         commit: (reads, writes) => this.#commit(reads, writes),
+        afterConflict: async () => {
+          conflicts.add()
+          if (conflicts.count >= conflictsBeforeIsolation) await nextTurn()
+        },
       },
       run,
     )
@@ -415,7 +450,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     if ('since' in options)
       return changeStream(this.rawHistory, (prefix) => pagesUnder(this.#store, prefix), this.#decoder, options)
     const { prefix = '', signal } = options
-    return this.#changes(changesUnder(this.#store, encodeKey(prefix), signal))
+    return this.#changes(this.#watchers.add(encodeKey(prefix), signal))
   }
 
   async *#changes(stored: AsyncIterable<VersionedChange>): AsyncGenerator<Change<unknown, K>, undefined> {

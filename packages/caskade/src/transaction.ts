@@ -21,6 +21,8 @@ export interface TransactionBackend<K extends Key> {
    * `false`.
    */
   commit(reads: readonly TransactionKey[], writes: readonly TransactionKey[]): Promise<boolean>
+  /** Resolves when the next attempt may start, or rejects to end the retries. */
+  afterConflict(): Promise<void>
 }
 
 /**
@@ -31,7 +33,7 @@ export async function runTransaction<V, K extends Key, T>(
   run: (tx: Transaction<V, K>) => T | Promise<T>,
 ): Promise<T> {
   checkFunction('transaction', run)
-  for (;;) {
+  for (; ; await backend.afterConflict()) {
     const tx = new BufferedTransaction<V, K>(backend)
     let result: T
     try {

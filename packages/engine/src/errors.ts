@@ -22,6 +22,7 @@ export type ErrorCode =
   | 'CASKADE_UNKNOWN_INDEX'
   | 'CASKADE_INDEX_EXISTS'
   | 'CASKADE_INDEX_NOT_READY'
+  | 'CASKADE_TOO_MANY_CONFLICTS'
   // The remaining codes occur only with a server.
   | 'CASKADE_UNAVAILABLE'
   | 'CASKADE_UNAUTHORIZED'

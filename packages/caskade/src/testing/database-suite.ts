@@ -1,6 +1,7 @@
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Conflicts } from '../conflicts.js'
 import type { BatchOperation, Database, Key, ScanOptions } from '../database.js'
 import { putAll, type SuiteKind, testUnlessRefused, withoutDifferences } from './suite-kind.js'
 
@@ -427,6 +428,38 @@ export function databaseSuite(
         expect(() => tx.put('key', 1)).toThrow('the transaction has already ended')
         await expect(tx.get('key')).rejects.toThrow('the transaction has already ended')
       })
+    })
+
+    test('a call that has only conflicts for a minute fails, and names the way out', async () => {
+      // Only the count of conflicts sees the simulated time, because servers in this process use the same clock.
+      let skippedMs = 0
+      const { add } = Conflicts.prototype
+      const spy = vi.spyOn(Conflicts.prototype, 'add').mockImplementation(function (this: Conflicts) {
+        using _ = vi.spyOn(performance, 'now').mockReturnValue(skippedMs)
+        add.call(this)
+      })
+      onTestFinished(() => spy.mockRestore())
+      const calls = {
+        update: (conflict: () => Promise<unknown>) => db.update('key', () => conflict().then(() => 'own')),
+        transaction: (conflict: () => Promise<unknown>) =>
+          db.transaction((tx) =>
+            tx
+              .get('key')
+              .then(conflict)
+              .then(() => tx.put('key', 'own')),
+          ),
+      }
+      for (const [name, call] of Object.entries(calls)) {
+        if (name === 'transaction' && kind.differs('transactions')) continue
+        let attempts = 0
+        const failure = await call(async () => {
+          await db.put('key', ++attempts)
+          if (attempts === 12) skippedMs += 60_000
+        }).catch((error) => error)
+        expect(failure).toMatchObject({ code: 'CASKADE_TOO_MANY_CONFLICTS' })
+        expect(failure.message).toMatch(new RegExp(`^${name}\\(\\) wrote nothing.* its 12 attempts.*: \\w+`))
+        expect(await db.get('key')).toBe(12)
+      }
     })
 
     describe('ranges', () => {

@@ -45,6 +45,7 @@ const expected: Record<ErrorCode, Treatment> = {
   CASKADE_INTERNAL: 'stop',
   CASKADE_WRONG_BUCKET_KIND: 'stop',
   CASKADE_TOO_MANY_SIBLINGS: 'stop',
+  CASKADE_TOO_MANY_CONFLICTS: 'stop',
   CASKADE_UPGRADE_NEEDED: 'stop',
 }
 const statuses = {

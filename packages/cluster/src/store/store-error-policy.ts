@@ -48,6 +48,7 @@ const treatments = {
   CASKADE_BAD_REQUEST: 'stop',
   CASKADE_WRONG_BUCKET_KIND: 'stop',
   CASKADE_TOO_MANY_SIBLINGS: 'stop',
+  CASKADE_TOO_MANY_CONFLICTS: 'stop',
   CASKADE_UPGRADE_NEEDED: 'stop',
 } as const satisfies Record<ErrorCode, Treatment>
 
