@@ -36,15 +36,18 @@ test.skipIf(whyNot !== undefined)(
 
     await db.history(true)
     await eventually(async () => {
-      const streams = [{}, {}, { since: 'snapshot' }].map((options) => db.watch({ prefix: 'order:', ...options }))
+      const resumable = Array.from({ length: 8 }, () => ({ since: 'snapshot' }))
+      const streams = [{}, {}, ...resumable].map((options) => db.watch({ prefix: 'order:', ...options }))
       const oldStream = client.watch('order:', patient)
       await client.get('order:', patient)
       await Promise.all(strong.map((key) => db.put(key, 1)))
-      for (const changes of [...streams, oldStream]) {
-        const seen = new Set<string>()
-        for await (const change of changes)
-          if ('key' in change && seen.add(String(change.key)).size === strong.length) break
-      }
+      await Promise.all(
+        [...streams, oldStream].map(async (changes) => {
+          const seen = new Set<string>()
+          for await (const change of changes)
+            if ('key' in change && seen.add(String(change.key)).size === strong.length) break
+        }),
+      )
     })
   },
 )

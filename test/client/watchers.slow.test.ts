@@ -1,3 +1,4 @@
+import { getEventListeners } from 'node:events'
 import { connect } from '@caskade/client'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
@@ -67,3 +68,36 @@ test('a change of leader ends all watchers, and a new one gets new connections',
     expect(value).toMatchObject({ key: 'a' })
   })
 })
+
+test.each(['strong', 'multi-master'] as const)(
+  'the change streams of a client share a few connections, and survive a killed node: %s',
+  async (defaultBucket) => {
+    const cluster = await createTestCluster({ nodes: 3, defaultBucket })
+    onTestFinished(() => cluster.close())
+    await advertised(cluster)
+    await using db = await open(urlOf(cluster), patient)
+    await db.history(true)
+    const stop = new AbortController()
+    const streams = Array.from({ length: 100 }, (_, i) =>
+      db.watch({ prefix: `user:${i}:`, since: 'snapshot', signal: stop.signal })[Symbol.asyncIterator](),
+    )
+    const nextKeys = (name: string) =>
+      streams.map(async (changes, i) => {
+        for (let key: string | undefined; key !== `user:${i}:${name}`; ) key = (await changes.next()).value.key
+      })
+    const putAll = (name: string) => streams.map((_, i) => eventually(() => db.put(`user:${i}:${name}`, i)))
+    await Promise.all([...nextKeys('first'), ...putAll('first')])
+
+    const waiting = nextKeys('second')
+    const redis = redisOf(cluster.port)
+    const list = String(await redis.client('LIST'))
+    redis.disconnect()
+    expect(list.match(/cmd=caskade\.history/g)!.length).toBeLessThanOrEqual(5)
+    await cluster.kill(1)
+    await Promise.all([...waiting, ...putAll('second')])
+    const ended = Promise.allSettled(nextKeys('never'))
+    expect(getEventListeners(stop.signal, 'abort').length).toBeLessThanOrEqual(1)
+    stop.abort('stopped')
+    expect(await ended).toEqual(streams.map(() => ({ status: 'rejected', reason: 'stopped' })))
+  },
+)

@@ -1,4 +1,5 @@
 import { CaskadeError, sleep } from '@caskade/engine'
+import { onAbort } from '@caskade/engine/internal'
 import type { Key } from './database.js'
 import { encodeKey } from './record-codec.js'
 
@@ -18,7 +19,7 @@ export interface Turn {
 
 interface Waiter {
   readonly turn: Turn
-  readonly signal: AbortSignal | undefined
+  readonly stopListening: () => void
   readonly deadlineMs: number
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
@@ -45,8 +46,6 @@ export class KeyTurns {
   readonly #queues = new Map<string, Queue>()
   /** The queues that have waiters. */
   readonly #crowded = new Set<Queue>()
-  /** Waiters by signal, so that each signal needs only one listener. */
-  readonly #bySignal = new Map<AbortSignal, Set<Waiter>>()
   readonly #sleep: (ms: number) => Promise<void>
   /** Holders without a queue, by the hash of their key. They get one only when a second call has that hash, because a map is slow. */
   readonly #alone = new Array<Turn | undefined>(slots).fill(undefined)
@@ -96,7 +95,9 @@ export class KeyTurns {
     signal?.throwIfAborted()
     return new Promise((resolve, reject) => {
       const deadlineMs = performance.now() + timeoutMs
-      this.#link(queue, { turn, signal, deadlineMs, resolve, reject, previous: undefined, next: undefined })
+      const stopListening = onAbort(signal, () => this.#unlink(waiter).reject(signal!.reason))
+      const waiter: Waiter = { turn, stopListening, deadlineMs, resolve, reject, previous: undefined, next: undefined }
+      this.#link(queue, waiter)
     })
   }
 
@@ -133,30 +134,16 @@ export class KeyTurns {
     connect(queue, waiter, next)
     if (!this.#crowded.has(queue)) queue.idleTicks = -1
     this.#crowded.add(queue)
-    const { signal } = waiter
-    if (signal !== undefined) {
-      if (!this.#bySignal.has(signal)) signal.addEventListener('abort', this.#onAbort)
-      this.#bySignal.set(signal, (this.#bySignal.get(signal) ?? new Set<Waiter>()).add(waiter))
-    }
     if (!this.#isTicking) void this.#tick()
   }
 
   #unlink(waiter: Waiter): Waiter {
-    const { turn, previous, next, signal } = waiter
+    const { turn, previous, next } = waiter
     const queue = this.#queues.get(turn.name)!
     connect(queue, previous, next)
     if (queue.first === undefined) this.#crowded.delete(queue)
-    const sharing = signal && this.#bySignal.get(signal)
-    if (sharing?.delete(waiter) && sharing.size === 0) {
-      this.#bySignal.delete(signal!)
-      signal!.removeEventListener('abort', this.#onAbort)
-    }
+    waiter.stopListening()
     return waiter
-  }
-
-  readonly #onAbort = ({ target }: Event): void => {
-    const signal = target as AbortSignal
-    for (const waiter of this.#bySignal.get(signal)!) this.#unlink(waiter).reject(signal.reason)
   }
 
   async #tick(): Promise<void> {

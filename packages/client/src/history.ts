@@ -8,19 +8,25 @@ import {
   type StoreHistory,
   slotCount,
 } from '@caskade/engine'
+import { onAbort } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode, isUnknownForm } from './errors.js'
 import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
+import { SharedReads } from './shared-reads.js'
 
 const retryMs = 100
 /** Maximum duration of a long poll, so that the client detects a hung node. */
 const waitMsMax = 5000
-const idleMax = 4
+/** How many requests get a connection of their own. Further ones share one. */
+const ownMax = 4
+/** How long all requests get their own connection, after a node could not share one. */
+const unsharedMs = 60_000
 
-type Send = (connection: Connection) => Promise<Reply>
+type Channel = Pick<Connection, 'request'>
+type Send = (connection: Channel) => Promise<Reply>
 
 const sending =
   (args: readonly Argument[]): Send =>
@@ -28,7 +34,7 @@ const sending =
     connection.request('CASKADE.HISTORY', ...args)
 
 /** A node of release 0.5.0 or earlier takes no prefix. It is asked again without, and reports the lag of all buckets. */
-async function statusOf(connection: Connection, prefix: Uint8Array | undefined): Promise<Reply> {
+async function statusOf(connection: Channel, prefix: Uint8Array | undefined): Promise<Reply> {
   try {
     if (prefix?.length) return await sending(['STATUS', prefix])(connection)
   } catch (error) {
@@ -41,7 +47,7 @@ async function statusOf(connection: Connection, prefix: Uint8Array | undefined):
  * Sends a read that includes multi-master changes. A node of release 0.4.0 or earlier rejects that form, and its history
  * has no such changes. It is asked again without them, except for a change stream that would silently miss keys.
  */
-async function readMultiMaster(connection: Connection, args: Argument[], database: Argument): Promise<Reply> {
+async function readMultiMaster(connection: Channel, args: Argument[], database: Argument): Promise<Reply> {
   try {
     return await sending([...args, 'MULTIMASTER'])(connection)
   } catch (error) {
@@ -55,7 +61,7 @@ async function readMultiMaster(connection: Connection, args: Argument[], databas
 }
 
 /** Sends a read for which the node decides whether it includes multi-master changes. One of 0.5.0 or earlier does not. */
-async function readAuto(connection: Connection, args: Argument[]): Promise<Reply> {
+async function readAuto(connection: Channel, args: Argument[]): Promise<Reply> {
   try {
     return await sending([...args, 'AUTO'])(connection)
   } catch (error) {
@@ -66,13 +72,15 @@ async function readAuto(connection: Connection, args: Argument[]): Promise<Reply
 
 /**
  * Sends the commands that configure and read the change history to any node. A read may long-poll, so each in-flight
- * request has its own connection.
+ * request has its own connection, or runs through `SharedReads`.
  */
 export class HistoryRequests {
   readonly #map: ClusterMap
   readonly #omissions: OmittedBuckets
   readonly #idle: Connection[] = []
   readonly #busy = new Set<Connection>()
+  #shared: SharedReads | undefined
+  #sharesFromMs = 0
   #isClosed = false
 
   constructor(map: ClusterMap, omissions: OmittedBuckets) {
@@ -126,36 +134,66 @@ export class HistoryRequests {
       signal?.throwIfAborted()
       if (this.#isClosed) throw closed()
       this.#map.refreshIfDue(performance.now())
-      const connection = this.#connection()
-      const abort = () => connection.close(closed())
-      this.#busy.add(connection)
-      signal?.addEventListener('abort', abort)
+      const isShared = this.#busy.size >= ownMax && performance.now() >= this.#sharesFromMs
       try {
-        return await keepProcessAlive(send(connection))
+        return await keepProcessAlive(isShared ? this.#sendShared(send, signal) : this.#sendAlone(send, signal))
       } catch (error) {
         signal?.throwIfAborted()
-        if (!hasCode(error, 'CASKADE_UNAVAILABLE')) throw error
-        // Close the connection, so that the retry can go to another node.
-        abort()
-        if (performance.now() >= deadlineMs) throw error
-      } finally {
-        signal?.removeEventListener('abort', abort)
-        this.#busy.delete(connection)
-        if (this.#idle.length === idleMax) abort()
-        else if (connection.error === undefined) this.#idle.push(connection)
+        if (!hasCode(error, 'CASKADE_UNAVAILABLE') || performance.now() >= deadlineMs) throw error
       }
     }
   }
 
-  #connection(): Connection {
+  async #sendAlone(send: Send, signal: AbortSignal | undefined): Promise<Reply> {
     const idle = this.#idle.pop()
-    if (idle !== undefined && idle.error === undefined) return idle
+    const connection = idle !== undefined && idle.error === undefined ? idle : this.#open()
+    const stopListening = onAbort(signal, () => connection.close(closed()))
+    this.#busy.add(connection)
+    try {
+      return await sendOrClose(send, connection, connection)
+    } finally {
+      stopListening()
+      this.#busy.delete(connection)
+      if (this.#idle.length === ownMax) connection.close(closed())
+      else if (connection.error === undefined) this.#idle.push(connection)
+    }
+  }
+
+  /** After a signal, the node's read just runs out. */
+  async #sendShared(send: Send, signal: AbortSignal | undefined): Promise<Reply> {
+    if (this.#shared === undefined || this.#shared.connection.error !== undefined)
+      this.#shared = new SharedReads(this.#open())
+    const shared = this.#shared
+    let stopListening!: () => void
+    try {
+      return await new Promise((resolve, reject) => {
+        stopListening = onAbort(signal, reject)
+        sendOrClose(send, shared, shared.connection).then(resolve, reject)
+      })
+    } finally {
+      stopListening()
+      if (shared.isUnsupported) this.#sharesFromMs = performance.now() + unsharedMs
+    }
+  }
+
+  #open(): Connection {
     return this.#map.leaderOf(Math.floor(Math.random() * slotCount)).open(waitMsMax + replyTimeoutMs)
   }
 
   close(): void {
+    this.#shared?.connection.close(closed())
     this.#isClosed = true
     for (const connection of [...this.#idle.splice(0), ...this.#busy]) connection.close(closed())
+  }
+}
+
+/** Closes the connection if its node is unavailable, so that the retry can go to another. */
+async function sendOrClose(send: Send, channel: Channel, connection: Connection): Promise<Reply> {
+  try {
+    return await send(channel)
+  } catch (error) {
+    if (hasCode(error, 'CASKADE_UNAVAILABLE')) connection.close(error as CaskadeError)
+    throw error
   }
 }
 

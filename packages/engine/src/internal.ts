@@ -1,5 +1,6 @@
 // Engine internals for Caskade's other packages. This entry point is unstable: any release may change it.
 
+export { onAbort } from './abort-listeners.js'
 export { checkInteger, describeValue, typeError, unknownOption, withoutCredentials } from './argument-types.js'
 export { type AsyncReads, asyncReadsOf, notLoaded } from './async-reads.js'
 export { Batches } from './batches.js'

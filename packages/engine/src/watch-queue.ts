@@ -1,3 +1,4 @@
+import { onAbort } from './abort-listeners.js'
 import { CaskadeError } from './errors.js'
 import { invariant } from './invariant.js'
 
@@ -43,6 +44,7 @@ export const missedChangesError = (reason: string, options?: ErrorOptions): Cask
 export class WatchQueue<T extends Parameters<typeof watchedBytes>[0]> {
   readonly #signal: AbortSignal | undefined
   readonly #onEnd: () => void
+  readonly #stopListening: () => void
   readonly #backlog = new WatchBacklog()
   /** The next changes, the oldest last. */
   #outgoing: T[] = []
@@ -55,7 +57,7 @@ export class WatchQueue<T extends Parameters<typeof watchedBytes>[0]> {
   constructor(signal: AbortSignal | undefined, onEnd: () => void) {
     this.#signal = signal
     this.#onEnd = onEnd
-    signal?.addEventListener('abort', this.cancel)
+    this.#stopListening = onAbort(signal, this.cancel)
   }
 
   get hasEnded(): boolean {
@@ -83,7 +85,7 @@ export class WatchQueue<T extends Parameters<typeof watchedBytes>[0]> {
   end(error?: unknown): void {
     if (this.#end !== undefined) return
     this.#end = error === undefined ? 'done' : { error }
-    this.#signal?.removeEventListener('abort', this.cancel)
+    this.#stopListening()
     this.#onEnd()
     this.#wake?.()
   }

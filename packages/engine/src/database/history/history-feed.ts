@@ -1,3 +1,4 @@
+import { onAbort } from '../../abort-listeners.js'
 import type { Catalog } from '../../catalog.js'
 import { dedicatedMemoryBytes } from '../../dedicated-process.js'
 import { CaskadeError } from '../../errors.js'
@@ -302,13 +303,13 @@ export class HistoryFeed {
       const end = (error?: unknown) => {
         this.#waiting.delete(end)
         cancel()
-        signal?.removeEventListener('abort', stop)
+        stopListening()
         if (error === undefined) resolve()
         else reject(error)
       }
       const stop = () => end()
       const cancel = this.#runtime.after(Math.ceil(deadlineMs - this.#runtime.nowMs()), stop, true)
-      signal?.addEventListener('abort', stop)
+      const stopListening = onAbort(signal, stop)
       this.#waiting.add(end)
       if (this.#closed !== undefined || signal?.aborted) stop()
       else if (!this.#isPolling) void this.#poll()

@@ -3,14 +3,10 @@ import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Session } from '../../sessions/session.js'
 import { LeaderChanges, type VersionedChange, type Watcher } from './leader-changes.js'
+import { LongPoll, replyBytesMax } from './long-poll.js'
 
-/**
- * Interval at which a `ChangeCollector` checks its connection and the topology, and sends a waiting client an empty
- * reply.
- */
+/** Interval at which a `ChangeCollector` checks its connection and the topology. */
 const checkEveryMs = 250
-/** A reply ends after about this many bytes, so that a new watcher or the end of one is not held up for long. */
-const replyBytesMax = 4 << 20
 /** Approximate memory of a watcher, without its prefix, and of its id in a buffered change. */
 const [watcherBytes, idBytes] = [500, 8]
 
@@ -53,6 +49,7 @@ export class ChangeCollector {
   readonly watchers = new Map<number, CollectedWatcher>()
   readonly #session: Session
   readonly #source: LeaderChanges
+  readonly #poll: LongPoll
   readonly #cancelTimer: Cancel
   readonly #omitted = new Set<MultiMasterBucket>()
   readonly #ended: [id: number, reason: string][] = []
@@ -60,10 +57,10 @@ export class ChangeCollector {
   #bytes = 0
   /** The topology epoch in which the watchers' buckets were last checked. */
   #epoch: number | undefined
-  #wake: (() => void) | undefined
 
   constructor(session: Session) {
     this.#session = session
+    this.#poll = new LongPoll(session)
     this.#source = LeaderChanges.join(session.node, this.#end)
     this.#epoch = session.node.router.route.epoch
     this.#cancelTimer = every(session.node.router.runtime, checkEveryMs, () => this.#check())
@@ -98,19 +95,10 @@ export class ChangeCollector {
     this.#count(-bytes)
   }
 
-  /**
-   * Removes and returns the oldest buffered changes. If there is nothing to report, it waits for up to `checkEveryMs`,
-   * or until the client sends another command.
-   */
+  /** Removes and returns the oldest buffered changes. Waits briefly if there is nothing to report. */
   async take(): Promise<Collected> {
-    const session = this.#session
     if (this.#changes.length + this.#ended.length + this.#omitted.size === 0 && this.endReason === undefined)
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve
-        session.onInput = this.#wakeSoon
-        session.node.router.runtime.soon(() => session.link.stats().queryBytes > 0 && resolve())
-      })
-    session.onInput = undefined
+      await this.#poll.wait()
     let [count, bytes] = [0, 0]
     while (count < this.#changes.length && bytes < replyBytesMax) bytes += bytesOf(this.#changes[count++]!)
     const changes = this.#changes.splice(0, count)
@@ -132,7 +120,7 @@ export class ChangeCollector {
     if (last?.change === change) last.ids.push(watcher.id)
     else this.#changes.push({ change, ids: [watcher.id] })
     this.#count(idBytes + (last?.change === change ? 0 : bytes))
-    this.#wakeSoon()
+    this.#poll.wake()
   }
 
   #count(bytes: number): void {
@@ -154,7 +142,6 @@ export class ChangeCollector {
     const { epoch } = this.#session.node.router.route
     if (epoch !== this.#epoch) for (const watcher of this.watchers.values()) this.#checkBuckets(watcher)
     this.#epoch = epoch
-    this.#wakeSoon()
   }
 
   #checkBuckets(watcher: CollectedWatcher): void {
@@ -165,18 +152,12 @@ export class ChangeCollector {
       for (const bucket of history.omittedBuckets(watcher.prefix, undefined)) this.#omitted.add(bucket)
   }
 
-  /** Wakes the waiting `take` at the end of the event loop turn, so that later changes of this turn join the same reply. */
-  readonly #wakeSoon = (): void => {
-    if (this.#wake !== undefined) this.#session.node.router.runtime.soon(this.#wake)
-    this.#wake = undefined
-  }
-
   #endWatcher({ id }: CollectedWatcher, reason: string): void {
     if (id === soleId) this.#end(reason)
     else {
       this.remove(id)
       this.#ended.push([id, reason])
-      this.#wakeSoon()
+      this.#poll.wake()
     }
   }
 
@@ -186,6 +167,6 @@ export class ChangeCollector {
     this.#cancelTimer()
     for (const watcher of this.watchers.values()) this.#source.watchers.delete(watcher)
     this.#source.leave(this.#end)
-    this.#wakeSoon()
+    this.#poll.wake()
   }
 }

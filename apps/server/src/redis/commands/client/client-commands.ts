@@ -133,9 +133,9 @@ export const clientCommands: readonly CommandSpec[] = [
     },
     { ...subcommand('off', 2, 'admin', 'Switch the history off, and remove it'), isAudited: true },
     {
-      ...subcommand('read', -7, 'readonly', 'Get the changes after a cursor'),
+      ...subcommand('read', -3, 'readonly', 'Get the changes after a cursor'),
       actsAs: ['get'],
-      aclChecks: (args) => [keysUnder(args.view(3))],
+      aclChecks: (args) => (args.count > 3 ? [keysUnder(args.view(3))] : []),
       pollsChanges: true,
     },
   ]),

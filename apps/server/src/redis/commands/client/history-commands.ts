@@ -2,6 +2,7 @@ import { cursorOf, databaseCount, encodeHistoryPage, type HistoryPage, type Hist
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
+import { DeferredReads, type SizedReply } from './deferred-reads.js'
 import { failureReply } from './failure-reply.js'
 import { wholeNumber } from './record-arguments.js'
 
@@ -23,33 +24,51 @@ export async function readHistory(session: Session, { waitMs = 0, ...request }: 
 const optional = (args: CommandArguments, at: number, name: string, max = Number.MAX_SAFE_INTEGER) =>
   args.start(at) === args.end(at) ? undefined : wholeNumber(args, at, name, max)
 
-/** CASKADE.HISTORY STATUS [prefix] | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms [MULTIMASTER | AUTO] */
+const failure = (session: Session, error: unknown): Reply => failureReply(session.node, 'caskade.history', error)
+
+/**
+ * CASKADE.HISTORY STATUS [prefix] | ON keep-ms bytes-max | OFF | READ since prefix database limit wait-ms
+ * [MULTIMASTER | AUTO] [DEFER] | READ DEFERRED
+ */
 export const history = (session: Session, args: CommandArguments): Promise<Reply> =>
-  runHistory(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.history', error))
+  runHistory(session, args).catch((error: unknown) => failure(session, error))
+
+/** `multiMaster` is `undefined` for AUTO. */
+async function readPage(session: Session, args: CommandArguments, multiMaster?: boolean): Promise<SizedReply> {
+  const prefix = Uint8Array.from(args.view(3))
+  const page = await readHistory(session, {
+    since: args.text(2) || undefined,
+    prefix,
+    database: optional(args, 4, 'the database', databaseCount - 1),
+    limit: optional(args, 5, 'the limit', 10_000) || undefined,
+    waitMs: optional(args, 6, 'the wait'),
+    multiMaster,
+  })
+  const encoded = encodeHistoryPage(page)
+  if (multiMaster !== undefined) return { reply: (out) => out.bulkBytes(encoded), bytes: encoded.length }
+  const { hasMultiMaster } = page
+  const omitted = session.node.router.history.omittedBuckets(prefix, hasMultiMaster)
+  const reply: Reply = (out) => {
+    out.array(2 + omitted.length)
+    out.bulkBytes(encoded)
+    out.integer(hasMultiMaster ? 1 : 0)
+    for (const { bytes } of omitted) out.bulkBytes(bytes)
+  }
+  return { reply, bytes: encoded.length }
+}
 
 async function runHistory(session: Session, args: CommandArguments): Promise<Reply> {
   const { history } = session.node.router
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
-  const multiMaster = is('read', 8) && args.is(7, 'multimaster')
-  const isAuto = is('read', 8) && args.is(7, 'auto')
-  if (is('read', 7) || multiMaster || isAuto) {
-    const prefix = Uint8Array.from(args.view(3))
-    const page = await readHistory(session, {
-      since: args.text(2) || undefined,
-      prefix,
-      database: optional(args, 4, 'the database', databaseCount - 1),
-      limit: optional(args, 5, 'the limit', 10_000) || undefined,
-      waitMs: optional(args, 6, 'the wait'),
-      multiMaster: isAuto ? undefined : multiMaster,
-    })
-    if (!isAuto) return (out) => out.bulkBytes(encodeHistoryPage(page))
-    const omitted = history.omittedBuckets(prefix, page.hasMultiMaster)
-    return (out) => {
-      out.array(2 + omitted.length)
-      out.bulkBytes(encodeHistoryPage(page))
-      out.integer(page.hasMultiMaster ? 1 : 0)
-      for (const { bytes } of omitted) out.bulkBytes(bytes)
-    }
+  if (is('read', 3) && args.is(2, 'deferred')) return DeferredReads.of(session).take()
+  const deferArguments = Number(args.count > 7 && args.is(args.count - 1, 'defer'))
+  const hasMode = (mode: string) => is('read', 8 + deferArguments) && args.is(7, mode)
+  if (is('read', 7 + deferArguments) || hasMode('multimaster') || hasMode('auto')) {
+    const read = readPage(session, args, hasMode('auto') ? undefined : hasMode('multimaster'))
+    if (deferArguments === 0) return (await read).reply
+    const settled = read.catch((error: unknown) => ({ reply: failure(session, error), bytes: 0 }))
+    const id = DeferredReads.of(session).add(settled, args.length(2) + args.length(3))
+    return (out) => out.integer(id)
   }
   if (is('status', 2) || is('status', 3)) {
     const status = JSON.stringify(await history.status(args.count === 3 ? Uint8Array.from(args.view(2)) : undefined))
@@ -62,7 +81,7 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
   else
     throw new RangeError(
       'syntax error, expected CASKADE.HISTORY STATUS [<prefix>] | ON [<keep-ms> <bytes-max>] | OFF | READ <since> ' +
-        '<prefix> <database> <limit> <wait-ms> [MULTIMASTER | AUTO]',
+        '<prefix> <database> <limit> <wait-ms> [MULTIMASTER | AUTO] [DEFER] | READ DEFERRED',
     )
   return (out) => out.ok()
 }
