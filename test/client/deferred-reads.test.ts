@@ -4,7 +4,7 @@ import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
 
 async function start() {
-  const node = await createTestCluster()
+  const node = await createTestCluster({ config: { clusterSecret: { secrets: ['only this test knows it'] } } })
   onTestFinished(() => node.close())
   const [redis, writer] = [new Redis(node.port), new Redis(node.port)]
   onTestFinished(() => void [redis, writer].map((client) => client.disconnect()))
@@ -19,7 +19,7 @@ async function start() {
       if (replies.length > 0) return replies
     }
   }
-  return { writer, read, defer, poll }
+  return { redis, writer, read, defer, poll }
 }
 
 const keysOf = (page: unknown) => decodeHistoryPage(page as Buffer).changes.map(({ key }) => String(Buffer.from(key)))
@@ -54,4 +54,16 @@ test('the replies count as memory of the connection, and a poll takes about 4 Mi
   await expect.poll(heldMiB, { timeout: 30_000 }).toBe(6)
   expect([(await poll()).length, (await poll()).length]).toEqual([4, 2])
   await expect.poll(heldMiB, { timeout: 30_000 }).toBe(0)
+})
+
+test('a deferred read gets nothing that its user may no longer see', async () => {
+  const { redis, writer, defer, poll } = await start()
+  await writer.call('ACL', 'SETUSER', 'ada', 'on', 'nopass', '~*', '+@all')
+  await redis.auth('ada', 'any')
+  for (const prefix of 'ab') await defer(prefix)
+  await writer.call('ACL', 'SETUSER', 'ada', 'resetkeys', '~a*')
+  await writer.set('b', 'secret')
+  expect(await poll()).toEqual([[2, expect.objectContaining({ message: expect.stringMatching(/^NOPERM/) })]])
+  await writer.set('a', 'text')
+  expect((await poll()).map(([id, page]) => [id, keysOf(page)])).toEqual([[1, ['a']]])
 })

@@ -285,9 +285,9 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     const conflicts = new Conflicts(name)
     let failure: unknown
     try {
+      const waiting = this.#turns.wait(turn, this.#call.signal, this.#call.timeoutMs ?? defaultTimeoutMs)
+      if (waiting !== undefined) await waiting
       for (;;) {
-        const waiting = this.#turns.wait(turn, this.#call.signal, this.#call.timeoutMs ?? defaultTimeoutMs)
-        if (waiting !== undefined) await waiting.then(() => conflicts.restart())
         // The call before it may have written through another session.
         const result = await attempt(conflicts.count > 0 || (waiting !== undefined && this.#call.session !== undefined))
         if (result !== conflict) return result

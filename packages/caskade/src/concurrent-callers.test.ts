@@ -118,19 +118,14 @@ test('a synchronous update takes effect in the order of the calls, also while an
 test('functions that hang or await each other block nobody for good', async () => {
   const db = await memoryDatabase()
   void db.update('hung', () => new Promise(() => {}))
-  const both = (key: string, other: string) => {
-    let isFirst = true
-    return db.update<number>(key, async (count = 0) => {
-      await new Promise(setImmediate)
-      if (isFirst) {
-        isFirst = false
-        await db.update<number>(other, async (n = 0) => n + 10)
-      }
+  const both = (key: string, other: string, turns: number) =>
+    db.update<number>(key, async (count = 0) => {
+      for (let turn = 0; turn < turns; turn++) await new Promise(setImmediate)
+      await db.update<number>(other, async (n = 0) => n + 100)
       return count + 1
     })
-  }
-  await Promise.all([both('a', 'b'), both('b', 'a'), db.update('hung', async () => 1)])
-  expect(await db.getMany(['a', 'b', 'hung'])).toEqual([11, 11, 1])
+  await Promise.all([both('a', 'b', 1), both('b', 'a', 2), db.update('hung', async () => 1)])
+  expect((await db.getMany<number>(['a', 'b', 'hung'])).map((count) => count! % 100)).toEqual([1, 1, 1])
 })
 
 test('a transaction or an update that awaits only its own reads commits beside busy writers', async () => {

@@ -40,7 +40,7 @@ test('the calls for one key run in their order, and those for other keys at once
   r.begin('a', 'é')
   r.begin('b', Buffer.from('é'))
   r.begin('c', 'é')
-  for (const name of 'acbx') r.wait(name)
+  for (const name of 'abcx') r.wait(name)
   expect([await r.started(), r.sleepers.length]).toEqual(['a x', 1])
   for (const [ended, next] of ['ab', 'bc', 'c', 'x']) {
     expect(r.turns.isIdle).toBe(false)
@@ -51,18 +51,17 @@ test('the calls for one key run in their order, and those for other keys at once
   expect([r.turns.isIdle, r.sleepers.length]).toEqual([true, 0])
 })
 
-test('a single call holds its turn, also against a call that was passed earlier', async () => {
+test('a single call holds its turn, and one that began behind another takes it if it is free by then', async () => {
   const r = rig()
   r.wait('x')
   expect(r.turns.isIdle).toBe(false)
   r.end('x')
   expect(r.turns.isIdle).toBe(true)
-  for (const name of 'ab') r.wait(name)
-  await r.tick(11)
-  r.end('b')
-  for (const name of 'cacd') r.wait(name)
-  expect(await r.started()).toBe('x a b c a')
+  for (const name of 'ab') r.begin(name)
   r.end('a')
+  for (const name of 'bc') r.wait(name)
+  expect(await r.started()).toBe('x b')
+  r.end('b')
   expect(await r.started()).toBe('c')
 })
 
@@ -104,22 +103,17 @@ test('calls that never had the turn do not keep a stalled queue waiting', async 
   expect(await r.started()).toBe('a b')
 })
 
-test('after a conflict, a call takes the turn from a later one, and waits for an earlier one', async () => {
+test('the retries of a holder are no move, and a call that was passed retries without a turn', async () => {
   const r = rig()
-  for (const name of 'abcd') r.wait(name)
-  await r.tick(21)
-  expect(await r.started()).toBe('a b c')
+  for (const name of 'abc') r.wait(name)
+  await r.tick(10)
   r.wait('a')
-  r.wait('c')
-  r.wait('b')
-  expect(await r.started()).toBe('a')
-  for (const [ended, next] of ['ab', 'bc', 'cd', 'd']) {
-    r.end(ended!)
-    expect(await r.started()).toBe(next ?? '')
-  }
+  await r.tick(1)
   r.wait('a')
-  r.wait('e')
-  expect(await r.started()).toBe('a')
+  expect(await r.started()).toBe('a a b a')
+  for (const name of 'bc') r.end(name)
+  for (const name of 'ad') r.wait(name)
+  expect((await r.started()).split(' ').sort()).toEqual(['a', 'c', 'd'])
 })
 
 test('a signal ends the calls that wait, with one listener for all', async () => {

@@ -34,6 +34,7 @@ import {
   notLoaded,
   prefetchAt,
   threadTurn,
+  type WatchQueue,
   withMembersLater,
   yieldAfter,
   yieldIfDue,
@@ -453,12 +454,12 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return this.#changes(this.#watchers.add(encodeKey(prefix), signal))
   }
 
-  async *#changes(stored: AsyncIterable<VersionedChange>): AsyncGenerator<Change<unknown, K>, undefined> {
-    // The reader has its own count, so that it keeps up with any number of writers.
+  async *#changes(queue: WatchQueue<VersionedChange>): AsyncGenerator<Change<unknown, K>, undefined> {
+    // The reader has its own count, and catches up without yielding, so that it keeps up with any writers.
     const turn = new EventTurn()
-    for await (const change of stored) {
+    for await (const change of queue.changes()) {
       yield this.#decoder.change(change)
-      await turn.spend(1)
+      if (!queue.isFarBehind) await turn.spend(1)
     }
   }
 

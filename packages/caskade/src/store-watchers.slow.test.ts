@@ -61,6 +61,15 @@ describe.each(['lsm', 'bitcask', 'memory'] as const)('%s', (store) => {
     expect(await keysOf(slow!)).toEqual(['CASKADE_TOO_OLD'])
   })
 
+  test('a watcher that does no work keeps up with large batches of its own changes', async () => {
+    const db = await openNew()
+    const read = keysOf(db.watch())
+    const batch = puts('a', 5000).map((put) => ({ ...put, value: 1 }))
+    for (let i = 0; i < 24; i++) await db.batch(batch)
+    await db.close()
+    expect((await read).length).toBe(120_000)
+  })
+
   test('each watcher gets the changes of its prefix from its call on', async () => {
     const db = await openNew()
     db.putSync('b', 1)

@@ -30,8 +30,8 @@ export class StoreWatchers {
     this.#store = store
   }
 
-  /** Streams all future changes to keys under `prefix`, until the store closes. */
-  add(prefix: Uint8Array, signal: AbortSignal | undefined): AsyncIterable<VersionedChange> {
+  /** Returns a queue of all future changes to keys under `prefix`, until the store closes. */
+  add(prefix: Uint8Array, signal: AbortSignal | undefined): WatchQueue<VersionedChange> {
     const changes = futureChanges(this.#store)
     // The new watcher must not get earlier changes.
     this.#subscription?.drain()
@@ -45,7 +45,7 @@ export class StoreWatchers {
     const watcher: Watcher = { prefix: Buffer.from(prefix), queue: new WatchQueue(signal, () => this.#remove(watcher)) }
     this.#watchers.add(watcher)
     if (signal?.aborted) watcher.queue.cancel()
-    return watcher.queue.changes()
+    return watcher.queue
   }
 
   #distribute(change: VersionedChange | undefined, round: number): void {

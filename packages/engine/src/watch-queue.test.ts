@@ -60,7 +60,10 @@ test('an error follows the buffered changes, and wakes a reader that waits', asy
 test('only unread changes count towards the limit', async () => {
   const { queue, next } = newQueue()
   for (const round of [1, 2, 3]) queue.push(half('dropped'), round)
+  expect(queue.isFarBehind).toBe(true)
   queue.clear()
+  queue.push(half('3'), 3)
+  expect([queue.isFarBehind, await next()]).toEqual([false, '3'])
   for (const round of [4, 5, 6]) queue.push(half(`${round}`), round)
   expect(await next()).toBe('4')
   queue.push(small('7'), 7)

@@ -64,6 +64,11 @@ export class WatchQueue<T extends Parameters<typeof watchedBytes>[0]> {
     return this.#end !== undefined
   }
 
+  /** Whether the reader has used up half of its limit. */
+  get isFarBehind(): boolean {
+    return this.#backlog.bytes > watchBytesMax / 2
+  }
+
   push(change: T, round: number): void {
     if (this.#end !== undefined) return
     if (this.#backlog.tryAdd(watchedBytes(change), round)) {

@@ -1,5 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { noAclChecks, readsAllKeys } from '../acl-checks.js'
+import { type AclCheck, noAclChecks, readsAllKeys } from '../acl-checks.js'
 import type { Origin } from '../users/access-log.js'
 import { type Denial, denialReply, type User } from '../users/user.js'
 import { clientLine } from './client-line.js'
@@ -31,6 +31,12 @@ export function denialOf(
     command.aclChecks?.(args) ?? command.sessionAclChecks?.(args, session) ?? noAclChecks,
     args,
   )
+}
+
+/** Returns the error reply if the connection's user lacks the permission for a result that an earlier command began to collect. */
+export function resultRefusal({ user, node }: Session, fullName: string, check: AclCheck): string | undefined {
+  const denial = user.isRestricted ? user.denial(node.commands.named(fullName)!, [check]) : undefined
+  return denial && denialReply(user, denial)
 }
 
 /** Checks the queued commands again at EXEC, because permissions may have changed since they were queued. */

@@ -1,7 +1,8 @@
 import { type Cancel, every, invariant, tooSlowReason, WatchBacklog, watchedBytes } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
-import { type AclCheck, keysUnder } from '../../acl-checks.js'
+import { keysUnder } from '../../acl-checks.js'
 import type { Session } from '../../sessions/session.js'
+import { resultRefusal } from '../../sessions/session-acl.js'
 import { LeaderChanges, type VersionedChange, type Watcher } from './leader-changes.js'
 import { LongPoll, replyBytesMax } from './long-poll.js'
 
@@ -17,7 +18,6 @@ interface CollectedWatcher extends Watcher {
   readonly id: number
   /** Whether the client has left it to the node what happens with multi-master keys, instead of omitting them. */
   readonly isAuto: boolean
-  readonly aclCheck: AclCheck
   readonly backlog: WatchBacklog
 }
 
@@ -41,7 +41,7 @@ const bytesOf = ({ change, ids }: CollectedChange): number => watchedBytes(chang
  * Buffers the changes for the watchers of one connection. CASKADE.WATCH adds a watcher, and CASKADE.CHANGES drains the
  * buffer with `take`.
  *
- * A watcher ends if it is too far behind, or if its prefix moves into a multi-master bucket. The whole collector ends,
+ * A watcher ends if it is too far behind, loses its permission, or its prefix moves into a multi-master bucket. The whole collector ends,
  * and sets `endReason`, with its connection or its `LeaderChanges`.
  */
 export class ChangeCollector {
@@ -71,7 +71,7 @@ export class ChangeCollector {
     this.#source.catchUp()
     if (this.endReason !== undefined) return false
     const onChange = (change: VersionedChange, round: number): void => this.#collect(watcher, change, round)
-    const watcher = { id, prefix, isAuto, aclCheck: keysUnder(prefix), backlog: new WatchBacklog(), onChange }
+    const watcher = { id, prefix, isAuto, backlog: new WatchBacklog(), onChange }
     this.watchers.set(id, watcher)
     this.#source.watchers.add(watcher)
     this.#count(bytesOfWatcher(watcher))
@@ -99,6 +99,7 @@ export class ChangeCollector {
   async take(): Promise<Collected> {
     if (this.#changes.length + this.#ended.length + this.#omitted.size === 0 && this.endReason === undefined)
       await this.#poll.wait()
+    if (this.#session.user.isRestricted) for (const watcher of this.watchers.values()) this.#checkPermission(watcher)
     let [count, bytes] = [0, 0]
     while (count < this.#changes.length && bytes < replyBytesMax) bytes += bytesOf(this.#changes[count++]!)
     const changes = this.#changes.splice(0, count)
@@ -112,6 +113,12 @@ export class ChangeCollector {
 
   #collect(watcher: CollectedWatcher, change: VersionedChange, round: number): void {
     const bytes = watchedBytes(change)
+    // The node would close a connection that holds too much memory, and so end all its watchers.
+    if (this.#bytes + bytes > this.#session.node.limits.clientsBytesMax / 2 && this.watchers.size > 1) {
+      const slowest = [...this.watchers.values()].reduce((a, b) => (b.backlog.bytes > a.backlog.bytes ? b : a), watcher)
+      this.#endWatcher(slowest, 'the changes of this connection exceed half of maxmemory-clients')
+    }
+    if (!this.watchers.has(watcher.id)) return
     if (!watcher.backlog.tryAdd(bytes, round)) {
       this.#endWatcher(watcher, tooSlowReason)
       return
@@ -142,6 +149,12 @@ export class ChangeCollector {
     const { epoch } = this.#session.node.router.route
     if (epoch !== this.#epoch) for (const watcher of this.watchers.values()) this.#checkBuckets(watcher)
     this.#epoch = epoch
+  }
+
+  #checkPermission(watcher: CollectedWatcher): void {
+    if (watcher.id === soleId) return
+    const refusal = resultRefusal(this.#session, 'caskade.changes', keysUnder(watcher.prefix))
+    if (refusal !== undefined) this.#endWatcher(watcher, refusal)
   }
 
   #checkBuckets(watcher: CollectedWatcher): void {

@@ -1,6 +1,8 @@
 import { invariant } from '@caskade/engine/internal'
+import { keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import type { Session } from '../../sessions/session.js'
+import { resultRefusal } from '../../sessions/session-acl.js'
 import { LongPoll, replyBytesMax } from './long-poll.js'
 
 /** Approximate memory of a read that waits, without its arguments. */
@@ -17,7 +19,7 @@ const bySession = new WeakMap<Session, DeferredReads>()
 export class DeferredReads {
   readonly #session: Session
   readonly #poll: LongPoll
-  readonly #finished: (SizedReply & { readonly id: number })[] = []
+  readonly #finished: (SizedReply & { readonly id: number; readonly prefix: Uint8Array })[] = []
   #lastId = 0
   #bytes = 0
 
@@ -32,12 +34,12 @@ export class DeferredReads {
   }
 
   /** Returns the id under which `take` will report the read, whose promise must not reject. */
-  add(read: Promise<SizedReply>, argumentBytes: number): number {
+  add(read: Promise<SizedReply>, prefix: Uint8Array, cursorBytes: number): number {
     const id = ++this.#lastId
-    this.#count(readBytes + argumentBytes)
+    this.#count(readBytes + prefix.length + cursorBytes)
     void read.then((result) => {
-      this.#finished.push({ ...result, id })
-      this.#count(result.bytes - argumentBytes)
+      this.#finished.push({ id, prefix, reply: result.reply, bytes: readBytes + prefix.length + result.bytes })
+      this.#count(result.bytes - cursorBytes)
       this.#poll.wake()
     })
     return id
@@ -47,15 +49,17 @@ export class DeferredReads {
   async take(): Promise<Reply> {
     if (this.#finished.length === 0) await this.#poll.wait()
     let [count, bytes] = [0, 0]
-    while (count < this.#finished.length && bytes < replyBytesMax) bytes += readBytes + this.#finished[count++]!.bytes
+    while (count < this.#finished.length && bytes < replyBytesMax) bytes += this.#finished[count++]!.bytes
     const taken = this.#finished.splice(0, count)
     this.#count(-bytes)
     return (out) => {
       out.array(taken.length)
-      for (const { id, reply } of taken) {
+      for (const { id, prefix, reply } of taken) {
         out.array(2)
         out.integer(id)
-        reply(out)
+        const refusal = resultRefusal(this.#session, 'caskade.history|read', keysUnder(prefix))
+        if (refusal === undefined) reply(out)
+        else out.error(refusal)
       }
     }
   }

@@ -67,7 +67,7 @@ async function runHistory(session: Session, args: CommandArguments): Promise<Rep
     const read = readPage(session, args, hasMode('auto') ? undefined : hasMode('multimaster'))
     if (deferArguments === 0) return (await read).reply
     const settled = read.catch((error: unknown) => ({ reply: failure(session, error), bytes: 0 }))
-    const id = DeferredReads.of(session).add(settled, args.length(2) + args.length(3))
+    const id = DeferredReads.of(session).add(settled, Uint8Array.from(args.view(3)), args.length(2))
     return (out) => out.integer(id)
   }
   if (is('status', 2) || is('status', 3)) {

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import { redisClient } from '../../../testing/redis-client.js'
-import { testNode } from '../../../testing/test-node.js'
+import { multiMasterNode, testNode } from '../../../testing/test-node.js'
+import { withOwnSecret } from '../../../testing/user-clients.js'
 
-async function start() {
-  const { node } = await testNode()
+async function start(config = {}) {
+  const { node } = await testNode(config)
   const [watcher, writer] = [await redisClient(node), await redisClient(node)]
   const watch = (prefix: string, form = '') => watcher.last(`CASKADE.WATCH ${prefix} 0 ${form}`.trimEnd())
   /** The next reply, with `…` for each long value. */
@@ -63,4 +64,49 @@ test('a watcher without an id is the only one, and gets the replies of release 0
   await setLarge('a', 18)
   for (let i = 0; i < 4; i++) expect(await poll()).toMatch(/^\*4 \*3 \+put a/)
   expect(await poll()).toMatch(/^-ERR CASKADE_TOO_OLD .*16 MiB/)
+})
+
+test('a watcher that loses its permission, or fills the memory of its connection, ends alone', async () => {
+  const { watcher, writer, watch, poll, setLarge } = await start(withOwnSecret)
+  await writer.all('ACL SETUSER ada on nopass ~* +@all', 'CONFIG SET maxmemory-clients 8mb')
+  await watcher.last('AUTH ada any')
+  for (const [i, prefix] of ['a', 'b', 'c'].entries()) await watch(prefix, `${i + 1}`)
+  await writer.all('ACL SETUSER ada resetkeys ~a* ~c*', 'SET a one', 'SET b secret')
+  expect(await poll()).toMatch(`*2 ${put('a', 1, 'one', 1)} *3 +end :2 NOPERM`)
+  await setLarge('c', 10)
+  await writer.last('SET a two')
+  expect(await poll()).toBe(
+    `*2 ${put('a', 13, 'two', 1)} *3 +end :3 the changes of this connection exceed half of maxmemory-clients`,
+  )
+})
+
+test('a deleted range reaches each watcher that it overlaps', async () => {
+  const { writer, watch, poll } = await start()
+  for (const [i, prefix] of ['a', 'b', 'c'].entries()) await watch(prefix, `${i + 1}`)
+  await writer.last('CASKADE.CLEAR a1 b1')
+  expect(await poll()).toBe('*1 *5 +deleteRange a1 :1 b1 *2 :1 :2')
+})
+
+test('a node refuses, ends or tells the watchers that cannot have the keys of a multi-master bucket', async () => {
+  const { node, url } = await multiMasterNode({ defaultBucket: 'strong' })
+  const watcher = await redisClient(node)
+  const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"kind":"multi-master"}' }
+  const createBucket = async (prefix: string) =>
+    expect((await fetch(`${url}/api/v1/buckets/${prefix}`, request)).status).toBe(200)
+  // The first bucket makes the node a cluster, whose first leaders would end the watchers.
+  await createBucket('first:')
+  expect(await watcher.last('DBSIZE')).toBe(':0')
+  const watch = async (prefix: string, form: string) =>
+    watcher.last(`CASKADE.WATCH ${prefix} ${JSON.parse(await watcher.last('CASKADE.HELLO 0')).epoch} ${form}`)
+  for (const [prefix, form] of [
+    ['a', '1 AUTO'],
+    ['a:b', '2'],
+    ['b', '3 AUTO'],
+  ] as const)
+    await expect.poll(() => watch(prefix, form), { timeout: 30_000 }).toBe('+OK')
+  await createBucket('a:')
+  await expect
+    .poll(() => watcher.last('CASKADE.CHANGES'), { timeout: 30_000 })
+    .toBe('*2 *2 +omitted a: *3 +end :2 the prefix now lies in a multi-master bucket')
+  expect(await watch('a:b', '4')).toMatch(/^-WRONGBUCKET .*"a:": turn the history on and pass since, or /)
 })

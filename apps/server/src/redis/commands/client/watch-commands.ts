@@ -1,6 +1,6 @@
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import type { AclCheck } from '../../acl-checks.js'
+import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { syntaxError } from '../../command-replies.js'
 import { latin1Of } from '../../error-replies.js'
@@ -48,8 +48,11 @@ function collectorOf(session: Session): ChangeCollector {
   return collectors.get(session)!
 }
 
-export const watchedKeys = (_: CommandArguments, session: Session): AclCheck[] =>
-  Array.from(collectors.get(session)?.watchers.values() ?? [], ({ aclCheck }) => aclCheck)
+/** Only a watcher without an id ends with its connection. The collector checks the others one by one. */
+export function watchedKeys(_: CommandArguments, session: Session): AclCheck[] {
+  const sole = collectors.get(session)?.watchers.get(soleId)
+  return sole === undefined ? [] : [keysUnder(sole.prefix)]
+}
 
 /** Runs CASKADE.CHANGES, which drains the changes buffered since CASKADE.WATCH, and waits briefly if there are none. */
 export async function changes(session: Session): Promise<Reply> {
