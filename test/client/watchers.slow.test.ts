@@ -49,6 +49,7 @@ test('a slow watcher fails by itself, and delays no other', async () => {
   }
   await client.write([{ type: 'put', key: 'small:1', value: 'text' }], patient)
   expect((await idle!.next()).value).toMatchObject({ key: Buffer.from('small:1') })
+  for (let i = 0; i < 16; i++) expect((await slow!.next()).done).toBe(false)
   await expect(slow!.next()).rejects.toMatchObject({
     ...withCode('TOO_OLD'),
     message: expect.stringContaining('16 MiB'),

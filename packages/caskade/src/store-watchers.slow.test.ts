@@ -58,7 +58,7 @@ describe.each(['lsm', 'bitcask', 'memory'] as const)('%s', (store) => {
     await db.close()
     expect(await read).toHaveLength(3601)
     expect(await keysOf(almost!)).toHaveLength(1600)
-    expect(await keysOf(slow!)).toEqual(['CASKADE_TOO_OLD'])
+    expect(await keysOf(slow!)).toEqual([...(await read).slice(0, 3600), 'CASKADE_TOO_OLD'])
   })
 
   test('a watcher that does no work keeps up with large batches of its own changes', async () => {

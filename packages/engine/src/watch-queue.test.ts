@@ -69,6 +69,7 @@ test('only unread changes count towards the limit', async () => {
   queue.push(small('7'), 7)
   expect(queue.hasEnded).toBe(false)
   queue.push(small('8'), 8)
+  expect([await next(), await next(), await next()]).toEqual(['5', '6', '7'])
   expect(await next()).toBe(
     'changes may be missing (the reader is more than 16 MiB behind in its changes): watch again, then read the records again',
   )

@@ -74,10 +74,7 @@ export class WatchQueue<T extends Parameters<typeof watchedBytes>[0]> {
     if (this.#backlog.tryAdd(watchedBytes(change), round)) {
       this.#incoming.push(change)
       this.#wake?.()
-    } else {
-      this.clear()
-      this.end(missedChangesError(tooSlowReason))
-    }
+    } else this.end(missedChangesError(tooSlowReason))
   }
 
   clear(): void {

@@ -98,7 +98,7 @@ export class ChangeCollector {
   /** Removes and returns the oldest buffered changes. Waits briefly if there is nothing to report. */
   async take(): Promise<Collected> {
     if (this.#changes.length + this.#ended.length + this.#omitted.size === 0 && this.endReason === undefined)
-      await this.#poll.wait()
+      await this.#poll.wait(!this.watchers.has(soleId))
     if (this.#session.user.isRestricted) for (const watcher of this.watchers.values()) this.#checkPermission(watcher)
     let [count, bytes] = [0, 0]
     while (count < this.#changes.length && bytes < replyBytesMax) bytes += bytesOf(this.#changes[count++]!)

@@ -4,6 +4,7 @@ import { LongPoll } from './long-poll.js'
 
 test.each([
   ['nothing', false],
+  ['ignored input', false],
   ['wake', true],
   ['input', true],
   ['earlier input', true],
@@ -16,12 +17,12 @@ test.each([
       return () => timers.delete(ms)
     },
   }
-  const link = { stats: () => ({ queryBytes: Number(event === 'earlier input') }) }
+  const link = { stats: () => ({ queryBytes: Number(/ input/.test(event)) }) }
   const session = { node: { router: { runtime } }, link } as unknown as Session
   const poll = new LongPoll(session)
   poll.wake()
   let hasEnded = false
-  void poll.wait().then(() => (hasEnded = true))
+  void poll.wait(event !== 'ignored input').then(() => (hasEnded = true))
   const endsAfter = (callbacks: Iterable<() => void>) => {
     for (const run of callbacks) run()
     return new Promise(setImmediate).then(() => hasEnded)
