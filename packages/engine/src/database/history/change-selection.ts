@@ -53,10 +53,17 @@ export class ChangeSelection {
   /**
    * Adds to the result those of `span.changes` that match the request, starting at index `first`. `span` is a
    * contiguous part of the history (change log). Returns `false` if the result filled up before all matches were added.
+   * With `indexes`, only those changes can match.
    */
-  add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number): boolean {
+  add(span: Pick<HistoryPage, 'changes' | 'end'>, first: number, indexes?: Uint32Array): boolean {
     const { changes } = this
-    for (let i = first; i < span.changes.length; i++) {
+    for (let i = first, at = 0; i < span.changes.length; i++) {
+      // The other changes matter only for the end of an open commit.
+      if (indexes !== undefined && !this.#isOpen) {
+        while (at < indexes.length && indexes[at]! < i) at++
+        if (at === indexes.length) break
+        i = indexes[at]!
+      }
       const change = span.changes[i]!
       if (this.#matches(change)) {
         if (this.isFull) {

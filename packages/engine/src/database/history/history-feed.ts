@@ -4,6 +4,7 @@ import { dedicatedMemoryBytes } from '../../dedicated-process.js'
 import { CaskadeError } from '../../errors.js'
 import { type Cancel, type Runtime, realRuntime } from '../../runtime.js'
 import type { HistoryChange, HistoryPage, HistoryPosition, HistoryRequest } from '../../store-history.js'
+import { firstWhere, indexesUnder } from './change-index.js'
 import { ChangeSelection, pageBytes } from './change-selection.js'
 import {
   CursorTooOldError,
@@ -202,10 +203,11 @@ export class HistoryFeed {
         continue
       }
       const first = firstAfter(span.changes, selection.end)
-      await this.#scheduler.acquire(span.changes.length - first + readerCost)
+      const indexes = indexesUnder(span.changes, request.prefix)
+      await this.#scheduler.acquire((indexes?.length ?? span.changes.length - first) + readerCost)
       scanned += span.changes.length - first
       latest = Math.max(latest, span.latest)
-      const isSpanConsumed = selection.add(span, first)
+      const isSpanConsumed = selection.add(span, first, indexes)
       isNewest = isSpanConsumed && span.isNewest && !this.#hasMore(selection.end) && selection.end.time >= requiredTime
       if (!selection.canEnd) continue
       const continues =
@@ -351,20 +353,6 @@ function spanOf(from: HistoryPosition, page: SourcePage): ChangeSpan {
   let bytes = changeBytes
   for (const change of page.changes) bytes += changeBytes + bytesOfChange(change)
   return { ...page, from, bytes }
-}
-
-/**
- * Returns the index of the first item that satisfies `predicate`, by binary search. `predicate` must be false for a
- * prefix of the items and true for the rest.
- */
-function firstWhere<T>(items: readonly T[], predicate: (item: T) => boolean): number {
-  let [low, high] = [0, items.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (predicate(items[middle]!)) high = middle
-    else low = middle + 1
-  }
-  return low
 }
 
 const firstAfter = (changes: readonly HistoryChange[], after: HistoryPosition): number =>
