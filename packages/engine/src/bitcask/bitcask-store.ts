@@ -16,6 +16,7 @@ import type { PinnedRecords } from '../async-reads.js'
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotOfKey, slotOfPrefix } from '../bytes/key-slot.js'
+import { closedError } from '../closed-error.js'
 import { CaskadeError, isPassing } from '../errors.js'
 import type { Storage, StorageLock } from '../io/storage.js'
 import { removeQuietly } from '../io/write-whole.js'
@@ -27,14 +28,7 @@ import { blankSegment } from '../log/blank-segment.js'
 import { ClockFile } from '../log/clock-file.js'
 import { fileBytesFor } from '../log/disk-space.js'
 import type { LogChanges } from '../log/log-changes.js'
-import {
-  closedError,
-  LogStore,
-  type LogStoreOptions,
-  openLocked,
-  type StoreRunners,
-  sequenceJumpInputs,
-} from '../log/log-store.js'
+import { LogStore, type LogStoreOptions, openLocked, type StoreRunners, sequenceJumpInputs } from '../log/log-store.js'
 import { kindDelete, kindPut, newBorrowed, RecordView } from '../log/record.js'
 import { framesStart } from '../log/segment-format.js'
 import { ReadWindow } from '../log/segment-reader.js'

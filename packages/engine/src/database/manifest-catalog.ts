@@ -1,5 +1,6 @@
 import { hybridTimeOf } from '../bytes/hybrid-time.js'
 import type { Catalog, CatalogHistory, StoreCatalog } from '../catalog.js'
+import { closedError } from '../closed-error.js'
 import { CaskadeError } from '../errors.js'
 import { derivedKeys } from '../hidden-key-format.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
@@ -318,7 +319,7 @@ export class ManifestCatalog implements StoreFeatures {
   }
 
   #checkOpen(): void {
-    if (this.#isStopped) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
+    if (this.#isStopped) throw closedError()
   }
 
   #admitReader(): void {

@@ -1,4 +1,4 @@
-import { CaskadeError } from '../errors.js'
+import { closedError } from '../closed-error.js'
 import { nextTurn } from '../real-timers.js'
 import type { Change, Changes, ChangesOptions } from '../store.js'
 import { type ChangeListener, ChangeSubscription } from './change-subscription.js'
@@ -17,8 +17,6 @@ export interface ChangeSource {
 export interface FeedChanges extends Changes {
   subscribe(listener: ChangeListener): ChangeSubscription
 }
-
-const closedError = (): CaskadeError => new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
 
 /** Number of changes that an asynchronous iteration delivers before yielding to the event loop. */
 const changesPerTurn = 256

@@ -3,6 +3,7 @@ import { checkBatchType, checkedStamp, checkKey, checkRange, checkValue, checkWr
 import { AsyncReads, notLoaded, type PinnedRecords } from '../async-reads.js'
 import type { Batches } from '../batches.js'
 import { ownedCopy } from '../bytes/copy-bytes.js'
+import { closedError } from '../closed-error.js'
 import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import { InvariantError } from '../invariant.js'
@@ -902,8 +903,6 @@ export const sequenceJumpInputs = (
 
 const ownedValueOf = (record: BorrowedRecord | undefined): Uint8Array | undefined =>
   record && ownedCopy(record.bytes, record.valueStart, record.valueEnd)
-
-export const closedError = () => new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
 
 export const uncertainError = (cause: unknown) =>
   new CaskadeError(

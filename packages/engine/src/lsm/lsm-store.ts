@@ -11,6 +11,7 @@ import {
 import type { PinnedRecords } from '../async-reads.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
+import { closedError } from '../closed-error.js'
 import { CorruptionError, isPassing } from '../errors.js'
 import { derivedKeys, isDerivedKey } from '../hidden-key-format.js'
 import { lazyImport } from '../io/lazy-import.js'
@@ -23,14 +24,7 @@ import { blankSegment } from '../log/blank-segment.js'
 import { ClockFile } from '../log/clock-file.js'
 import { fileBytesFor } from '../log/disk-space.js'
 import type { LogChanges } from '../log/log-changes.js'
-import {
-  closedError,
-  LogStore,
-  type LogStoreOptions,
-  openLocked,
-  type StoreRunners,
-  sequenceJumpInputs,
-} from '../log/log-store.js'
+import { LogStore, type LogStoreOptions, openLocked, type StoreRunners, sequenceJumpInputs } from '../log/log-store.js'
 import { kindDelete, kindPut } from '../log/record.js'
 import { type StoreSizer, sizingDefaults } from '../log/store-sizer.js'
 import { WriteThrottle } from '../log/write-throttle.js'

@@ -19,8 +19,8 @@ import {
 } from '../arguments.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { writtenAtOf } from '../bytes/hybrid-time.js'
+import { closedError } from '../closed-error.js'
 import { entryOf } from '../entry.js'
-import { CaskadeError } from '../errors.js'
 import { ExpiryClock } from '../expiry-clock.js'
 import { derivedKeys } from '../hidden-key-format.js'
 import { ChangeFeed } from '../log/change-feed.js'
@@ -144,7 +144,7 @@ export class MemoryBackend implements Store {
   }
 
   #checkOpen(): void {
-    if (this.#closed) throw new CaskadeError('CASKADE_CLOSED', 'this store is closed: open it again')
+    if (this.#closed) throw closedError()
   }
 
   #live(text: string, records = this.#records): StoredRecord | undefined {

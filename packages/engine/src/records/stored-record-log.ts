@@ -1,6 +1,7 @@
 import { checkValueLength } from '../arguments.js'
 import { viewOf } from '../bytes/bytes.js'
 import { noBytes } from '../bytes/copy-bytes.js'
+import { closedError } from '../closed-error.js'
 import { CaskadeError, CorruptionError, FilesLostError } from '../errors.js'
 import { InvariantError } from '../invariant.js'
 import { readWhole } from '../io/read-whole.js'
@@ -12,7 +13,7 @@ import { allocationBytesMin } from '../log/allocation-policy.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { DiskSpace, fileBytesFor } from '../log/disk-space.js'
 import { GroupSync, syncSegments } from '../log/group-sync.js'
-import { closedError, openLocked, uncertainError } from '../log/log-store.js'
+import { openLocked, uncertainError } from '../log/log-store.js'
 import {
   align8,
   frameBytes,

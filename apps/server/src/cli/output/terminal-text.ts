@@ -10,15 +10,11 @@ const hex = (character: string, digits: number) => character.charCodeAt(0).toStr
 
 /** Escapes all control characters, including newlines and tabs, so that the text stays on one line. */
 export const printable = (text: string): string =>
-  text.replace(controls, (character) =>
-    character === '\n'
-      ? '\\n'
-      : character === '\t'
-        ? '\\t'
-        : character <= '\xff'
-          ? `\\x${hex(character, 2)}`
-          : `\\u${hex(character, 4)}`,
-  )
+  text.replace(controls, (character) => {
+    if (character === '\n') return '\\n'
+    if (character === '\t') return '\\t'
+    return character <= '\xff' ? `\\x${hex(character, 2)}` : `\\u${hex(character, 4)}`
+  })
 
 /**
  * Escapes control characters other than newlines and tabs. Those that are legal in JSON strings get JSON escapes, so

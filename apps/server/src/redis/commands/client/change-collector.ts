@@ -41,8 +41,8 @@ const bytesOf = ({ change, ids }: CollectedChange): number => watchedBytes(chang
  * Buffers the changes for the watchers of one connection. CASKADE.WATCH adds a watcher, and CASKADE.CHANGES drains the
  * buffer with `take`.
  *
- * A watcher ends if it is too far behind, loses its permission, or its prefix moves into a multi-master bucket. The whole collector ends,
- * and sets `endReason`, with its connection or its `LeaderChanges`.
+ * A watcher ends if it is too far behind, loses its permission, or its prefix moves into a multi-master bucket. The
+ * whole collector ends, and sets `endReason`, with its connection or its `LeaderChanges`.
  */
 export class ChangeCollector {
   endReason: string | undefined
