@@ -92,6 +92,8 @@ const ports: Record<string, Port> = {
   },
 }
 
+const portNames = Object.keys(ports)
+
 let standalone: TestCluster
 let cluster: TestCluster
 let multiMaster: TestCluster
@@ -141,10 +143,6 @@ const routes = [
 
 const kindOf = (prefix: string): BucketKind => (prefix === 'k' ? strongKind : multiMasterKind)
 
-/** Returns the expected rejection, if any. A multi-master bucket rejects transactions and scripts. */
-const refusal = (port: string, prefix: string): Outcome | undefined =>
-  kindOf(prefix).differs('scripts') && (port === 'MULTI' || port === 'a script') ? 'wrong bucket' : undefined
-
 const tooMuch = 'this-does-not-fit'
 
 /** Makes all nodes fail with a full disk when they write the value `tooMuch`, until the test ends. */
@@ -174,9 +172,9 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
   return {
     keys,
     records,
-    /** Performs the write and expects `outcome`, unless `refusal` says that the keys' bucket must reject it. */
+    /** Performs the write and expects `outcome`. */
     async write(write: Write, outcome: Outcome = 'done') {
-      expect(await ports[port]!(node(), keys, write)).toBe(refusal(port, prefix) ?? outcome)
+      expect(await ports[port]!(node(), keys, write)).toBe(outcome)
     },
     async expectValue(value: string | undefined) {
       const found = (await records()).map(({ status, body }) => (status === 404 ? undefined : body.value))
@@ -189,16 +187,14 @@ function newKeys({ node, prefix, partitions }: Omit<(typeof routes)[number], 'ro
 }
 
 describe.each(routes)('$route', ({ node, prefix, partitions }) => {
-  describe.each(Object.keys(ports))('through %s', (port) => {
-    const isRefused = refusal(port, prefix) !== undefined
-
+  describe.each(portNames)('through %s', (port) => {
     const begin = () => newKeys({ node, prefix, partitions }, port)
 
     test('a put replaces the value', async () => {
       const { keys, write, records, expectValue, setBefore } = begin()
       await setBefore('old')
       await write({ value: 'new' })
-      await expectValue(isRefused ? 'old' : 'new')
+      await expectValue('new')
       // HTTP does not read before writing, so a put without a causal context adds a sibling.
       const siblings = port === 'HTTP' && prefix === 'siblings:' ? 2 : undefined
       expect((await records()).map(({ body }) => body.siblings?.length)).toEqual(keys.map(() => siblings))
@@ -208,22 +204,20 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
       const { write, expectValue } = begin()
       await write({ value: 'first', ifAbsent: true })
       await write({ value: 'second', ifAbsent: true }, 'condition failed')
-      await expectValue(isRefused ? undefined : 'first')
+      await expectValue('first')
     })
 
     test('a deletion removes the record', async () => {
       const { write, expectValue, setBefore } = begin()
       await setBefore('old')
       await write({})
-      await expectValue(isRefused ? 'old' : undefined)
+      await expectValue(undefined)
     })
 
     test('a reserved key is refused', async () => {
       const keys = partitions.map((partition) => `\0caskade\0{${partition}}`)
       expect(await ports[port]!(node(), keys, { value: 'new' })).toBe('invalid key')
     })
-
-    if (isRefused) return
 
     test('a record expires', async () => {
       const [lasting, brief] = [begin(), begin()]
@@ -261,9 +255,7 @@ describe.each(routes)('$route', ({ node, prefix, partitions }) => {
 
 // These tests must be the last to use these nodes, because a leader with a full disk transfers its leadership.
 describe.each(routes)('a full disk $route', (route) => {
-  const served = Object.keys(ports).filter((port) => refusal(port, route.prefix) === undefined)
-
-  test.each(served)('refuses a put through %s, and the record stays', async (port) => {
+  test.each(portNames)('refuses a put through %s, and the record stays', async (port) => {
     const node = await vi.waitUntil(route.node, { timeout: 20_000, interval: 5 })
     const { write, expectValue, setBefore } = newKeys({ ...route, node: () => node }, port)
     await setBefore('old')
@@ -304,7 +296,6 @@ describe('with history, an index, collections and users', () => {
 
   describe.each(routes)('$route', (route) => {
     const { node, prefix } = route
-    const served = Object.keys(ports).filter((port) => refusal(port, prefix) === undefined)
     const additions = {
       hash: 'HSET ? a b',
       list: 'RPUSH ? a',
@@ -313,7 +304,7 @@ describe('with history, an index, collections and users', () => {
       stream: 'XADD ? * a b',
     }
 
-    test.each(served)('a user who may only read cannot write through %s', async (port) => {
+    test.each(portNames)('a user who may only read cannot write through %s', async (port) => {
       const { write, expectValue, setBefore } = newKeys(route, port)
       await setBefore('old')
       const { last } = await redisClient(node())
@@ -334,7 +325,7 @@ describe('with history, an index, collections and users', () => {
       })
 
     if (kind.differs('streamedStates')) {
-      test.each(served)('the change stream has the state after each write through %s', async (port) => {
+      test.each(portNames)('the change stream has the state after each write through %s', async (port) => {
         const { keys, write, records } = newKeys(route, port)
         const { last } = await redisClient(node())
         const lastChange = async (key: string) =>
@@ -352,7 +343,7 @@ describe('with history, an index, collections and users', () => {
       return
     }
 
-    test.each(served)('the change stream has the writes through %s, and no refused one', async (port) => {
+    test.each(portNames)('the change stream has the writes through %s, and no refused one', async (port) => {
       const { keys, write, records } = newKeys(route, port)
       const { last } = await redisClient(node())
       await write({ value: 'first', ttlMs: 600_000 })
@@ -371,7 +362,7 @@ describe('with history, an index, collections and users', () => {
       }
     })
 
-    test.each(served)('an index follows the writes through %s', async (port) => {
+    test.each(portNames)('an index follows the writes through %s', async (port) => {
       const { keys, write } = newKeys(route, port)
       const { last } = await redisClient(node())
       const named = async (name: string) =>
@@ -386,7 +377,7 @@ describe('with history, an index, collections and users', () => {
       expect(await counts()).toEqual([0, 0])
     })
 
-    test.each(served)('a collection is a record for conditions, puts and deletions through %s', async (port) => {
+    test.each(portNames)('a collection is a record for conditions, puts and deletions through %s', async (port) => {
       const { all } = await redisClient(node())
       for (const [type, addition] of Object.entries(additions))
         for (const change of [{ value: 'new' }, {}]) {

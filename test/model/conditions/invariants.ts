@@ -1,8 +1,8 @@
 import { covers, type KeyRecord, merge, type Request, type Write } from './records.js'
 import { Violation, type World } from './world.js'
 
-export function checkRead(request: Request, read: KeyRecord, acknowledgedBefore: readonly Write[]): void {
-  const missed = acknowledgedBefore.find((write) => !covers(read, write))
+export function checkRead(request: Request, read: KeyRecord): void {
+  const missed = request.acknowledgedBefore.find((write) => !covers(read, write))
   if (missed) throw new Violation(`${request.name} does not see the acknowledged ${missed.name}`)
 }
 
@@ -25,10 +25,10 @@ export function checkAcknowledgement(world: World, write: Write): void {
 export function checkRevival(world: World): void {
   const { siblings } = world.replicas.map((node) => node.record).reduce((a, b) => merge(world.resolution, a, b))
   const isWithdrawn = world.resolution === 'siblings' && world.hasOnlyStalls && !world.hasUncheckedRewrite
-  for (const { name, origin, request } of siblings)
+  for (const { name, origin, readAt } of siblings)
     for (const [write, beganAt] of world.plainWrites) {
       if (!origin || !write.ancestors.has(origin)) continue
-      const isOutranked = world.resolution === 'lww' && !world.hasSkew && beganAt > request!.readAt
+      const isOutranked = world.resolution === 'lww' && !world.hasSkew && beganAt > readAt!
       if (isWithdrawn || isOutranked || !world.has('excuse-late-rewrites'))
         throw new Violation(`${name} revives ${origin.name}, which the acknowledged ${write.name} has replaced`)
     }
@@ -41,10 +41,10 @@ export function checkRevival(world: World): void {
 export function checkSurvival(world: World): void {
   const { siblings } = world.replicas.map((node) => node.record).reduce((a, b) => merge(world.resolution, a, b))
   for (const write of world.acknowledged) {
-    const { request } = write
+    const request = write.batch?.at(-1)
     if (!request || siblings.some((each) => each === write || each.ancestors.has(write))) continue
-    const isEarlier = ({ request: other }: Write): boolean =>
-      other !== undefined && (other.term < request.term || other.endedAt < request.beganAt)
+    const isEarlier = ({ batch }: Write): boolean =>
+      batch?.some((other) => other.term < request.term || other.endedAt < request.beganAt) === true
     if (!world.hasPlainWrites || siblings.every(isEarlier))
       throw new Violation(`the acknowledged ${write.name} is replaced by ${siblings[0]?.name}, which has not seen it`)
   }

@@ -1,13 +1,14 @@
 /*
  * A conditional write runs at the leader of the strong partition:
  * 1. It waits in the key's queue. Each leadership first commits a reservation: its term, a step and a ceiling.
- * 2. It reads at a majority, with read repair. A replica that has lost power completes no majority until it is verified.
+ * 2. It reads at a majority, with read repair, also for the requests that wait behind it when the read begins. A replica
+ *    that has lost power completes no majority until it is verified.
  * 3. The leader confirms that no successor has reserved, and evaluates the condition.
  * 4. The leader chooses a stamp above those of all earlier conditional writes, even of those that it has not read.
  *    The part that follows the clock is chosen before the read.
  * 5. A replica mints with exactly that stamp, or refuses.
  * 6. The replica writes to a majority. Under `siblings`, it withdraws a change of expiry whose value has been replaced.
- * 7. The leader confirms again, and acknowledges.
+ * 7. The leader confirms again, and acknowledges. All requests of the batch have that outcome.
  */
 import { checkAcknowledgement, checkRead, checkRefusal, checkSurvival } from './invariants.js'
 import {
@@ -173,10 +174,11 @@ function* mintConditional(
     world.start(readRepair(world, node))
     return reply('refused')
   }
-  const request = newWrite.request!
-  if (request.isMinted) throw new Violation(`${request.name} takes effect twice`)
-  request.isMinted = true
-  checkRefusal(request)
+  for (const request of newWrite.batch!) {
+    if (request.isMinted) throw new Violation(`${request.name} takes effect twice`)
+    request.isMinted = true
+    checkRefusal(request)
+  }
   const quorum = world.majority - (world.has('majority-write') ? 0 : 1)
   const [write, found] = yield* mintAndWrite(world, node, read, newWrite, quorum)
   const latest = found && latestStamp(found)
@@ -201,7 +203,7 @@ export class Leadership {
   #time = 0
   #floor = 0
   #needsStep = false
-  readonly #queue: (() => void)[] = []
+  readonly #queue: { readonly request: Request; readonly resume: () => void }[] = []
 
   constructor(world: World, node: Node) {
     this.#world = world
@@ -219,50 +221,60 @@ export class Leadership {
       term: this.#term,
       beganAt: world.now,
       endedAt: Number.POSITIVE_INFINITY,
-      readAt: world.now,
       isMinted: false,
       isRefused: false,
+      acknowledgedBefore: [...world.acknowledged],
     }
-    const acknowledgedBefore = [...world.acknowledged]
     yield (resume) => {
-      if (this.#queue.push(resume) === 1 || !world.has('queue-per-key')) world.after(0, this.#node, resume)
+      if (this.#queue.push({ request, resume }) === 1 || !world.has('queue-per-key')) world.after(0, this.#node, resume)
     }
+    const batch = [request]
     let outcome: Outcome = 'refused'
-    for (let attempt = 0; attempt < 2 && outcome === 'refused'; attempt++)
-      outcome = yield* this.#attempt(request, acknowledgedBefore)
-    request.endedAt = world.now
-    request.isRefused = outcome === 'refused'
-    world.note(name, 'is', typeof outcome === 'string' ? outcome : 'acknowledged')
-    checkRefusal(request)
-    if (typeof outcome !== 'string') {
-      checkAcknowledgement(world, outcome)
-      world.acknowledged.push(outcome)
-      checkSurvival(world)
+    for (let attempt = 0; attempt < 2 && outcome === 'refused'; attempt++) outcome = yield* this.#attempt(batch)
+    for (const each of batch) {
+      const isSent = each === batch.at(-1)
+      const isRefused = outcome === 'refused' || (outcome === 'uncertain' && !isSent && !world.has('share-outcome'))
+      Object.assign(each, { endedAt: world.now, isRefused })
+      world.note(each.name, 'is', isRefused ? 'refused' : outcome === 'uncertain' ? outcome : 'acknowledged')
+      checkRefusal(each)
     }
-    this.#queue.shift()
-    if (this.#queue[0] && world.has('queue-per-key')) world.after(0, this.#node, this.#queue[0])
+    if (typeof outcome !== 'string') this.#acknowledge(outcome)
+    this.#queue.splice(0, batch.length)
+    if (this.#queue[0] && world.has('queue-per-key')) world.after(0, this.#node, this.#queue[0].resume)
   }
 
-  *#attempt(request: Request, acknowledgedBefore: readonly Write[]): Process<Outcome> {
+  #acknowledge(write: Write): void {
+    const world = this.#world
+    checkAcknowledgement(world, write)
+    world.acknowledged.push(write)
+    checkSurvival(world)
+  }
+
+  /** Fills the batch with the first requests of the queue. A limit or a postponed script may end it anywhere. */
+  #fill(batch: Request[]): void {
+    const world = this.#world
+    if (!world.hasBatches || !world.has('queue-per-key')) return
+    const count = world.random.chance(0.7) ? this.#queue.length : 1 + world.random.below(this.#queue.length)
+    batch.splice(0, batch.length, ...this.#queue.slice(0, count).map(({ request }) => request))
+  }
+
+  *#attempt(batch: Request[]): Process<Outcome> {
     const world = this.#world
     const { random } = world
     if (world.has('reserve-before-read') && !(yield* this.#reserve())) return 'refused'
     const early = world.has('reserve-before-read') && world.has('stamp-before-read')
     const earlyTime = early ? yield* this.#nextTime() : 0
     if (earlyTime === undefined) return 'refused'
-    request.readAt = world.now
+    this.#fill(batch)
+    const readAt = world.now
     const read = yield* this.#read()
     if (!read) return 'refused'
-    world.note(
-      request.name,
-      'of term',
-      this.#term,
-      'reads',
-      read.siblings.map((each) => each.name).join('+') || 'nothing',
-    )
+    if (!world.has('share-only-later-reads')) this.#fill(batch)
+    const name = batch.map((each) => each.name).join('&')
+    world.note(name, 'of term', this.#term, 'reads', read.siblings.map((each) => each.name).join('+') || 'nothing')
     if (!world.has('reserve-before-read') && !(yield* this.#reserve())) return 'refused'
     if (world.has('confirm-after-read') && !(yield* this.#confirm())) return 'refused'
-    checkRead(request, read, acknowledgedBefore)
+    for (const request of batch) checkRead(request, read)
     const clock = world.clockOf(this.#node)
     // Some requests need the key to be absent. The others write whatever they find, as an increment does.
     if (random.chance(0.1) && read.siblings.some((each) => each.expiresAt > clock)) return 'refused'
@@ -275,7 +287,7 @@ export class Leadership {
     const expiresAt = random.pick([0, clock + 10, Number.POSITIVE_INFINITY])
     const [sole] = read.siblings.length === 1 ? read.siblings : []
     const origin = sole && (world.hasOnlyStalls || random.chance(0.3)) ? (sole.origin ?? sole) : undefined
-    const write: NewWrite = { name: request.name, stamp, expiresAt, ancestors: ancestorsOf(read), origin, request }
+    const write: NewWrite = { name, stamp, expiresAt, ancestors: ancestorsOf(read), origin, batch: [...batch], readAt }
     // The leader prefers itself, but nothing may depend on that.
     const minter = world.replicas.includes(this.#node) && random.chance(0.5) ? this.#node : random.pick(world.replicas)
     let isHandled = false

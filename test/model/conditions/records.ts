@@ -8,8 +8,7 @@ export interface Request {
   readonly term: number
   readonly beganAt: number
   endedAt: number
-  /** When its last read began. */
-  readAt: number
+  readonly acknowledgedBefore: readonly Write[]
   isMinted: boolean
   isRefused: boolean
 }
@@ -23,8 +22,10 @@ export interface NewWrite {
   readonly ancestors: ReadonlySet<Write>
   /** For a change of expiry: the write whose value it stores again. */
   readonly origin?: Write | undefined
-  /** A plain write has none. */
-  readonly request?: Request
+  /** The requests whose result it is, in the order of their arrival. A plain write has none. */
+  readonly batch?: readonly Request[]
+  /** When their read began. */
+  readonly readAt?: number
 }
 
 export interface Write extends NewWrite {

@@ -13,6 +13,7 @@ export const conditionRules = {
   'majority-read': 2,
   'unverified-completes-no-read': 2,
   'verify-with-enough': 2,
+  'share-only-later-reads': 2,
   'read-repair': 2,
   'repair-to-majority': 2,
   'confirm-after-read': 3,
@@ -32,6 +33,7 @@ export const conditionRules = {
   'withdraw-for-other-value': 6,
   'plain-write-replaces-all': 6,
   'confirm-before-ack': 7,
+  'share-outcome': 7,
   /** Not a step, but the exception to the invariant for changes of expiry. Without it, the model shows that race. */
   'excuse-late-rewrites': 0,
 } as const
@@ -74,6 +76,8 @@ export class World {
   readonly majority: number
   readonly hasPlainWrites: boolean
   readonly hasPowerCuts: boolean
+  /** Whether requests share reads and writes, as Redis commands and scripts do. Otherwise they are like those of HTTP. */
+  readonly hasBatches: boolean
   /** A history that has changes of expiry, plain writes that replace them, short stalls and no other fault. */
   readonly hasOnlyStalls: boolean
   /** Whether any stamp may be ahead of a clock. */
@@ -119,6 +123,7 @@ export class World {
     this.hasPlainWrites = this.hasOnlyStalls || random.chance(0.25)
     this.hasPowerCuts = !this.hasOnlyStalls && n >= 3 && random.chance(0.25)
     this.partialWriteRate = this.hasOnlyStalls ? 0 : random.pick([0, 0.3, 0.6])
+    this.hasBatches = seed % 2 === 1
     this.#without = without
     const rate = (): number => (this.hasOnlyStalls ? 0 : random.pick([0, 0, 0.05, 0.2]))
     this.#faults = { loss: rate(), delay: rate(), copy: rate() }

@@ -67,9 +67,30 @@ export const conditionBugs: readonly ConditionBug[] = [
   {
     title: 'the writes of one key do not wait for each other',
     file: 'conditional-leader.js',
-    text: 'this.#queues.set(name, ended)',
+    text: 'this.#queues.set(name, queue)',
     instead: '',
     seed: 766,
     suits: losesMinter,
+  },
+  {
+    title: 'a command gets its reply before the write of its batch is acknowledged',
+    file: 'conditional-leader.js',
+    text: 'if (batch.fetched.isWritten)',
+    instead: 'if (batch.fetched.isWritten && executed.length === 0)',
+    seed: 3,
+  },
+  {
+    title: 'the commands of a pipeline are sent again after an unknown outcome',
+    file: 'conditional-run.js',
+    text: 'pipeline.length <= 1',
+    instead: 'true',
+    seed: 2,
+  },
+  {
+    title: 'a postponed EXEC keeps its write',
+    file: 'command-batch.js',
+    text: 'store.atomic(run)',
+    instead: 'run()',
+    seed: 20,
   },
 ]

@@ -6,7 +6,7 @@ import {
   checkCounters,
 } from '@caskade/cluster/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
-import type { Router, SimulatedServer } from '@caskade/server/simulated'
+import type { KeyPipeline, Router, SimulatedServer } from '@caskade/server/simulated'
 import { leaderOf } from '../faults/targeted.js'
 import { conditionsBeginMs } from '../plans/condition-plans.js'
 import type { ConditionsPlan, Plan } from '../plans/plan.js'
@@ -37,6 +37,8 @@ interface Key {
   readonly history: Operation[]
   /** The node that gets the requests while it runs. By default, each goes to a random one. */
   readonly node?: SimulatedNode | undefined
+  /** Set if the Redis commands come from one connection to that node. */
+  readonly pipeline?: KeyPipeline
 }
 
 const kinds: readonly Key['kind'][] = ['register', 'register', 'seeded', 'seeded', 'seeded', 'seeded', 'INCR', 'APPEND']
@@ -45,7 +47,13 @@ const refusals = /UNAVAILABLE|TRYAGAIN|OVERLOADED|DISK_FULL|MISCONF|siblings/
 /** Time that a response may take beyond the request's timeout. */
 const graceMs = 100
 
-/** Clients that send conditional writes to multi-master buckets, through the router as HTTP does, and as Redis commands. */
+/** Lua that calls the command in its arguments. */
+const callScript = 'return redis.call(unpack(ARGV))'
+
+/**
+ * Clients that send conditional writes to multi-master buckets: through the router as HTTP does, and as Redis commands,
+ * which may be in a script, a MULTI or a pipeline.
+ */
 export class ConditionLoad {
   readonly keys: readonly Key[]
   readonly counts = {
@@ -54,6 +62,8 @@ export class ConditionLoad {
     refused: 0,
     unknown: 0,
     siblings: 0,
+    scripts: 0,
+    pipelined: 0,
     leaderIsNoReplica: 0,
     collected: 0,
   }
@@ -138,6 +148,7 @@ export class ConditionLoad {
     // Two thirds of the keys rest at any time, so that their tombstones are collected.
     const turn = this.#plan.burstsAtMs.length === 0 ? Math.floor(this.#world.nowMs / 1500) % 3 : undefined
     const key = random.pick(this.keys.filter((_, i) => turn === undefined || i % 3 === turn))
+    if (random.chance(0.1)) void this.#pipeline(key)
     for (let rivals = random.pick([1, 1, 1, 2, 3]); rivals > 0; rivals--) void this.#anyRequest(key)
     this.#world.after(2 * this.#plan.pauseMs * random.next(), () => this.#repeat())
   }
@@ -146,7 +157,7 @@ export class ConditionLoad {
   #burst(): void {
     for (const each of this.keys) {
       const key = { ...each, node: leaderOf(this.#world, each.key) }
-      if (isCounter(key)) void this.#read(key, {}).then(() => this.#increment(key))
+      if (isCounter(key)) void this.#read(key, {}).then(() => this.#pipeline(key))
       else void this.#update(key, this.#random.pick([{}, { w: 1 }]), this.#newValue())
     }
   }
@@ -154,6 +165,21 @@ export class ConditionLoad {
   #increment(key: Key): Promise<Result> {
     const words = key.kind === 'INCR' ? ['INCR', key.key] : ['APPEND', key.key, 'x']
     return this.#command(key, words, {}, (reply) => ({ outcome: 'acknowledged', count: Number(reply.slice(1)) }))
+  }
+
+  /** Sends some requests together. The increments of one connection must count in their order. */
+  async #pipeline(key: Key): Promise<void> {
+    const node = key.node ?? this.#random.pick(this.#world.nodes)
+    if (!this.#serving.includes(node)) return
+    const pipeline: KeyPipeline = {}
+    const send = (each: Key): Promise<Result> => (isCounter(key) ? this.#increment(each) : this.#anyRequest(each))
+    const sent = Array.from({ length: this.#random.between(2, 5) }, () => send({ ...key, node, pipeline }))
+    const counts = (await Promise.all(sent)).flatMap(
+      ({ outcome, count }) => (outcome === 'acknowledged' && count) || [],
+    )
+    this.counts.pipelined += counts.length
+    if (counts.some((count, i) => count <= counts[i - 1]!))
+      this.#violations.push(`${key.key}: the increments of a pipeline have counted\n  ${counts}`)
   }
 
   #anyRequest(key: Key): Promise<Result> {
@@ -245,16 +271,33 @@ export class ConditionLoad {
 
   #command(key: Key, words: readonly string[], facts: Facts, parse: (reply: string) => Result): Promise<Result> {
     return this.#request(key, facts, async (server) => {
-      const reply = await new Promise<string | undefined>((resolve) => server.call(words, resolve))
+      const reply = await this.#send(server, key, words)
       if (reply === undefined) return { outcome: 'unknown' }
       return reply.startsWith('-') ? { outcome: this.#outcomeOf(reply) } : parse(reply)
     })
   }
 
+  /** Sends the command by itself, in a script, or in a MULTI with a script behind it, which may be postponed. */
+  #send(server: SimulatedServer, { key, pipeline }: Key, words: readonly string[]): Promise<string | undefined> {
+    const inScript = (called: readonly string[]): string[] => ['EVAL', callScript, '1', key, ...called]
+    const way = this.#random.pick(pipeline === undefined ? ['alone', 'alone', 'script', 'multi'] : ['alone', 'script'])
+    if (way !== 'alone') this.counts.scripts++
+    if (way === 'multi')
+      return server.exec([words, inScript(['EXISTS', key])]).then(
+        (replies) => Buffer.from(replies![0]!).toString('latin1'),
+        ({ code, message }) => `-${code} ${message}`,
+      )
+    return new Promise((resolve) => server.call(way === 'script' ? inScript(words) : words, resolve, pipeline))
+  }
+
+  get #serving(): SimulatedNode[] {
+    return this.#world.nodes.filter(({ process }) => process?.server?.router.localMember?.buckets !== undefined)
+  }
+
   /** Runs a request at a running node, and adds it to the key's history. */
   #request(key: Key, facts: Facts, run: (server: SimulatedServer, router: Router) => Promise<Result>): Promise<Result> {
     const world = this.#world
-    const serving = world.nodes.filter(({ process }) => process?.server?.router.localMember?.buckets !== undefined)
+    const serving = this.#serving
     if (serving.length === 0) return Promise.resolve({ outcome: 'refused' })
     const node = serving.find((each) => each === key.node) ?? this.#random.pick(serving)
     const server = node.process!.server!

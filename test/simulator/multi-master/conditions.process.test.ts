@@ -15,8 +15,8 @@ test.for(
     [
       { seed: 20, reached: ['leaderIsNoReplica', 'collected'] },
       { seed: 10, reached: ['unknown', 'siblings'] },
-      { seed: 3, reached: ['refused', 'unknown'] },
-      ...Array.from({ length: 20 }, (_, i) => ({ seed: 21 + i, reached: ['acknowledged'] })),
+      { seed: 3, reached: ['refused', 'unknown', 'scripts', 'pipelined'] },
+      ...Array.from({ length: 20 }, (_, i) => ({ seed: 21 + i, reached: ['acknowledged', 'scripts', 'pipelined'] })),
     ],
     0,
     1,

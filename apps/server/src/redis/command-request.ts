@@ -21,6 +21,8 @@ export interface RequestSource {
   readonly database: number
   readonly inExecOrScript: boolean
   readonly transaction?: { readonly database: number } | undefined
+  /** Whether a script is running on a multi-master key. Its store refuses all other keys. */
+  readonly isOnOneKey?: boolean
 }
 
 /** Presents a Redis command with keys to the router as a `Request`. `reset` reuses one object for many commands. */
@@ -29,27 +31,20 @@ export class CommandRequest implements Request {
   args!: CommandArguments
   database = 0
   keyCount = 0
-  #node!: RequestSource['node']
+  #source!: RequestSource
   #firstKey = 0
   #keyStep = 1
   /** The argument indexes of the keys. If set, they override `#firstKey` and `#keyStep`. */
   #keyIndexes: readonly number[] | undefined
-  #isQueued = false
-  #isFromScript = false
 
   /** Points this request at another command, whose argument count must already have been checked. */
-  reset(
-    { node, transaction, database, inExecOrScript }: RequestSource,
-    command: Command,
-    args: CommandArguments,
-  ): this {
+  reset(source: RequestSource, command: Command, args: CommandArguments): this {
+    const { transaction, database } = source
     const { firstKey, lastKey, keyStep } = command
-    this.#node = node
+    this.#source = source
     this.command = command
     this.args = args
     this.database = transaction === undefined ? database : transaction.database
-    this.#isQueued = transaction !== undefined
-    this.#isFromScript = inExecOrScript
     this.#keyIndexes = command.findKeys?.(args)
     if (this.#keyIndexes !== undefined) this.keyCount = this.#keyIndexes.length
     else if (command.script === undefined) {
@@ -96,7 +91,11 @@ export class CommandRequest implements Request {
 
   get allowsEmptyKey(): boolean {
     const { command } = this
-    if (command.runOnKeys === undefined || command.recordSpec !== undefined || this.#node.router.mayHaveOldLeaders)
+    if (
+      command.runOnKeys === undefined ||
+      command.recordSpec !== undefined ||
+      this.#source.node.router.mayHaveOldLeaders
+    )
       return false
     return command.script !== undefined || readsOrDeletes(command)
   }
@@ -107,7 +106,8 @@ export class CommandRequest implements Request {
   }
 
   /**
-   * How the command uses its records in a multi-master bucket. `undefined` if the command needs a strong bucket.
+   * How the command uses its records in a multi-master bucket. `undefined` for a script, and for a command that needs a
+   * strong bucket.
    */
   get access(): BucketAccess | undefined {
     const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
@@ -120,10 +120,16 @@ export class CommandRequest implements Request {
 
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
     const { name, script, recordSpec, merge } = this.command
-    if (this.#isQueued) return needsStrongMessage('MULTI', bucket, databaseAdvice)
-    if (this.#isFromScript || script !== undefined) return needsStrongMessage('A script', bucket, databaseAdvice)
-    // CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
-    if (recordSpec !== undefined) return undefined
+    const { transaction, inExecOrScript, isOnOneKey } = this.#source
+    const hasSeveralKeys = script !== undefined && this.keyCount > 1 && this.lockedKeys().length > 1
+    if (hasSeveralKeys || (inExecOrScript && isOnOneKey !== true))
+      return needsStrongMessage('A script with several keys, or with one that is not in KEYS,', bucket, databaseAdvice)
+    if (script !== undefined) return undefined
+    // Alone, CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
+    if (recordSpec !== undefined)
+      return transaction === undefined && !inExecOrScript
+        ? undefined
+        : needsStrongMessage(`${name.toUpperCase()} in MULTI or a script`, bucket, databaseAdvice)
     if (this.access === undefined) return needsStrongMessage(name.toUpperCase(), bucket, databaseAdvice)
     if (!hasStrongKeys || merge !== undefined) return undefined
     return (

@@ -8,6 +8,7 @@ import { BucketPages } from './multi-master/bucket-pages.js'
 import { ConditionalLeader } from './multi-master/conditions/conditional-leader.js'
 import { conditionalWriteKind } from './multi-master/conditions/conditional-write-format.js'
 import { ConditionalWrites } from './multi-master/conditions/conditional-writes.js'
+import { ReadOnlyCommands } from './multi-master/conditions/read-only-commands.js'
 import { Reservations } from './multi-master/conditions/reservations.js'
 import { MultiMaster } from './multi-master/multi-master.js'
 import { ClusterScans } from './strong/cluster-scans.js'
@@ -31,6 +32,7 @@ export interface ClusterParts {
   readonly bucketPages: BucketPages
   readonly listing: BucketListing
   readonly conditionalWrites: ConditionalWrites
+  readonly readOnlyCommands: ReadOnlyCommands
   readonly bucketSettings: BucketSettingsWriter
   /** Stops the background work, and closes the cluster node. */
   close(): Promise<void>
@@ -53,6 +55,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
   const reservations = new Reservations(localMember)
   const conditionalLeader = new ConditionalLeader({ localMember, multiMaster, leader, reservations })
   const conditionalWrites = new ConditionalWrites({ localMember, bucketKeys, conditionalLeader })
+  const readOnlyCommands = new ReadOnlyCommands({ localMember, multiMaster, leader })
 
   const bucketSettings = new BucketSettingsWriter({ localMember, space, partitions, scans, multiMaster, bucketKeys })
 
@@ -77,6 +80,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
     bucketPages,
     listing,
     conditionalWrites,
+    readOnlyCommands,
     bucketSettings,
     close() {
       bucketSettings.close()

@@ -20,7 +20,11 @@ import { requireGate } from './member/protocol-gate.js'
 import type { BucketListing } from './multi-master/bucket-listing.js'
 import type { ListedKey } from './multi-master/bucket-pages.js'
 import { conditionalWriteOf, needsLeader, onlyMustExist } from './multi-master/conditions/conditional-operations.js'
-import { type ConditionalRequest, ConditionalRun } from './multi-master/conditions/conditional-run.js'
+import {
+  type CommandRunner,
+  type ConditionalRequest,
+  ConditionalRun,
+} from './multi-master/conditions/conditional-run.js'
 import type { ConditionalWrite } from './multi-master/conditions/conditional-write-format.js'
 import type { ConditionalWrites } from './multi-master/conditions/conditional-writes.js'
 import { badContext, contextFrom, contextText } from './multi-master/context-text.js'
@@ -112,6 +116,7 @@ interface MultiMasterRouteDeps extends ExpiryDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'buckets' | 'timeouts'>
   readonly multiMaster: MultiMaster
   readonly conditionalWrites: ConditionalWrites
+  readonly readOnlyCommands: CommandRunner
   readonly listing: Pick<BucketListing, 'bucketsIn'>
   readonly jobs: Pick<RangeJobs, 'total' | 'deleteListed'>
 }
@@ -141,12 +146,7 @@ export class MultiMasterRoute {
     deadline: Deadline = this.#deps.localMember.timeouts.deadline(),
   ): OrderedRun {
     if ('modifies' in request)
-      return new ConditionalRun(
-        this.#deps.conditionalWrites,
-        keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)),
-        request,
-        deadline,
-      )
+      return this.prepareOnKey(keys.keyBytes(0).subarray(keys.keyStart(0), keys.keyEnd(0)), request, deadline)
     const first = this.#fetchedKey(keys, 0)
     if ('asConditional' in request && request.access === 'rewrite')
       return new ExpiryRun(this.#deps, first, request, deadline)
@@ -159,6 +159,16 @@ export class MultiMasterRoute {
       }
     }
     return new QuorumRun(this.#deps, first, request, deadline)
+  }
+
+  /** Like `prepare`, for a conditional write, a script or an EXEC. */
+  prepareOnKey(
+    key: Uint8Array,
+    request: ConditionalRequest,
+    deadline: Deadline = this.#deps.localMember.timeouts.deadline(),
+  ): OrderedRun {
+    const runner = request.isReadOnly === true ? this.#deps.readOnlyCommands : this.#deps.conditionalWrites
+    return new ConditionalRun({ runner, key, request }, deadline)
   }
 
   #fetchedKey(keys: KeyList, index: number): FetchedKey {

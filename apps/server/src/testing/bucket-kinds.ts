@@ -20,9 +20,9 @@ export const bucketDifferences = {
     reason: 'Plain writes pass no leader, so nothing can isolate several keys from them.',
   },
   scripts: {
-    row: 'scripts and `MULTI`',
+    row: 'scripts and `MULTI` with several keys',
     isRefused: true,
-    reason: 'They run in the store of a leader, which has only the strong keys.',
+    reason: 'They run as a conditional write, which has one key.',
   },
   collections: {
     row: 'collections',

@@ -12,7 +12,7 @@ import { unobserved } from '../keyspace/operations.js'
 import type { RequestError } from '../keyspace/request-error.js'
 import { type CollectionDeps, collectionDeps, localCollectionDeps } from '../redis/collections/collection-deps.js'
 import { LeaderBudget } from '../redis/collections/leader-budget.js'
-import { type Command, findCommand } from '../redis/command.js'
+import { type Command, findCommand, keyIndexes, postponed } from '../redis/command.js'
 import { LeaderContext } from '../redis/command-context.js'
 import { keyRefusal, lockedKeys } from '../redis/command-request.js'
 import { dump, load } from '../redis/commands/client/dump-commands.js'
@@ -23,16 +23,23 @@ import { blockingMs } from '../redis/execution/blocking/waiter.js'
 import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { forwardedKeys } from '../redis/execution/forwarded-request.js'
 import { commandRunner, leaderServices } from '../redis/execution/leader-commands.js'
+import { multiMasterKeyOf, runOnOneKey } from '../redis/execution/one-key-commands.js'
 import { prepareAtQuorum } from '../redis/execution/quorum-command.js'
 import { readSharing } from '../redis/execution/read-sharing.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { defaultLimits } from '../redis/resp-limits.js'
+import { Scripts } from '../redis/scripts/scripts.js'
+import { StoreClock } from '../redis/scripts/store-clock.js'
+import { ScriptSession } from '../redis/sessions/script-session.js'
 import { noConnection, type RespNode, Session } from '../redis/sessions/session.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { RespCounters } from '../redis/statistics/resp-counters.js'
 import { ClientTracking } from '../redis/tracking/client-tracking.js'
 import { TrackingTable } from '../redis/tracking/tracking-table.js'
+import { defaultUser } from '../redis/users/rules.js'
+import { User } from '../redis/users/user.js'
 import { type ClusterParts, wireCluster } from '../routing/cluster-parts.js'
+import type { OrderedRun } from '../routing/multi-master/ordered-run.js'
 import { CommandStatistics } from '../routing/request/command-statistics.js'
 import { Router } from '../routing/router.js'
 import { KeySubscriptions } from '../routing/strong/key-subscriptions.js'
@@ -62,6 +69,26 @@ export interface SimulatedServerOptions {
 
 const requestTimeoutMs = 2000
 const commands = new CommandTable()
+
+/** Scripts take no simulated time, so the scheduler never interrupts one. This class rolls some back after their writes. */
+class InterruptedScripts extends Scripts {
+  readonly #random: () => number
+
+  constructor(node: () => RespNode, clock: StoreClock, random: () => number) {
+    super(node, clock)
+    this.#random = random
+  }
+
+  override evaluate(...parameters: Parameters<Scripts['evaluate']>): void {
+    super.evaluate(...parameters)
+    if (this.#random() < 0.1) throw postponed
+  }
+}
+
+/** Chains the commands that a client pipelines on one multi-master key. */
+export interface KeyPipeline {
+  last?: OrderedRun | undefined
+}
 
 /**
  * The server side of one simulated node: the real router, Redis commands and background tasks, on top of a
@@ -103,8 +130,9 @@ export class SimulatedServer {
       admit() {},
       budget: new LeaderBudget(router, options.leaderPages),
     }
-    // A partial `RespNode`, without connections, scripts, users or notifications.
-    const node = {
+    const user = new User(defaultUser, commands)
+    // A partial `RespNode`, without connections or notifications, and with one user.
+    const node: RespNode = {
       router,
       localMember,
       partitions,
@@ -121,11 +149,13 @@ export class SimulatedServer {
       counters: new RespCounters(),
       statistics: new CommandStatistics(commands.numbered.length),
       latency: new LatencyEvents(),
-      users: {},
+      users: { default: user, unrestricted: user },
+      config: {},
       tracking: new TrackingTable(router, defaultLimits),
       effects: router.effects,
       dbsizeCache: new Map(),
-      scripts: { scheduler: { runExec: (run: () => unknown) => run() } },
+      scripts: new InterruptedScripts(() => node, new StoreClock(clock), random),
+      newScriptCaller: () => new ScriptSession(node),
       traffic: { isWatched: false },
       notifications: { isOn: false },
       onEvent() {},
@@ -202,9 +232,9 @@ export class SimulatedServer {
   }
 
   /** Runs a Redis command. `onReply` gets the RESP2 reply as latin1 text, or `undefined` if the process ends first. */
-  call(argv: readonly string[], onReply: (reply: string | undefined) => void): void {
+  call(argv: readonly string[], onReply: (reply: string | undefined) => void, pipeline?: KeyPipeline): void {
     this.use(
-      () => this.#reply(argv),
+      () => this.#reply(argv, undefined, pipeline),
       (reply, error) => onReply(error === undefined ? reply : `-${errorReply(error)}`),
     )
   }
@@ -248,7 +278,7 @@ export class SimulatedServer {
    * Runs the commands as one MULTI/EXEC transaction. Resolves to their replies, or rejects if the transaction is rolled
    * back.
    */
-  async exec(queue: readonly (readonly string[])[]): Promise<unknown> {
+  async exec(queue: readonly (readonly string[])[]): Promise<Uint8Array[] | undefined> {
     const queued = queue
       .map(argumentsOf)
       .map((args) => ({ command: findCommand(this.#node, args)!, args, database: 0 }))
@@ -256,6 +286,8 @@ export class SimulatedServer {
       new Map(),
       queued.map(({ args }) => encodeRedisCommand(2, 0, args)),
     )
+    const key = multiMasterKeyOf(this.#node, queued)
+    if (key !== undefined) return decodeReplies(await runOnOneKey(this.#node, key, queued, command))
     return decodeReplies(
       (await this.#parts.partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply,
     )
@@ -282,7 +314,7 @@ export class SimulatedServer {
     return error
   }
 
-  #replyAtQuorum(command: Command, args: CommandArguments): Promise<string> {
+  #replyAtQuorum(command: Command, args: CommandArguments, pipeline: KeyPipeline = {}): Promise<string> {
     const session = new Session(0, this.#node, noConnection)
     const refusal = keyRefusal(session, command, args)
     if (refusal !== undefined) return Promise.resolve(`-${refusal}\r\n`)
@@ -291,16 +323,19 @@ export class SimulatedServer {
         hasFailed: false,
         answered: (_: number, __: string, reply: Uint8Array) => resolve(keyName(reply)),
       }
-      prepareAtQuorum(session, command, encodeRedisCommand(2, 0, args), replies, 0)?.startAfter(undefined)
+      const run = prepareAtQuorum(session, command, encodeRedisCommand(2, 0, args), replies, 0)
+      run?.startAfter(pipeline.last)
+      pipeline.last = run ?? pipeline.last
     })
   }
 
-  async #reply(argv: readonly string[], client?: number): Promise<string> {
+  async #reply(argv: readonly string[], client?: number, pipeline?: KeyPipeline): Promise<string> {
     const args = argumentsOf(argv)
     const command = findCommand(this.#node, args)!
     const timeoutMs = blockingMs(command, args)
-    if (command.firstKey > 0 && this.router.multiMasterOf(args.view(command.firstKey)) !== undefined)
-      return this.#replyAtQuorum(command, args)
+    const [keyAt] = keyIndexes(command, args)
+    if (keyAt !== undefined && this.router.multiMasterOf(args.view(keyAt)) !== undefined)
+      return this.#replyAtQuorum(command, args, pipeline)
     if (timeoutMs === undefined) {
       const keys = lockedKeys([{ command, args, database: 0 }])
       const bytes = encodeRedisCommand(2, 0, args)

@@ -221,6 +221,11 @@ export const gates = {
   },
   /** A replica refuses a change of expiry that has missed one of its writes, and the minter withdraws that change. */
   checkedRewrites: { protocol: 11, text: 'A change of expiry that a stalled node delivers late revives no value.' },
+  /** Enables conditional writes that consist of a pipeline, whose commands may be scripts and EXECs. */
+  bucketScripts: {
+    protocol: 11,
+    text: 'Scripts and MULTI can write one multi-master key, and commands such as INCR on one key share their round trips.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

@@ -78,6 +78,9 @@ function mayRefuse(kind: BucketKind, words: CommandArgs, isQueued: boolean): boo
   return isQueued ? kind.differs('scripts') : isAtomic && kind.differs('transactions')
 }
 
+const withOneKey = (commands: CommandArgs[]): CommandArgs[] =>
+  commands.map((words) => words.map((word) => (defaultKeys.includes(word as string) ? defaultKeys[0]! : word)))
+
 /** An unknown command, which Redis gets instead of a refused one. It has no effect either, and also aborts a MULTI. */
 const refusedCommand: CommandArgs = ['REFUSED']
 
@@ -177,9 +180,12 @@ describe.skipIf(!hasReference).each([
             ])
           if (commands.random.chance(0.5)) await run(1 - client, [commands.next()])
         }
-        if (commands.random.chance(0.15))
-          batch.push(...commands.transaction().filter((words) => !isCluster || !differsInCluster(words)))
-        else for (let i = 0; i < 20; i++) batch.push(commands.next())
+        if (commands.random.chance(0.15)) {
+          const transaction = commands.transaction().filter((words) => !isCluster || !differsInCluster(words))
+          batch.push(
+            ...(kind.differs('scripts') && commands.random.chance(0.7) ? withOneKey(transaction) : transaction),
+          )
+        } else for (let i = 0; i < 20; i++) batch.push(commands.next())
         await run(client, batch)
         done += batch.length
       }

@@ -1,9 +1,10 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { becomingMemberError } from '../../routing/request/partition-error.js'
-import { firstScriptKey, type Reply } from '../command.js'
+import { firstScriptKey, type QueuedCommand, type Reply } from '../command.js'
 import type { CommandContext, ScriptKind } from '../command-context.js'
 import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
+import { multiMasterKeyOf, runOnOneKey } from '../execution/one-key-commands.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { broadcastRequest, encodeForLeader, fetchScripts, shareScript } from '../scripts/cluster-scripts.js'
 import { shaLength } from '../scripts/script-cache.js'
@@ -25,25 +26,30 @@ function evaluate(kind: ScriptKind, context: CommandContext, args: CommandArgume
 }
 
 /**
- * Runs EVALSHA in a cluster when the script is not in this node's cache. Fetches the script from other nodes, and then
- * runs it as a transaction.
+ * Runs a script that `submitCommand` has left, such as one that is not in this node's cache. Fetches the script from other nodes, and then
+ * runs it as a transaction, or on its multi-master key.
  */
 async function fetchAndEvaluate(session: Session, args: CommandArguments): Promise<Reply> {
   const { node, database, lastCommand } = session
   const command = lastCommand!
-  await fetchScripts(node, [{ command, args, database }])
-  const keys = lockedKeys([{ command, args, database }])
-  if (command.isWrite) {
-    session.trackWrites(keys)
-    session.trackUndeclaredWrites({ command, args, database })
-  }
-  const { reply } = await node.router.strong!.transact({
-    keys,
-    hasOtherKeys: true,
-    command: encodeForLeader(session, { command, args, database }),
-    writes: command.isWrite,
-  })
+  const queued = { command, args, database }
+  await fetchScripts(node, [queued])
+  const encoded = encodeForLeader(session, queued)
+  const key = multiMasterKeyOf(node, [queued])
+  const reply = await (key === undefined
+    ? transact(session, queued, encoded)
+    : runOnOneKey(node, key, [queued], encoded))
   return (out) => out.raw(reply)
+}
+
+async function transact(session: Session, queued: QueuedCommand, command: Uint8Array): Promise<Uint8Array> {
+  const keys = lockedKeys([queued])
+  const writes = queued.command.isWrite
+  if (writes) {
+    session.trackWrites(keys)
+    session.trackUndeclaredWrites(queued)
+  }
+  return (await session.node.router.strong!.transact({ keys, hasOtherKeys: true, command, writes })).reply
 }
 
 const evalCommand = (name: string, script: ScriptKind, summary: string): CommandSpec => ({

@@ -8,6 +8,7 @@ import { partitionError } from '../../routing/request/partition-error.js'
 import { allOrNothing, execAbort } from '../caskade-limits.js'
 import type { QueuedCommand, Reply } from '../command.js'
 import { lockedKeys, mayUseOtherKeys } from '../command-request.js'
+import { multiMasterKeyOf, runOnOneKey } from '../execution/one-key-commands.js'
 import { isForwarded, wholeKeyspaceInMultiError } from '../host/leader-listing.js'
 import { ReplyError } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -251,22 +252,34 @@ function encodeCommands(session: Session, commands: readonly QueuedCommand[]): U
   })
 }
 
+async function transact(
+  session: Session,
+  commands: readonly QueuedCommand[],
+  encoded: Uint8Array,
+): Promise<Uint8Array> {
+  const keys = lockedKeys(commands, session.watched.keys())
+  const writes = commands.some(({ command }) => command.isWrite)
+  session.trackWrites(keys)
+  if (writes) for (const queued of commands) session.trackUndeclaredWrites(queued)
+  const { reply } = await session.node.router.strong!.transact(
+    { keys, hasOtherKeys: commands.some(mayUseOtherKeys), command: encoded, writes },
+    session.tracking?.noLoop === true ? session.id : undefined,
+    session.deadline,
+  )
+  return reply
+}
+
 async function execAtLeader(session: Session, { queue, bytes }: Transaction): Promise<Reply> {
   const { watched, node } = session
   const forwarded = queue.filter(({ command }) => isForwarded(session.node, command))
   let replies: Uint8Array[] | undefined
   try {
     if (forwarded.some(({ command, args }) => isScriptMissing(node, command, args))) await fetchScripts(node, queue)
-    const keys = lockedKeys(forwarded, watched.keys())
+    const key = multiMasterKeyOf(node, forwarded, watched.size > 0)
     const encoded = encodeTransaction(watched, encodeCommands(session, forwarded))
-    const writes = forwarded.some(({ command }) => command.isWrite)
-    session.trackWrites(keys)
-    if (writes) for (const queued of forwarded) session.trackUndeclaredWrites(queued)
-    const { reply } = await node.router.strong!.transact(
-      { keys, hasOtherKeys: forwarded.some(mayUseOtherKeys), command: encoded, writes },
-      session.tracking?.noLoop === true ? session.id : undefined,
-      session.deadline,
-    )
+    const reply = await (key === undefined
+      ? transact(session, forwarded, encoded)
+      : runOnOneKey(node, key, forwarded, encoded, session.deadline))
     replies = decodeReplies(reply)
     if (replies === undefined) session.tracking?.discardReads()
     if (!session.closed) session.setPendingBytes(bytes + reply.length)

@@ -12,6 +12,7 @@ import type { AsyncHandler, ServerCommand, Session } from '../sessions/session.j
 import { audit, runCommand } from '../sessions/session-run.js'
 import { blockingMs, isNullReply } from './blocking/waiter.js'
 import { loadCommand, loadNext } from './command-loading.js'
+import { bucketRefusal } from './one-key-commands.js'
 
 /** Estimated memory that a command queued by MULTI needs, besides its bytes. */
 const queuedCommandBytes = 300
@@ -152,6 +153,8 @@ function enqueue(session: Session, command: ServerCommand, args: CommandArgument
     return reject(session, command, 'ERR Command not allowed inside a transaction', out)
   }
   if (!transaction.isAborted) {
+    const refusal = bucketRefusal(session, { command, args, database: transaction.database })
+    if (refusal !== undefined) return reject(session, command, refusal, out)
     const own = args.clone()
     const bytes = own.bytes.length + own.offsets.byteLength + queuedCommandBytes
     if (transaction.bytes + bytes > node.limits.transactionBytesMax) {

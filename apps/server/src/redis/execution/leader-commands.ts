@@ -16,6 +16,7 @@ import { inDatabase } from '../../keyspace/key-view.js'
 import { storedKey } from '../../keyspace/keys.js'
 import { hasChanged, versionIn } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import { OneKeyStore } from '../../routing/multi-master/conditions/one-key-store.js'
 import type { CommandServices } from '../../routing/strong/leader-executor.js'
 import { allOrNothing, limitReply } from '../caskade-limits.js'
 import { findCommand } from '../command.js'
@@ -30,7 +31,6 @@ import type { RespNode } from '../sessions/session.js'
 import type { Users } from '../users/users.js'
 import { runLoaded, withPageLoads } from './command-loading.js'
 import { forwardedRequest } from './forwarded-request.js'
-import { runOnFetched } from './quorum-command.js'
 
 /** Placeholder reply for a postponed command. */
 const noReply = new Uint8Array()
@@ -48,7 +48,6 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
   const args = new CommandArguments()
   const out = new ReplyWriter(node.limits.outputBytesMax)
   const { scripts, leaderContext: context } = node
-  const { budget } = node.collections
   const run = (bytes: Uint8Array, at = 0) => {
     out.protocol = bytes[at] === 3 ? 3 : 2
     const flagged = readRedisCommand(bytes, args, at)
@@ -95,6 +94,8 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
     )
       return noReply
     if (hasChanged(watched, (key) => versionIn(context.store, key))) return encodeReplies(undefined)
+    // An EXEC on a multi-master key cannot be offloaded, and uses no collections.
+    const budget = context.store instanceof OneKeyStore ? undefined : node.collections.budget
     let needsLeader: boolean | undefined
     if (budget !== undefined) budget.needsLeader = () => (needsLeader ??= forwardedRequest(node, bytes) === undefined)
     const runAll = () =>
@@ -135,9 +136,7 @@ export function commandRunner(node: LeaderHost, fetches?: ScriptFetches): Pick<C
 }
 
 /** Creates the services with which a node runs and prefetches Redis commands for the partitions that it leads. */
-export function leaderServices(
-  node: RespNode,
-): Pick<CommandServices, 'run' | 'runInPlace' | 'runOnFetched' | 'prefetch'> {
+export function leaderServices(node: RespNode): Pick<CommandServices, 'run' | 'runInPlace' | 'prefetch'> {
   const args = new CommandArguments()
   const pipeline = new PipelinePrefetch()
   const prefetch: PrefetchCommands = (commands) => {
@@ -149,9 +148,5 @@ export function leaderServices(
     }
     pipeline.run(node.store, false)
   }
-  return {
-    ...commandRunner(node, new ScriptFetches(node)),
-    prefetch,
-    runOnFetched: (store, bytes) => runOnFetched(node, store, bytes, node.clock()),
-  }
+  return { ...commandRunner(node, new ScriptFetches(node)), prefetch }
 }

@@ -8,15 +8,16 @@ import type { ExpiryRequest } from '../../routing/multi-master/expiry-run.js'
 import type { FetchedKey } from '../../routing/multi-master/fetched-store.js'
 import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import type { QuorumAccess, QuorumOptions, QuorumRequest } from '../../routing/multi-master/quorum-run.js'
-import { bucketAt } from '../../routing/request/request-refusal.js'
+import { firstBucketOf } from '../../routing/request/request-refusal.js'
 import type { Deadline } from '../../routing/request/request-timeouts.js'
-import { type Command, findCommand } from '../command.js'
+import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureReply } from '../commands/client/failure-reply.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
+import { oneKeyOptions } from './one-key-commands.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
 
 type Replies = Pick<PartitionReplies, 'answered' | 'hasFailed'>
@@ -34,7 +35,7 @@ const okReply = Buffer.from('+OK\r\n')
 
 /**
  * Prepares the quorum request for a command whose keys are all in multi-master buckets. `encoded` comes from
- * `encodeArguments` or `encodeRedisCommand`, and the reply goes to `slot`. Returns `undefined` if the command was
+ * `encodeArguments`, `encodeRedisCommand` or `encodeForLeader`, and the reply goes to `slot`. Returns `undefined` if the command was
  * rejected and the slot is already filled.
  */
 export function prepareAtQuorum(
@@ -53,28 +54,10 @@ export function prepareAtQuorum(
   return body && node.router.multiMaster!.prepare(request, body, deadline)
 }
 
-/** Runs an encoded command on records that a quorum read has fetched, and returns its reply. */
-export function runOnFetched(node: RespNode, store: CommandStore, bytes: Uint8Array, now: number): Uint8Array {
-  load(bytes, 0)
-  return runHandler(node, findCommand(node, args)!, store, now, node.clock)
-}
-
 /** Points `args` at an encoded command, and makes `out` use its RESP version. */
 function load(bytes: Uint8Array, start: number): void {
   readRedisCommand(bytes, args, start)
   out.protocol = bytes[start] === 3 ? 3 : 2
-}
-
-function runHandler(
-  node: RespNode,
-  command: Command,
-  store: CommandStore,
-  now: number,
-  clock: () => number,
-): Uint8Array {
-  const { valueBytesMax, counters, scripts, collections } = node
-  runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, 0, args, out)
-  return takeReply()
 }
 
 function takeReply(): Uint8Array {
@@ -116,6 +99,7 @@ class QuorumCommand implements ExpiryRequest {
   /** Chooses how to run the command, which must be in `request`. Returns `undefined` if it has replied with an error. */
   plan(): QuorumRequest | ConditionalRequest | undefined {
     if (this.#command.recordSpec !== undefined) return this.#planRecordCommand()
+    if (this.#command.script !== undefined) return this.#planScript()
     const access = request.access!
     if (access === 'conditional' || access === 'modify') return this.asConditional(access === 'modify')
     this.access = access
@@ -123,11 +107,19 @@ class QuorumCommand implements ExpiryRequest {
     return this
   }
 
+  #planScript(): ConditionalRequest | undefined {
+    try {
+      const { isReadOnly, modifies, w } = oneKeyOptions(this.#node, [request])
+      return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, w, isReadOnly })
+    } catch (error) {
+      this.failed(error)
+      return undefined
+    }
+  }
+
   #planRecordCommand(): QuorumRequest | ConditionalRequest | undefined {
     const { recordSpec, arity } = this.#command
-    const buckets = this.#node.localMember!.buckets!
-    let bucket = bucketAt(buckets, request, 0)
-    for (let i = 1; bucket === undefined; i++) bucket = bucketAt(buckets, request, i)
+    const bucket = firstBucketOf(this.#node.localMember!.buckets!, request)!
     try {
       if (args.count !== -arity) throw needsStrongError('a batch or a transaction', bucket)
       const plan = recordSpec!.inBucket(args, bucket, this.#node.router.clusterParts!.conditionalWrites.areSupported)
@@ -147,11 +139,18 @@ class QuorumCommand implements ExpiryRequest {
     return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, w: 0 })
   }
 
-  #atLeader({ command, modifies, w }: Pick<ConditionalRequest, 'command' | 'modifies' | 'w'>): ConditionalRequest {
+  #atLeader({
+    command,
+    modifies,
+    w,
+    isReadOnly = false,
+  }: Omit<ConditionalRequest, 'replied' | 'failed'>): ConditionalRequest {
     return {
       command,
       modifies,
       w,
+      isReadOnly,
+      usesVersions: this.#command.recordSpec !== undefined,
       replied: ({ reply, written }) => {
         // The leader's handler of CASKADE.WRITE replies before the write has a version.
         if (this.#command.recordSpec === undefined || written === undefined) this.#answer(reply)
@@ -167,7 +166,9 @@ class QuorumCommand implements ExpiryRequest {
     load(this.#bytes, this.#start)
     if (command.recordSpec !== undefined) return command.recordSpec.runOnFetched(node, command, store, args, clock)
     const { errors } = out
-    this.#reply = runHandler(node, command, store, node.now, clock)
+    const { now, valueBytesMax, counters, scripts, collections } = node
+    runOnKeys(node, command, { store, clock, now, valueBytesMax, counters, scripts, collections }, 0, args, out)
+    this.#reply = takeReply()
     return out.errors === errors
   }
 

@@ -63,8 +63,8 @@ export function submitCommand(
   const request = scratchRequest.reset(session, command, args)
   const destination = node.router.locate(request)
   if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
-  if (destination === atQuorum) return submitToQuorum(session, request, replies)
   if (isScriptMissing(node, command, args)) return false
+  if (destination === atQuorum) return submitToQuorum(session, request, replies)
   const isInLane = command.script !== undefined && request.writes && node.localMember!.hasLanes
   if (!isInLane) replies.scripts?.overtake(destination)
   if (destination === severalPartitions || hasOtherKeys(node, command, args))
@@ -338,6 +338,8 @@ function submitParts(
 function submitToQuorum(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { command, args, keyCount, database } = request
   if (keyCount === 1 ? replies.hasReserved : replies.count > 0) return false
+  // Such a script repeats its key or also has the empty one. Its `runInCluster` finds the key.
+  if (keyCount > 1 && command.script !== undefined) return false
   session.usesMultiMaster = true
   const isSilent = session.beginSubmitted(command, args)
   if (keyCount > 1) replies.hasBarrier = true
@@ -347,12 +349,15 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
     submitParts(session, request, replies, isSilent, session.deadline)
     return true
   }
-  const encoded = encodeArguments(session.protocol, database, args)
+  const script = command.script && encodeForLeader(session, request)
+  const encoded = script
+    ? { bytes: script, start: 0, end: script.length }
+    : encodeArguments(session.protocol, database, args)
   const slot = replies.add(encoded.end - encoded.start, isSilent)
   const run = prepareAtQuorum(session, command, encoded, replies, slot, session.deadline)
   if (run === undefined) return true
   // A collision only makes commands on different keys wait for each other.
-  const hash = keyHash(args.bytes, args.start(command.firstKey), args.end(command.firstKey))
+  const hash = keyHash(args.bytes, request.keyStart(0), request.keyEnd(0))
   replies.lastByKey ??= new Map()
   run.startAfter(replies.lastByKey.get(hash))
   replies.lastByKey.set(hash, run)

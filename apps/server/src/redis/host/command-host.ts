@@ -57,6 +57,8 @@ export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext,
 export interface ScriptCaller extends KeylessContext {
   readonly node: CommandHost
   user: User
+  /** See `RequestSource.isOnOneKey`. */
+  isOnOneKey: boolean
   /** Returns the error reply if the command must not run. Logs ACL denials. */
   refusal(command: Command, args: CommandArguments): string | undefined
   hasPermission(command: Command, args: CommandArguments): boolean

@@ -3,6 +3,7 @@ import { gates } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { baseStoreOf, databaseOf, inDatabase, withWriteCounter } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
+import { OneKeyStore } from '../../routing/multi-master/conditions/one-key-store.js'
 import { limitReply } from '../caskade-limits.js'
 import type { WriteGroup } from '../collections/write-group.js'
 import { type Command, findCommand, firstScriptKey, hasArity, keyIndexes } from '../command.js'
@@ -109,6 +110,7 @@ export class ScriptClient {
     this.needsTransaction = false
     this.#caller.user = request.user
     this.#caller.database = databaseOf(request.context.store)
+    this.#caller.isOnOneKey = baseStoreOf(store) instanceof OneKeyStore
     this.out.protocol = 2
   }
 
@@ -174,6 +176,10 @@ export class ScriptClient {
 
   #refusalInCluster(command: Command, args: CommandArguments): string | undefined {
     if (this.#context.partition === undefined) return undefined
+    if (this.#caller.isOnOneKey)
+      return command.isWholeKeyspace === true
+        ? `WRONGBUCKET ${command.name.toUpperCase()} uses all keys, but a script on a multi-master key can use no other: send it by itself`
+        : undefined
     if (command.isWholeKeyspace === true && !listsAtLeader(this.node, command)) {
       const orOne = command.isWrite ? '' : ', or use a cluster with --partitions 1'
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes: send it by itself${orOne}`

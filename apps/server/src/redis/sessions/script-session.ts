@@ -9,6 +9,8 @@ import { runCommand } from './session-run.js'
 
 /** The session in which scripts call commands on the main thread. */
 export class ScriptSession extends Session implements ScriptCaller {
+  isOnOneKey = false
+
   constructor(node: RespNode) {
     super(0, node, noConnection)
     this.authenticated = true

@@ -165,7 +165,7 @@ describe('on the Redis port', () => {
   test('commands with several keys, collections, transactions and scripts name the other kind of bucket', async () => {
     const { all, last } = await redisClient(b.node)
     const commands =
-      'MSETNX l:n 1 l:m 1|COPY l:n l:m|LPUSH l:n 1|RENAME x l:n|WATCH l:n|MSET l:n 1 x 1|EVAL return(1) 1 l:n'
+      'MSETNX l:n 1 l:m 1|COPY l:n l:m|LPUSH l:n 1|RENAME x l:n|WATCH l:n|MSET l:n 1 x 1|EVAL return(1) 2 l:n l:m'
     for (const reply of await all(...commands.split('|'), "EVAL return(redis.call('GET','l:{x}')) 1 x"))
       expect(reply).toMatch(/^-WRONGBUCKET .*strong bucket.* multi-master bucket "l:"/)
     expect(await last('MULTI', 'SET x 1', 'SET l:n 1', 'EXEC')).toContain('EXECABORT')

@@ -1,13 +1,16 @@
 import { areSmall } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Deadline } from '../request/request-timeouts.js'
-import type { ConditionalRequest } from './conditions/conditional-run.js'
+import { type ConditionalRequest, type RoutedRequest, sendRequest } from './conditions/conditional-run.js'
 import type { ConditionalWrites } from './conditions/conditional-writes.js'
 import type { FetchedKey } from './fetched-store.js'
 import { type QuorumDeps, type QuorumRequest, QuorumRun } from './quorum-run.js'
 
 export interface ExpiryDeps extends QuorumDeps {
-  readonly conditionalWrites: Pick<ConditionalWrites, 'areSupported' | 'seemAvailable' | 'seemPrompt' | 'run'>
+  readonly conditionalWrites: Pick<
+    ConditionalWrites,
+    'areSupported' | 'seemAvailable' | 'seemPrompt' | 'takesPipelines' | 'run'
+  >
 }
 
 /** A command that changes the expiry of one multi-master key. */
@@ -34,35 +37,37 @@ export class ExpiryRun extends QuorumRun {
     this.#mayFallBack = areSmall(key.bucket.replication) || key.bucket.replication.n === 1
   }
 
-  override start(): void {
+  /** The command as a conditional write, if it would begin as one now. */
+  get routed(): RoutedRequest | undefined {
     const { conditionalWrites } = this.#deps
     const { bucket, key } = this.fetched
     const usesLeader = this.#mayFallBack
       ? conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key)
       : conditionalWrites.areSupported
-    if (usesLeader) this.#runAtLeader()
-    else super.start()
+    return usesLeader ? this.#atLeader() : undefined
+  }
+
+  #atLeader(): RoutedRequest {
+    return { runner: this.#deps.conditionalWrites, key: this.fetched.key, request: this.#request.asConditional() }
+  }
+
+  override start(): void {
+    const { routed } = this
+    if (routed === undefined) super.start()
+    else this.#send(routed)
   }
 
   /** A plain write would keep losing to a stream of `INCR` commands, so it joins their queue if there is a leader. */
   protected override retry(refused: readonly FetchedKey[]): void {
     const { bucket, key } = this.fetched
-    if (!this.#hasTriedLeader && this.#deps.conditionalWrites.seemAvailable(bucket, key)) this.#runAtLeader()
+    if (!this.#hasTriedLeader && this.#deps.conditionalWrites.seemAvailable(bucket, key)) this.#send(this.#atLeader())
     else super.retry(refused)
   }
 
-  #runAtLeader(): void {
-    const { conditionalWrites, runtime } = this.#deps
-    const { command, modifies, w, replied } = this.#request.asConditional()
-    const deadlineMs = this.#mayFallBack ? (runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
+  #send(routed: RoutedRequest): void {
+    const deadlineMs = this.#mayFallBack ? (this.#deps.runtime.nowMs() + this.deadlineMs) / 2 : this.deadlineMs
     this.#hasTriedLeader = true
-    conditionalWrites.run({ key: this.fetched.key, command, modifies, w }, deadlineMs).then(
-      (result) => {
-        replied(result)
-        this.startNext()
-      },
-      (error: unknown) => this.#onError(error),
-    )
+    void sendRequest(this, routed, deadlineMs, (error) => this.#onError(error))
   }
 
   #onError(error: unknown): void {

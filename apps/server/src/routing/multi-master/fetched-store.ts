@@ -35,7 +35,7 @@ export class FetchedKey {
 }
 
 /**
- * An in-memory store on which `QuorumRun` or `ConditionalLeader` runs a command for multi-master keys. It serves the
+ * An in-memory store on which `QuorumRun` runs a command for multi-master keys. It serves the
  * latest sibling of each key from the preceding quorum read, and buffers the command's writes.
  */
 export class FetchedStore implements CommandStore {

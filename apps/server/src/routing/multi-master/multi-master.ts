@@ -187,8 +187,13 @@ export class MultiMaster {
   }
 
   /** Like `submitRead`, but returns a promise, which rejects with a `RequestError`. */
-  read(bucket: MultiMasterBucket, key: Uint8Array, options: ReadOptions = {}): Promise<SuccessResult> {
-    return asPromise((done) => this.submitRead(bucket, key, options, this.deadlineMs, done))
+  read(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    options: ReadOptions = {},
+    deadlineMs: number = this.deadlineMs,
+  ): Promise<SuccessResult> {
+    return asPromise((done) => this.submitRead(bucket, key, options, deadlineMs, done))
   }
 }
 
@@ -205,7 +210,11 @@ function admits(current: KeyBucket | undefined, bucket: MultiMasterBucket, done:
 }
 
 /** Returns the expiry time that a value gets, for which a command has `requested` one or none. */
-export function expiryIn({ ttlMs }: MultiMasterBucket, requested: number | undefined, clock: RequestClock): number {
+export function expiryIn(
+  { ttlMs }: MultiMasterBucket,
+  requested: number | undefined,
+  clock: Pick<RequestClock, 'now' | 'hasExpired'>,
+): number {
   const expiresAt = Math.min(requested || (ttlMs && clock.now() + ttlMs), expiresAtMax)
   // The result is unused. The call registers the expiry time with the store's clock, which then persists the current
   // time when needed, so that a restart cannot revive the expired record.

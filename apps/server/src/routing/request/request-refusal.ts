@@ -50,6 +50,15 @@ export function bucketAt(buckets: BucketTable, request: Request, index: number):
   return bucket !== undefined && start < end && isInFirstDatabase(request, index) ? bucket : undefined
 }
 
+/** Returns the bucket of the request's first multi-master key, if it has one. */
+export function firstBucketOf(buckets: BucketTable, request: Request): MultiMasterBucket | undefined {
+  for (let i = 0; i < request.keyCount; i++) {
+    const bucket = bucketAt(buckets, request, i)
+    if (bucket !== undefined) return bucket
+  }
+  return undefined
+}
+
 /**
  * Returns an error message if the request has keys in a multi-master bucket but is not supported there, otherwise
  * `undefined`.

@@ -1,5 +1,4 @@
 import {
-  type CommandStore,
   type PartitionStore,
   type PrefetchCommands,
   type ReadSharing,
@@ -25,8 +24,6 @@ export interface CommandServices {
   readonly run: RunCommand
   /** Fast path of `run` for a single forwarded Redis command. */
   readonly runInPlace: RunInPlace
-  /** Runs a Redis command on multi-master records that were read before. */
-  readonly runOnFetched: (store: CommandStore, command: Uint8Array) => Uint8Array
   /** Prefetches the keys of all Redis commands in a peer message. */
   readonly prefetch: PrefetchCommands
   readonly readSharing: Required<ReadSharing>
@@ -136,11 +133,11 @@ export class LeaderExecutor {
     }
   }
 
-  /** Runs the command of a conditional write on the record that the leader has read, and returns its reply. */
-  runOnFetched(store: CommandStore, command: Uint8Array): Uint8Array {
-    const { runOnFetched, observer } = this.#services!
-    if (command[0] !== commandKind.operations) return runOnFetched(store, command)
-    return observer.observe(store, (view) => runEncoded(view, command, this.#localMember.node.records.clock.now()))
+  /** Runs a command on a multi-master record that was read before, and returns its reply. The caller holds its effects. */
+  runOnFetched(store: Omit<PartitionStore, 'afterCommit'>, command: Uint8Array, partition: number): Uint8Array {
+    const { run, observer } = this.#services!
+    if (command[0] !== commandKind.operations) return run(store as PartitionStore, command, partition)
+    return observer.observe(store, (view) => runEncoded(view, command, store.nowMs))
   }
 
   /** Lets the cluster node offload commands that are too large for a leader's event loop to a worker thread. */

@@ -46,6 +46,7 @@ function scriptCaller(node: LeaderHost, calls: NodeCalls): ScriptCaller {
     user: node.users.unrestricted,
     database: 0,
     inExecOrScript: true,
+    isOnOneKey: false,
     hasPermission: (command, args) => denialOf(command, args) === undefined,
     refusal(command, args) {
       const denial = denialOf(command, args)

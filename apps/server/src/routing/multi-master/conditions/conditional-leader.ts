@@ -1,73 +1,59 @@
 import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
 import { type ConditionalMint, decodeContext, defaultNodeConfig, lowestMint, majority } from '@caskade/cluster/internal'
-import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import type { Runtime } from '@caskade/engine/internal'
 import { keyName } from '../../../keyspace/keys.js'
-import { RequestError } from '../../../keyspace/request-error.js'
+import type { RequestError } from '../../../keyspace/request-error.js'
 import type { LocalMember } from '../../member/local-member.js'
-import type { LeaderExecutor } from '../../strong/leader-executor.js'
-import { FetchedKey, FetchedStore } from '../fetched-store.js'
 import type { MultiMaster } from '../multi-master.js'
 import { errorOf, type SuccessResult } from '../multi-master.js'
+import { type BatchDeps, type BatchKey, CommandBatch, type Execution } from './command-batch.js'
 import type { ConditionalResult, ConditionalWrite } from './conditional-write-format.js'
+import { type LeaderWrite, notRunError, QueuedWrite, uncertainError } from './queued-write.js'
 import type { Reservations } from './reservations.js'
 import type { ReservedStamps } from './reserved-stamps.js'
 
-/** A conditional write that has reached the leader of its partition. */
-export interface LeaderWrite {
-  readonly write: ConditionalWrite
-  readonly bucket: MultiMasterBucket
-  readonly partition: number
-  /** The write is refused unless it is minted by this time, because it would probably end with an unknown outcome. */
-  readonly mintByMs: number
-  readonly deadlineMs: number
+/** The writes that wait for one key, in the order of their arrival. */
+interface KeyQueue {
+  writes: QueuedWrite[]
+  /** The attempts in a row that have ended no write. */
+  retries: number
+  readAgeMsMax: number
 }
 
-/** One execution of a command on the record that was read. */
-interface Execution {
-  readonly reply: Uint8Array
-  /** The key with its new value, or `undefined` if the command wrote nothing. */
-  readonly changed: FetchedKey | undefined
-  readonly effect: (() => void) | undefined
+/** A write whose reply waits until the write of its batch is acknowledged. */
+interface Executed extends Execution {
+  readonly queued: QueuedWrite
 }
 
 const retryPauseMsMax = 50
-/** The first byte of a Redis error reply. */
-const errorPrefix = 0x2d
 const tooFewReplicas = 'too few replicas of the key responded'
 const tooBusy = "the key's leader was too busy"
 const contended = 'plain writes kept changing the key'
 
-export const notRunError = (reason: string): RequestError =>
-  new RequestError('CASKADE_UNAVAILABLE', `the conditional write was not run, because ${reason}: try again`)
+/** Randomized exponential backoff. */
+export const pauseBeforeRetry = (runtime: Runtime, retries: number): Promise<void> =>
+  runtime.sleep(runtime.random() * Math.min(2 ** retries, retryPauseMsMax))
 
-export const uncertainError = (reason: string): RequestError =>
-  new RequestError(
-    'CASKADE_UNCERTAIN',
-    `${reason}, so the conditional write may or may not have been applied: read the key`,
-  )
+/** Converts an error. A refusal gets its own reason, because the message advises a smaller quorum. */
+const failureOf = (result: ErrorResult): RequestError =>
+  result.code === 'CASKADE_UNAVAILABLE' ? notRunError(tooFewReplicas) : errorOf(result)
 
-/** Converts an error. A refusal gets `reason`, because its own message advises a smaller quorum. */
-const failureOf = (result: ErrorResult, reason: string): RequestError =>
-  result.code === 'CASKADE_UNAVAILABLE' ? notRunError(reason) : errorOf(result)
-
-interface ConditionalLeaderDeps {
+interface ConditionalLeaderDeps extends BatchDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime'>
-  readonly multiMaster: Pick<MultiMaster, 'submitRead' | 'submitWrite'>
-  readonly leader: Pick<LeaderExecutor, 'effects' | 'runOnFetched'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'submitRead' | 'submitWrite'>
   readonly reservations: Reservations
 }
 
 /**
- * Runs the conditional writes to multi-master keys in the partitions that this node leads, one at a time for each key
- * (docs/cluster/conditions.md). It reads at a majority, runs the command, and writes to a majority with a reserved
- * timestamp. `ConditionalWrites` calls it.
+ * Runs the conditional writes to multi-master keys in the partitions that this node leads, one batch at a time for each
+ * key (docs/cluster/conditions.md). It reads at a majority, runs the commands, and writes their result to a majority with
+ * a reserved timestamp. `ConditionalWrites` calls it.
  */
 export class ConditionalLeader {
   readonly #deps: ConditionalLeaderDeps
   readonly #localMember: ConditionalLeaderDeps['localMember']
   readonly #reservations: Reservations
-  /** The end of each key's queue: a promise that resolves once all its writes have ended. */
-  readonly #queues = new Map<string, Promise<unknown>>()
+  readonly #queues = new Map<string, KeyQueue>()
 
   constructor(deps: ConditionalLeaderDeps) {
     this.#deps = deps
@@ -78,69 +64,63 @@ export class ConditionalLeader {
   /** Resolves to `undefined`, without any effect, if this node does not lead the partition. */
   run(request: LeaderWrite): Promise<ConditionalResult | undefined> {
     const name = keyName(request.write.key)
-    const earlier = this.#queues.get(name)
-    const result =
-      earlier === undefined
-        ? this.#runAlone(request)
-        : this.#await(earlier, request, 'earlier writes to the key took too long').then(() => this.#runAlone(request))
-    const onEnded = (): void => void (this.#queues.get(name) === ended && this.#queues.delete(name))
-    const ended: Promise<unknown> = (earlier === undefined ? result : earlier.then(() => result)).then(onEnded, onEnded)
-    this.#queues.set(name, ended)
-    return result
+    const queued = new QueuedWrite(this.#localMember.runtime, request)
+    const queue = this.#queues.get(name)
+    if (queue === undefined) void this.#drain(name, queued)
+    else queue.writes.push(queued)
+    return queued.result
   }
 
-  /** Waits for `promise`, but refuses the write with `reason` once it is too late to mint it. */
-  #await(promise: Promise<unknown>, { mintByMs }: LeaderWrite, reason: string): Promise<unknown> {
-    const { runtime } = this.#localMember
-    return new Promise((resolve, reject) => {
-      const cancel = runtime.after(mintByMs - runtime.nowMs(), () => reject(notRunError(reason)))
-      promise.then(resolve, reject).finally(cancel)
-    })
+  async #drain(name: string, first: QueuedWrite): Promise<void> {
+    const queue: KeyQueue = { writes: [first], retries: 0, readAgeMsMax: defaultNodeConfig.resendIntervalMs }
+    this.#queues.set(name, queue)
+    for (;;) {
+      // Writes that arrive from now on are not among these, so each shares only a read that begins after its arrival.
+      const writes = queue.writes.filter((each) => each.mayRun())
+      if (writes.length === 0) break
+      queue.writes = [...writes]
+      try {
+        await this.#attempt(queue, writes)
+      } catch (error) {
+        for (const each of writes) each.fail(error)
+      }
+    }
+    this.#queues.delete(name)
   }
 
-  async #runAlone(request: LeaderWrite): Promise<ConditionalResult | undefined> {
-    const { write, partition, mintByMs, deadlineMs } = request
+  /** Takes the steps of a conditional write once. The writes that it does not end stay in the queue. */
+  async #attempt(queue: KeyQueue, writes: readonly QueuedWrite[]): Promise<void> {
     const { runtime } = this.#localMember
     const reservations = this.#reservations
-    let refusal: string | undefined
-    let readAgeMsMax = defaultNodeConfig.resendIntervalMs
-    for (let retries = 0; ; ) {
-      if (runtime.nowMs() >= mintByMs) throw notRunError(refusal ?? tooBusy)
-      const stamps = reservations.stampsOf(partition)
-      if (stamps === undefined) return undefined
-      if (!this.#isReserved(partition, stamps)) {
-        await this.#reserve(request, stamps)
-        continue
-      }
-      const taken = stamps.next(reservations.clockMs)
-      const readAtMs = runtime.nowMs()
-      const read = await this.#read(request, refusal ?? tooFewReplicas)
-      // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
-      if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
-        return undefined
-      // After a stall, plain writes may have bypassed this node, and the command would bring their old value back.
-      const ageMs = runtime.nowMs() - readAtMs
-      if (write.modifies && ageMs > readAgeMsMax) {
-        readAgeMsMax = 2 * ageMs
-        continue
-      }
-      const { reply, changed, effect } = this.#execute(request, read)
-      let written: ValueResult | undefined
-      if (changed !== undefined) {
-        const outcome = await this.#write(request, changed, read, stamps, taken)
-        if (typeof outcome === 'string') {
-          refusal = outcome
-          if (retries++ > 0) await runtime.sleep(runtime.random() * Math.min(2 ** retries, retryPauseMsMax))
-          continue
-        }
-        written = outcome
-        // A successor that has read the key before the write reached a majority may have acted on the same state.
-        if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, deadlineMs)))
-          throw uncertainError("the key's leader has changed")
-      }
-      effect?.()
-      return { reply, written }
+    // The latest request has the latest settings of the bucket.
+    const { bucket, partition, write } = writes.at(-1)!.request
+    const at = { bucket, key: write.key, partition }
+    const stamps = reservations.stampsOf(partition)
+    if (stamps === undefined) return handBack(writes)
+    if (!this.#isReserved(partition, stamps)) return this.#reserve(writes, partition, stamps)
+
+    const mintByMs = latestOf(writes, ({ request }) => request.mintByMs)
+    const taken = stamps.next(reservations.clockMs)
+    const readAtMs = runtime.nowMs()
+    waitFor(writes, tooFewReplicas)
+    const read = await this.#read(at, mintByMs)
+    // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
+    if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
+      return handBack(writes)
+    waitFor(writes, tooBusy)
+    // After a stall, plain writes may have bypassed this node, and a command would bring their old value back.
+    const ageMs = runtime.nowMs() - readAtMs
+    if (ageMs > queue.readAgeMsMax && writes.some(({ request }) => request.write.modifies)) {
+      queue.readAgeMsMax = 2 * ageMs
+      return
     }
+
+    const batch = new CommandBatch(this.#deps, at, read)
+    const executed = execute(batch, writes)
+    if (executed.length > 0) await this.#commit(batch, executed, partition, stamps, taken)
+    if (!writes[0]!.mayRun()) Object.assign(queue, { retries: 0, readAgeMsMax: defaultNodeConfig.resendIntervalMs })
+    // A refused write is retried at once the first time. A postponed script needs another event loop turn.
+    else if (queue.retries++ > 0 || executed.length === 0) await pauseBeforeRetry(runtime, queue.retries)
   }
 
   /** Whether the leadership has timestamps for a write. If they will run out soon, it reserves more in the background. */
@@ -152,69 +132,78 @@ export class ConditionalLeader {
     return stamps.isReady(clockMs)
   }
 
-  async #reserve(request: LeaderWrite, stamps: ReservedStamps): Promise<void> {
-    const renewal = this.#reservations.renew(request.partition, stamps).catch(async (error: RequestError) => {
+  async #reserve(writes: readonly QueuedWrite[], partition: number, stamps: ReservedStamps): Promise<void> {
+    waitFor(writes, "the key's leader cannot reach a majority")
+    await this.#reservations.renew(partition, stamps).catch(async (error: RequestError) => {
       if (error.code !== 'CASKADE_UNAVAILABLE' && error.code !== 'CASKADE_UNCERTAIN') throw error
       await this.#localMember.runtime.sleep(retryPauseMsMax)
     })
-    await this.#await(renewal, request, "the key's leader cannot reach a majority")
   }
 
-  #read({ bucket, write, mintByMs }: LeaderWrite, timeoutReason: string): Promise<SuccessResult> {
+  #read({ bucket, key }: BatchKey, deadlineMs: number): Promise<SuccessResult> {
     return new Promise((resolve, reject) => {
       this.#deps.multiMaster.submitRead(
         bucket,
-        write.key,
+        key,
         { isForUpdate: true, widensTo: 'responsive' },
-        mintByMs,
-        (result) => (result.status === 'error' ? reject(failureOf(result, timeoutReason)) : resolve(result)),
+        deadlineMs,
+        (result) => (result.status === 'error' ? reject(failureOf(result)) : resolve(result)),
       )
     })
   }
 
-  #execute({ bucket, write }: LeaderWrite, read: SuccessResult): Execution {
-    const { effects } = this.#deps.leader
-    const fetched = new FetchedKey(bucket, write.key)
-    fetched.reset(read)
-    if (write.modifies && read.status === 'ok' && read.values.length > 1)
-      throw new RequestError(
-        'CASKADE_BAD_REQUEST',
-        'the key has siblings, and this command would use only one of them: merge them first, or replace them with SET',
-      )
-    let reply: Uint8Array
-    let effect: (() => void) | undefined
-    effects.hold()
-    try {
-      reply = this.#deps.leader.runOnFetched(new FetchedStore(fetched, true), write.command)
-    } finally {
-      effect = effects.release()
-    }
-    return { reply, changed: fetched.isWritten && reply[0] !== errorPrefix ? fetched : undefined, effect }
-  }
-
-  /** Writes to a majority. If the write was refused and may be tried again from its read, resolves to the reason. */
-  async #write(
-    { bucket, write, deadlineMs }: LeaderWrite,
-    { value, expiresAt }: FetchedKey,
-    read: SuccessResult,
+  /** Writes the result of the batch. The writes in `executed` share the outcome, and wait again after a refusal. */
+  async #commit(
+    batch: CommandBatch,
+    executed: readonly Executed[],
+    partition: number,
     stamps: ReservedStamps,
     taken: bigint,
+  ): Promise<void> {
+    const reservations = this.#reservations
+    const deadlineMs = latestOf(executed, ({ queued }) => queued.request.deadlineMs)
+    const last = executed.at(-1)!.queued
+    for (const { queued } of executed) queued.onSent(deadlineMs)
+    try {
+      const written = await this.#write(last.request.write, batch, stamps, taken, deadlineMs)
+      if (typeof written === 'string') {
+        for (const { queued } of executed) queued.onRefused(written)
+        return
+      }
+      // A successor that has read the key before the write reached a majority may have acted on the same state.
+      if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, deadlineMs)))
+        throw uncertainError("the key's leader has changed")
+      for (const { queued, reply, effect } of executed) {
+        effect?.()
+        queued.end({ reply, written: queued === last ? written : undefined })
+      }
+    } catch (error) {
+      for (const { queued } of executed) queued.fail(error)
+    }
+  }
+
+  /**
+   * Writes to a majority, with the options of the batch's last request: only one that writes alone has any. If the write
+   * was refused and may be tried again from its read, resolves to the reason.
+   */
+  async #write(
+    write: ConditionalWrite,
+    { fetched, isBlindRewrite }: CommandBatch,
+    stamps: ReservedStamps,
+    taken: bigint,
+    deadlineMs: number,
   ): Promise<ValueResult | string> {
+    const { bucket, key, value, expiresAt } = fetched
+    const read = fetched.result!
     const seen = read.context.length === 0 ? undefined : read.context
     const { stampFloorMs } = this.#localMember.node
     // A change of expiry must not win against a write that only an unreachable replica has acknowledged.
-    const isBlindRewrite =
-      write.modifies &&
-      read.status === 'ok' &&
-      read.mayMissWrites &&
-      value &&
-      Buffer.compare(value, read.values[0]!.value) === 0
     const stamp = isBlindRewrite
       ? lowestMint(read.context, undefined, stampFloorMs)
       : stamps.issue(taken, seen && decodeContext(seen), stampFloorMs)
     if (stamp === undefined) return tooBusy
     const { stampMs, stampLogical } = stamp
-    const { key, context, siblings } = write
+    const { context, siblings } = write
     const conditional: ConditionalMint = { stampMs, stampLogical, seen, repairedMs: read.repairedMs! }
     const restoredRecord = siblings && { values: siblings, replaces: context === undefined }
     const w = Math.min(write.w, bucket.replication.n) || undefined
@@ -228,6 +217,41 @@ export class ConditionalLeader {
     const { n, w: bucketW } = bucket.replication
     if (result.code === 'CASKADE_UNAVAILABLE' && Math.max(write.w, bucketW) <= majority(n)) return tooFewReplicas
     if (result.code === 'CASKADE_UNCERTAIN') stamps.onUncertain(stamp)
-    throw failureOf(result, tooFewReplicas)
+    throw failureOf(result)
   }
 }
+
+/**
+ * Runs as many writes as fit into the batch. It ends those that have seen only the result of the read, and returns the
+ * others.
+ */
+function execute(batch: CommandBatch, writes: readonly QueuedWrite[]): Executed[] {
+  const executed: Executed[] = []
+  for (const queued of writes) {
+    if (!queued.mayRun()) continue
+    try {
+      const execution = batch.run(queued.request.write)
+      if (execution === undefined) break
+      const { reply, effect } = execution
+      if (batch.fetched.isWritten) executed.push({ queued, reply, effect })
+      else {
+        effect?.()
+        queued.end({ reply, written: undefined })
+      }
+    } catch (error) {
+      queued.fail(error)
+    }
+  }
+  return executed
+}
+
+function handBack(writes: readonly QueuedWrite[]): void {
+  for (const each of writes) each.end(undefined)
+}
+
+function waitFor(writes: readonly QueuedWrite[], reason: string): void {
+  for (const each of writes) each.waitsFor = reason
+}
+
+const latestOf = <T>(items: readonly T[], timeOf: (item: T) => number): number =>
+  items.reduce((latest, each) => Math.max(latest, timeOf(each)), Number.NEGATIVE_INFINITY)

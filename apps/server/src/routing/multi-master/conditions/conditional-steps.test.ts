@@ -1,10 +1,11 @@
-import type { Asker, CommandStore, KeyResult, PartitionStore } from '@caskade/cluster'
+import type { Asker, KeyResult, PartitionStore } from '@caskade/cluster'
 import { respondsLater } from '@caskade/cluster/internal'
 import { CaskadeError, valueTag } from '@caskade/engine'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { Effects } from '../../../keyspace/effects.js'
+import { decodeReplies } from '../../../keyspace/forwarded-command-format.js'
 import type { MultiMasterWrite } from '../multi-master.js'
 import { ConditionalLeader } from './conditional-leader.js'
 import {
@@ -12,6 +13,7 @@ import {
   decodeRequest,
   decodeReservation,
   decodeResponse,
+  encodePipeline,
   encodeRequest,
   encodeReservation,
   encodeResponse,
@@ -31,7 +33,10 @@ function found(count = 1): KeyResult {
   return { status: 'ok', values, version: 1, timestampMs: 2 ** 47, context, repairedMs: 7 }
 }
 
-/** The command `set` writes, `get` only reads, and `-error` fails after writing. */
+/**
+ * The command `get` only reads. `add` appends a character and replies with the value, and so does `wait`, unless it is
+ * postponed. `same` writes the old value, `big` 1 MiB, and `throw` fails after writing. Any other writes its name.
+ */
 const writeOf = (command = 'set', fields: Partial<ConditionalWrite> = {}): ConditionalWrite => ({
   key: Buffer.from('k'),
   command: Buffer.from(command),
@@ -39,6 +44,10 @@ const writeOf = (command = 'set', fields: Partial<ConditionalWrite> = {}): Condi
   w: 0,
   ...fields,
 })
+
+/** A pipeline of these commands. `add` and `same` use the old value. */
+const pipelineOf = (...names: string[]): ConditionalWrite =>
+  writeOf('', encodePipeline(names.map((name) => writeOf(name, { modifies: name === 'add' || name === 'same' }))))
 
 /** Member 1 with one partition. The test plays the journal, the replicas and the other member, in simulated time. */
 class Rig {
@@ -59,6 +68,10 @@ class Rig {
   /** The timeout of the latest strong command. */
   timeoutMs = 0
   stampFloorMs = 0
+  /** How often `wait` is postponed. */
+  postponements = 0
+  /** The deadlines of the reads and writes. */
+  readonly deadlinesMs: number[] = []
   readonly writes: MultiMasterWrite[] = []
   readonly asked: Uint8Array[] = []
   readonly #steps: string[] = []
@@ -110,16 +123,27 @@ class Rig {
         !this.isQueueFull && this.#steps.push(`respond ${id} ${this.#describe(() => decodeResponse(response))}`) > 0,
     }
     const multiMaster = {
-      submitRead: (...parameters: unknown[]) => this.#await('read', parameters.at(-1) as never),
-      submitWrite: (_: unknown, __: unknown, write: MultiMasterWrite, ___: number, done: never) => {
+      clock: { now: () => runtime.wallMs() },
+      submitRead: (_: unknown, __: unknown, ___: unknown, deadlineMs: number, done: never) => {
+        this.deadlinesMs.push(deadlineMs - runtime.nowMs())
+        this.#await('read', done)
+      },
+      submitWrite: (_: unknown, __: unknown, write: MultiMasterWrite, deadlineMs: number, done: never) => {
+        this.deadlinesMs.push(deadlineMs - runtime.nowMs())
         this.writes.push(write)
         this.#await('write', done)
       },
     }
-    const runOnFetched = (store: CommandStore, command: Uint8Array) => {
-      if (text(command) !== 'get') store.putSync(Buffer.from('k'), command)
+    const runOnFetched = (store: PartitionStore, command: Uint8Array) => {
+      const [key, name] = [Buffer.from('k'), text(command)]
+      const old = store.getEntry(key)?.value ?? Buffer.alloc(0)
+      const added = Buffer.concat([old, Buffer.from('x')])
+      const values: Record<string, Uint8Array> = { add: added, wait: added, same: old, big: Buffer.alloc(1 << 20) }
+      if (name !== 'get') store.putSync(key, values[name] ?? command)
       effects.add(() => this.#steps.push('effect'))
-      return command
+      if (name === 'throw') throw new CaskadeError('CASKADE_TOO_LARGE', name)
+      if (name === 'wait' && this.postponements-- > 0) store.postpone()
+      return values[name] === added ? added : command
     }
     const buckets = { multiMasterOf: () => ({ replication: { n: 3, w: this.bucketW, resolution: { rule: 'lww' } } }) }
     const timeouts = { requestTimeoutMs: 1000 }
@@ -140,7 +164,8 @@ class Rig {
   #describe(result: () => ReturnType<typeof decodeResponse>): string {
     try {
       const { reply, written } = result() ?? { reply: Buffer.from('not run') }
-      return `${text(reply)}${written === undefined ? '' : ' written'}`
+      const replies = reply[0] === 0 ? decodeReplies(reply)! : [reply]
+      return `${replies.map(text).join('+')}${written === undefined ? '' : ' written'}`
     } catch (error) {
       return (error as { code: string }).code
     }
@@ -182,13 +207,13 @@ async function started(write?: ConditionalWrite): Promise<Rig> {
 describe('at the leader', () => {
   test("a key's writes run one at a time, under one reservation", async () => {
     const rig = await started()
-    expect([await rig.start(writeOf('get')), await rig.start(writeOf('-error'))]).toEqual(['', ''])
+    expect([await rig.start(writeOf('get')), await rig.start()]).toEqual(['', ''])
     expect(await rig.answer(absent)).toBe('write')
     expect(rig.writes).toMatchObject([{ w: undefined, conditional: { stampMs: rig.runtime.wallMs(), repairedMs: 7 } }])
     expect(await rig.answer(stored)).toBe('effect, set written, read')
     expect(await rig.start(writeOf('get'))).toBe('')
-    expect(await rig.answer(absent)).toBe('effect, get, read')
-    expect(await rig.answer(absent)).toBe('effect, -error, read')
+    expect(await rig.answer(absent)).toBe('effect, write, get')
+    expect(await rig.answer(stored)).toBe('effect, set written, read')
     expect(await rig.start(writeOf('get', { key: Buffer.from('other') }))).toBe('read')
   })
 
@@ -315,7 +340,7 @@ describe('at the leader', () => {
       expect([await rig.answer(failure(code)), await rig.after(4)]).toEqual(['', 'read'])
       await rig.answer(absent)
       await rig.after(900)
-      expect([await rig.answer(failure(code)), await rig.after(8)]).toEqual(['', `CASKADE_UNAVAILABLE: ${reason}`])
+      expect([await rig.answer(failure(code)), await rig.after(8)]).toEqual([`CASKADE_UNAVAILABLE: ${reason}`, ''])
     },
   )
 
@@ -361,7 +386,139 @@ describe('at the leader', () => {
   })
 })
 
+describe('batches', () => {
+  const valuesOf = ({ writes }: Rig) => writes.map(({ value }) => text(value!.subarray(1)))
+
+  /** Returns a leader that has begun one read for all these requests. Each may have its own timeout. */
+  async function reading(...requests: (ConditionalWrite | [ConditionalWrite, number])[]): Promise<Rig> {
+    const rig = await started(writeOf('get'))
+    for (const each of requests) await (Array.isArray(each) ? rig.start(...each) : rig.start(each))
+    expect(await rig.answer(absent)).toMatch(/^effect, (read, get|get, read)$/)
+    return rig
+  }
+
+  test('requests share a read that began after their arrival, and get their replies after the write', async () => {
+    const rig = await reading(pipelineOf('get'), pipelineOf('add', 'add'), pipelineOf('get'), pipelineOf('add'))
+    expect(await rig.start(pipelineOf('add'))).toBe('')
+    expect(await rig.answer(found())).toBe('effect, write, get')
+    expect(await rig.answer(stored)).toBe('effect, effect, effect, effect, oldx+oldxx, get, oldxxx written, read')
+    expect([await rig.answer(absent), valuesOf(rig)]).toEqual(['write', ['oldxxx', 'x']])
+  })
+
+  test.each(['UNCERTAIN', 'DISK_FULL'])('all that have seen a write share its outcome %s', async (code) => {
+    const rig = await reading(pipelineOf('add'), pipelineOf('get'), writeOf('get'))
+    await rig.answer(absent)
+    expect(await rig.answer(failure(code))).toBe(`CASKADE_${code}, CASKADE_${code}, read`)
+    expect(await rig.answer(absent)).toBe('effect, get')
+  })
+
+  test('a refused write is computed again from a new read, with the requests that have come since', async () => {
+    const rig: Rig = await reading(pipelineOf('add'), pipelineOf('add'))
+    await rig.answer(absent)
+    await rig.start(pipelineOf('add'))
+    expect([await rig.answer(failure('CONDITION')), await rig.answer(found())]).toEqual(['read', 'write'])
+    expect(await rig.answer(stored)).toBe('effect, effect, effect, oldx, oldxx, oldxxx written')
+  })
+
+  test('a request that may use versions writes alone, with its own quorum', async () => {
+    const rig = await reading(pipelineOf('add'), writeOf('get'), writeOf('set', { w: 3 }), pipelineOf('add'))
+    const steps = []
+    for (const answer of [absent, stored, absent, stored, absent]) steps.push(await rig.answer(answer))
+    expect(steps).toEqual([
+      'write',
+      'effect, x written, read',
+      'effect, write, get',
+      'effect, set written, read',
+      'write',
+    ])
+    expect([valuesOf(rig), rig.writes.map(({ w }) => w)]).toEqual([
+      ['x', 'set', 'x'],
+      [undefined, 3, undefined],
+    ])
+  })
+
+  test('a request that throws has no effect, and the others go on', async () => {
+    const rig = await reading(writeOf('throw'), pipelineOf('add'))
+    expect([await rig.answer(absent), valuesOf(rig)]).toEqual(['write, CASKADE_TOO_LARGE', ['x']])
+    expect(await rig.answer(stored)).toBe('effect, x written')
+  })
+
+  test('a postponed script loses its write and its effects, and ends the batch', async () => {
+    const rig = await reading(pipelineOf('add', 'wait', 'add'), pipelineOf('wait'), pipelineOf('add'))
+    rig.postponements = 2
+    expect([await rig.answer(absent), await rig.answer(stored)]).toEqual(['write', 'effect, x written, read'])
+    expect([await rig.answer(absent), await rig.after(2), await rig.answer(absent)]).toEqual(['', 'read', 'write'])
+    expect(valuesOf(rig)).toEqual(['x', 'xx'])
+  })
+
+  test('a script that is always postponed is refused by its deadline', async () => {
+    const rig = await reading([pipelineOf('wait'), 100])
+    rig.postponements = 1
+    await rig.after(89)
+    expect(`${await rig.answer(absent)}${await rig.after(2)}`).toMatch(/UNAVAILABLE: the key's leader was too busy/)
+  })
+
+  test('a batch ends after 4 MiB of writes, or about 4,000 commands', async () => {
+    const repliesTo = async (names: string[]) => {
+      const rig = await reading(pipelineOf(...names))
+      await rig.answer(absent)
+      return (await rig.answer(stored)).split('+').length
+    }
+    expect([await repliesTo(Array(9).fill('big')), await repliesTo(Array(5000).fill('s'))]).toEqual([4, 4085])
+  })
+
+  test('siblings refuse a command that uses the old value, unless an earlier one has replaced them', async () => {
+    const rig = await reading(pipelineOf('add', 'set'), pipelineOf('get', 'add'), pipelineOf('set', 'add'))
+    expect(await rig.answer(found(2))).toBe('effect, write, CASKADE_BAD_REQUEST, get')
+    expect(await rig.answer(stored)).toBe('effect, effect, set+setx written')
+  })
+
+  test('each request keeps its own deadlines, and the batch has the latest', async () => {
+    const rig = await reading([pipelineOf('add'), 100], [pipelineOf('add'), 2000], [pipelineOf('add'), 500])
+    expect([await rig.after(89), await rig.after(2)]).toEqual([
+      '',
+      'CASKADE_UNAVAILABLE: too few replicas of the key responded',
+    ])
+    expect([await rig.answer(absent), valuesOf(rig), rig.deadlinesMs.slice(1)]).toEqual(['write', ['xx'], [1800, 1909]])
+    expect([await rig.after(408), await rig.after(2)]).toEqual(['', 'CASKADE_UNCERTAIN'])
+    expect([await rig.after(1400), await rig.answer(stored)]).toEqual(['', 'effect, effect, x'])
+  })
+
+  test('a request that has timed out during a refused write is not run again', async () => {
+    const rig = await reading([pipelineOf('add'), 100], pipelineOf('add'))
+    await rig.answer(absent)
+    expect([await rig.after(101), await rig.answer(failure('CONDITION'))]).toEqual(['CASKADE_UNCERTAIN', 'read'])
+    expect([await rig.answer(absent), valuesOf(rig)]).toEqual(['write', ['xx', 'x']])
+  })
+
+  test('after a handover, all requests go to the next leader', async () => {
+    const rig: Rig = await reading(pipelineOf('add'), pipelineOf('add'))
+    rig.handOver(true)
+    expect([await rig.answer(absent), await rig.after(10)]).toEqual(['confirm', 'ask, ask'])
+  })
+
+  test.each([
+    [['same', 'get', 'same'], true, 1],
+    [['same'], false, 3],
+    [['old'], true, 3],
+    [['add', 'old', 'same'], true, 3],
+  ])('%j after a read that may have missed writes (%s) raises the timestamp by %i', async (names, mayMiss, ticks) => {
+    const rig = new Rig()
+    rig.reservation = encodeReservation({ term: 1, step: 2, ceilingMs: 0 })
+    await rig.start(pipelineOf(...names))
+    await rig.answer({ ...found(), mayMissWrites: mayMiss } as KeyResult)
+    expect(rig.writes[0]!.conditional).toMatchObject({ stampMs: 2 ** 47, stampLogical: ticks })
+  })
+})
+
 describe('between nodes', () => {
+  test.each([
+    [10, false],
+    [11, true],
+  ])('with protocol %i, leaders take pipelines: %s', (protocol, takesPipelines) => {
+    expect(Object.assign(new Rig(), { protocol }).conditional.takesPipelines).toBe(takesPipelines)
+  })
+
   test.each([
     [{}, true, 'reserve, read'],
     [{ isDown: true }, false, 'reserve, read'],
@@ -426,7 +583,6 @@ describe('between nodes', () => {
     receive(rig, writeOf())
     expect(await rig.after()).toBe('respond 8 not run')
     rig.term = 5
-    receive(rig, writeOf())
     receive(rig, writeOf())
     expect([await rig.after(854), await rig.after(2)]).toEqual(['reserve, read', 'respond 8 CASKADE_UNAVAILABLE'])
   })

@@ -1,15 +1,17 @@
 import { expect, test } from 'vitest'
 import {
+  decodePipeline,
   decodeRequest,
   decodeReservation,
   decodeResponse,
   encodeFailedResponse,
+  encodePipeline,
   encodeRequest,
   encodeReservation,
   encodeResponse,
 } from './conditional-write-format.js'
 
-// The hex strings are the fixtures of protocol 10, and must not change.
+// The hex strings are the fixtures of protocols 10 and 11, and must not change.
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -25,6 +27,17 @@ test.each([
   const request = { write: { key: bytes('k'), command: bytes('c'), ...fields }, remainingMs: 5, endsAtMs: 300 }
   expect(hex(encodeRequest(request))).toBe(hex(fixture(encoded)))
   expect(decodeRequest(fixture(encoded))).toEqual(request)
+})
+
+test('a pipeline', () => {
+  const commands = [
+    { command: bytes('a'), modifies: false },
+    { command: bytes('bc'), modifies: true },
+  ]
+  const encoded = fixture('1a 00 0100000061 01 020000006263')
+  const { command, modifies } = encodePipeline(commands)
+  expect([hex(command), modifies, encodePipeline([commands[0]!]).modifies]).toEqual([hex(encoded), true, false])
+  expect(decodePipeline(encoded)).toEqual(commands)
 })
 
 const values = [{ timestampMs: 3, expiresAt: 4, value: bytes('v') }]

@@ -8,12 +8,15 @@ import { RequestError, type RequestErrorCode } from '../../../keyspace/request-e
 /** The first byte of a peer request that carries a conditional write. */
 export const conditionalWriteKind = 2
 
-export interface ConditionalWrite {
-  readonly key: Uint8Array
-  /** An encoded Redis command or list of operations, which uses only `key`. */
+export interface KeyCommand {
+  /** An encoded Redis command, EXEC, list of operations or pipeline, which uses only one key. */
   readonly command: Uint8Array
   /** Whether the command computes its value from the old one, and so must refuse a key with siblings. */
   readonly modifies: boolean
+}
+
+export interface ConditionalWrite extends KeyCommand {
+  readonly key: Uint8Array
   /** The write quorum that the client has asked for, or 0. */
   readonly w: number
   /** The siblings that the write replaces. By default, it replaces all. */
@@ -25,7 +28,7 @@ export interface ConditionalWrite {
 export interface ConditionalResult {
   /** The command's reply. */
   readonly reply: Uint8Array
-  /** The new state of the key, or `undefined` if the command wrote nothing. */
+  /** The new state of the key, or `undefined` if the command wrote nothing or was not the last of its batch. */
   readonly written: ValueResult | undefined
 }
 
@@ -71,6 +74,26 @@ export function decodeRequest(bytes: Uint8Array): ForwardedWrite {
     siblings: siblings.length === 0 ? undefined : siblings,
   }
   return { write, remainingMs, endsAtMs }
+}
+
+/** Combines Redis commands and EXECs that may share a write. The reply has the replies of those that have run. */
+export function encodePipeline(commands: readonly KeyCommand[]): KeyCommand {
+  const writer = sharedWriter()
+  writer.u8(commandKind.pipeline)
+  for (const { command, modifies } of commands) {
+    writer.u8(Number(modifies))
+    writer.longBytes(command)
+  }
+  return { command: takeBytes(writer), modifies: commands.some(({ modifies }) => modifies) }
+}
+
+export const isPipeline = (command: Uint8Array): boolean => command[0] === commandKind.pipeline
+
+export function decodePipeline(bytes: Uint8Array): KeyCommand[] {
+  const reader = readerOf(bytes)
+  const commands: KeyCommand[] = []
+  while (reader.remaining > 0) commands.push({ modifies: reader.u8() === 1, command: reader.longBytes() })
+  return commands
 }
 
 /** The first byte of a response. An empty response means that the write has not run, and may be sent again. */

@@ -6,7 +6,8 @@ import { RequestError } from '../../../keyspace/request-error.js'
 import type { LocalMember } from '../../member/local-member.js'
 import { requireGate } from '../../member/protocol-gate.js'
 import type { BucketKeys } from '../bucket-keys.js'
-import { type ConditionalLeader, notRunError, uncertainError } from './conditional-leader.js'
+import type { ConditionalLeader } from './conditional-leader.js'
+import type { CommandRunner } from './conditional-run.js'
 import {
   type ConditionalResult,
   type ConditionalWrite,
@@ -16,6 +17,7 @@ import {
   encodeRequest,
   encodeResponse,
 } from './conditional-write-format.js'
+import { notRunError, uncertainError } from './queued-write.js'
 
 const retryMs = 10
 /** The parts of a write's remaining time that the leader leaves for its response, and for replicating the write. */
@@ -36,7 +38,7 @@ interface ConditionalWritesDeps {
  *
  * A write is sent again only if it has certainly not run.
  */
-export class ConditionalWrites {
+export class ConditionalWrites implements CommandRunner {
   readonly #deps: ConditionalWritesDeps
   readonly #localMember: ConditionalWritesDeps['localMember']
   #forwardedBytes = 0
@@ -49,6 +51,10 @@ export class ConditionalWrites {
   /** Whether all nodes support conditional writes. */
   get areSupported(): boolean {
     return protocolOf(this.#localMember.node.topology!) >= gates.bucketConditions.protocol
+  }
+
+  get takesPipelines(): boolean {
+    return protocolOf(this.#localMember.node.topology!) >= gates.bucketScripts.protocol
   }
 
   /** Throws unless all nodes support conditional writes. */
