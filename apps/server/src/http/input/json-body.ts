@@ -24,19 +24,14 @@ export function bodyOf(body: unknown, media: string, types: readonly string[]): 
   )
 }
 
-const emptyObject = Buffer.from('{}')
+const emptyBody = /^[ \t\r\n]*(?:(?:null|\{[ \t\r\n]*\})[ \t\r\n]*)?$/
 
-/** Whether a body is effectively empty: it is absent, or contains only whitespace and an optional `{}`. */
-export function isEmptyBody(body: Buffer | undefined): boolean {
-  if (body === undefined) return true
-  let matched = 0
-  for (let i = 0; i < body.length; i++) {
-    const byte = body[i]!
-    if (byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d) continue
-    if (byte !== emptyObject[matched++]) return false
-  }
-  return matched !== 1
-}
+/**
+ * Whether a body is effectively empty: it is absent, or contains only whitespace and an optional `{}` or `null`.
+ * Generated clients send `null` for an optional body that is not given.
+ */
+export const isEmptyBody = (body: Buffer | undefined): boolean =>
+  body === undefined || emptyBody.test(body.toString('latin1'))
 
 /** Parses the small JSON body of an administrative request, and validates it against the schema. */
 export function readJsonBody<S extends TSchema>(

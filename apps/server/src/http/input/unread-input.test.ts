@@ -109,7 +109,7 @@ test('a body that asks for nothing, harmless trailers and a deadline in the futu
   for (const start of ['DELETE /api/v1/kv/1', 'POST /api/v1/kv/batch/clear?prefix=1']) {
     expect(await send(start, [], '')).toMatch(/^200 /)
     for (const type of bodyTypes.map((each) => `content-type: ${each}`))
-      for (const body of ['', '{}', ' {\r\n}\n'])
+      for (const body of ['', '{}', ' {\r\n}\n', 'null', ' null\n'])
         for (const trailers of [undefined, ['x-checksum: 1']]) {
           await put('1', '{"value":1}')
           expect(await send(start, [type, type, deadline], body, trailers), `${start} ${type} ${body}`).toMatch(/^200 /)
@@ -118,11 +118,22 @@ test('a body that asks for nothing, harmless trailers and a deadline in the futu
   }
 })
 
+test('null is valid wherever the body may be absent, and nowhere else', async () => {
+  const { send } = await withRecord()
+  for (const { route, start } of changes) {
+    const absent = (await send(start, [], '')).slice(0, 3)
+    expect((await send(start, [json], 'null')).slice(0, 3), route).toBe(absent === '415' ? '400' : absent)
+  }
+})
+
 test('a DELETE takes only a condition and a context, as the OpenAPI document says', async () => {
   const { send, ask, version } = await withRecord()
   const remove = (body: string) => send('DELETE /api/v1/kv/1', [json], body)
-  for (const body of ['{', '}', '{}{}', '[]', 'null', '{"value":1}', '{"ttlSeconds":1}', '{"condition":null}'])
+  for (const body of ['{', '}', '{}{}', '[]', '{"value":1}', '{"ttlSeconds":1}', '{"condition":null}'])
     expect(await remove(body), body).toMatch(/^400 /)
+  for (const body of ['nul', 'nu ll', 'NULL', '"null"', 'nullnull', 'null{}', '{}null', '{null}'])
+    expect(await remove(body), body).toMatch(/^400 /)
+  expect(await send('DELETE /api/v1/kv/1', [json, 'If-Match: "999"'], 'null')).toMatch(/^412 /)
   expect(await remove('{"context":"AQ"}')).toMatch(/^400 .*CASKADE_WRONG_BUCKET_KIND/)
   expect(await remove(`{"condition":{"ifVersion":${version + 1}}}`)).toMatch(/^412 /)
   expect(await remove(`{"condition":{"ifVersion":${version}}}`)).toMatch(/^200 /)
