@@ -30,6 +30,7 @@ const transportHeaders =
 
 // The schemas of OpenAPI 3.0 are those of JSON Schema draft 4.
 const ajv = new ajvDraft04.default({
+  keywords: ['x-enum-varnames'],
   formats: {
     int32: { type: 'number', validate: (value: number) => value === (value | 0) },
     int64: { type: 'number', validate: Number.isSafeInteger },

@@ -42,6 +42,21 @@ test('each object and union is a named schema, and each number has a width', () 
   expect(document.components.schemas.KeyValueRecord.properties.version.format).toBe('int64')
 })
 
+test('the values of each enum get different constants in generated code', () => {
+  for (const schema of objectsIn(document).filter((each) => each.enum)) {
+    const names: string[] = schema['x-enum-varnames'] ?? schema.enum
+    const constants = new Set(names.map((name) => name.replace(/[^a-z\d]/gi, '').toUpperCase()))
+    expect(constants.size, names.join()).toBe(schema.enum.length)
+  }
+})
+
+test('each response that ends is plain text or JSON first, since generated clients decode only those', () => {
+  const others = operationsOf(document).filter(
+    ({ responses }) => !['application/json', 'text/plain'].includes(Object.keys(responses[200].content)[0]!),
+  )
+  expect(others.map(({ operationId }) => operationId)).toEqual(['streamChanges'])
+})
+
 test('credentials are optional only on a node without a password, and for probes', async () => {
   const schemes = [{ bearer: [] }, { basic: [] }]
   expect(document.security).toEqual([...schemes, {}])

@@ -42,12 +42,13 @@ const conflict = await api.getRecord('cart:1')
 if (conflict.status !== 300 || !conflict.data.context) throw new Error('the key has no siblings')
 await ok(api.putRecord('cart:1', { value: 'both' }, { caskadeContext: conflict.data.context }))
 const merged = await ok(api.getRecord('cart:1'))
+const cleared = [(await ok(api.clearPrefix('key'))).deleted, (await ok(api.clearPrefix('cart:'))).deleted]
 
 // @ts-expect-error: the generated types reject a misspelt condition.
 const misspelt: api.Condition = 'ifNotExist'
 
 console.log(JSON.stringify({
-  anonymous, created, duplicate, record, replaced, deleted, missing, quorumRead, written, batch, transaction, page, merged,
+  anonymous, created, duplicate, record, replaced, deleted, missing, quorumRead, written, batch, transaction, page, merged, cleared,
 }))
 `
 
@@ -77,6 +78,7 @@ test('a generated client makes the specified calls', { timeout: 120_000 }, async
     duplicate: { status: 412, data: { error: { code: 'CASKADE_CONDITION_FAILED' }, version } },
     record: { key: 'user123', value: { name: 'Ada' }, version, timestamp: expect.any(Number) },
     replaced: [200, 412],
+    cleared: [2, 1],
     deleted: { success: true },
     missing: { status: 404 },
     quorumRead: { key: 'key/1 ü', value: 1 },

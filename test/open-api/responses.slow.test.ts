@@ -116,7 +116,7 @@ async function useListingsAndIndexes(call: Caller): Promise<void> {
 }
 
 async function useChanges(call: Caller, since: string): Promise<void> {
-  await call('clearPrefix', { params: { prefix: 'user/', dryRun: true } })
+  await call('clearPrefix', { params: { prefix: 'user/', dryRun: true }, accept: 'application/json' })
   await call('clearPrefix', { params: { prefix: 'user/' } })
   await call('putRecord', { params: { key: 'end' }, body: { value: 1 } })
   const until = ({ key }: Json) => key === 'end'

@@ -1,10 +1,12 @@
 import { connect } from 'node:net'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { RequestError } from '../keyspace/request-error.js'
+import { Router } from '../routing/router.js'
 import { transactionKeysMax } from '../routing/strong/partitions.js'
 import { clientOf, redis, succeeded } from '../testing/api-client.js'
 import { type BucketKind, bucketKinds, multiMasterKind, strongKind } from '../testing/bucket-kinds.js'
 import { sharedClusters } from '../testing/test-cluster.js'
-import { multiMasterNode, testNode } from '../testing/test-node.js'
+import { deploymentsOfBothKinds, multiMasterNode, rawExchange, testNode } from '../testing/test-node.js'
 
 const octets = { 'content-type': 'application/octet-stream' }
 
@@ -771,5 +773,58 @@ describe('with a password', () => {
       200, 200, 200,
     ])
     expect([await status('evil.example:7380'), await status('127.0.0.1.evil.example')]).toEqual([403, 403])
+  })
+})
+
+describe.each(deploymentsOfBothKinds)('batch/clear $where', ({ testNode }) => {
+  const json = { accept: 'application/json' }
+  async function withKeys() {
+    const client = clientOf((await testNode()).node)
+    for (const key of ['a1', 'a2', 'a3', 'b']) await client.put(key, '{"value":1}')
+    const clear = (query: string, headers: Record<string, string>) =>
+      client.ask('POST', `/api/v1/kv/batch/clear?${query}`, undefined, headers)
+    return { ...client, clear }
+  }
+
+  test('counts and deletes with a response in JSON', async () => {
+    const { clear, get } = await withKeys()
+    const done = { status: 200, body: { deleted: 3, isDone: true } }
+    expect(await clear('prefix=a&dryRun=true', json)).toMatchObject(done)
+    expect(await clear('prefix=a', json)).toMatchObject(done)
+    expect([(await get('a1')).status, (await get('b')).status]).toEqual([404, 200])
+    expect(await clear('prefix=b&w=7', json)).toMatchObject({ status: 400, body: { error: {} } })
+  })
+
+  test('streams unless Accept prefers JSON and has no wildcard for all types', async () => {
+    const { node, clear } = await withKeys()
+    const typeFor = async (accept: string) =>
+      (await clear('prefix=a&dryRun=true', { accept })).headers.get('content-type')?.split(';')[0]
+    const ndjson = 'application/x-ndjson'
+    const axios = 'application/json, text/plain, */*'
+    for (const accept of ['', '*/*', 'application/*', ndjson, `${ndjson}, application/json`, axios, 'text/plain'])
+      expect(await typeFor(accept), accept).toBe(ndjson)
+    for (const accept of ['Application/JSON; charset=utf-8', `application/json, ${ndjson}`])
+      expect(await typeFor(accept), accept).toBe('application/json')
+    const withoutAccept =
+      'POST /api/v1/kv/batch/clear?prefix=a HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n'
+    expect(await rawExchange(node.http.port, withoutAccept)).toMatch(/x-ndjson.*{"deleted":3,"isDone":true}\n/s)
+  })
+
+  test('reports a failure partway with the number of deleted keys', async () => {
+    const { clear, put } = await withKeys()
+    const deletePrefix = Router.prototype.deletePrefix
+    const spy = vi.spyOn(Router.prototype, 'deletePrefix')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(async function (this: Router, _prefix, quorum, watcher) {
+      await deletePrefix.call(this, Buffer.from('a1'), quorum, watcher)
+      throw new RequestError('CASKADE_UNAVAILABLE', 'no leader')
+    })
+    const error = { code: 'CASKADE_UNAVAILABLE', message: 'no leader' }
+    const failed = await clear('prefix=a', json)
+    expect([failed.status, failed.headers.get('retry-after'), failed.body]).toEqual([503, '1', { error, deleted: 1 }])
+    await put('a1', '{"value":1}')
+    const stream = await clear('prefix=a', {})
+    expect(stream.status).toBe(200)
+    expect(JSON.parse(stream.text.trim().split('\n').at(-1)!)).toEqual({ deleted: 1, isDone: false, error })
   })
 })

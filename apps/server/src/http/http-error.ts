@@ -56,6 +56,7 @@ export interface ErrorResponse {
   message: string
   version: number | undefined
   failed?: readonly FailedCondition[] | undefined
+  deleted?: number | undefined
 }
 
 const isKnown = (code: unknown): code is RequestErrorCode =>
@@ -112,5 +113,5 @@ export function errorResponse(error: unknown): ErrorResponse {
   }
 }
 
-export const errorBody = ({ code, message, version, failed }: ErrorResponse): string =>
-  JSON.stringify({ error: { code, message }, version, failed })
+export const errorBody = ({ code, message, version, failed, deleted }: ErrorResponse): string =>
+  JSON.stringify({ error: { code, message }, version, failed, deleted })

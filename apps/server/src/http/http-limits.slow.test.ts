@@ -1,7 +1,10 @@
 import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
+import { Router } from '../routing/router.js'
+import { clientOf } from '../testing/api-client.js'
 import { pollMetric } from '../testing/port-waits.js'
 import { deployments, rawExchange } from '../testing/test-node.js'
 
@@ -135,6 +138,21 @@ describe.each(deployments)('time $where', ({ testNode }) => {
     await new Promise((resolve) => socket.once('close', resolve))
     clearInterval(drip)
     await expectNothingWritten(node)
+  })
+
+  test('a long batch/clear is not cut off, and reports progress only in a stream', async () => {
+    const { ask } = clientOf((await testNode({ httpLimits })).node)
+    const deletePrefix = Router.prototype.deletePrefix
+    const spy = vi.spyOn(Router.prototype, 'deletePrefix')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(async function (this: Router, ...given) {
+      await sleep(2.5 * httpLimits.idleTimeoutMs)
+      await deletePrefix.call(this, ...given)
+    })
+    const clear = (accept: string) => ask('POST', '/api/v1/kv/batch/clear?prefix=a', undefined, { accept })
+    const [json, stream] = await Promise.all([clear('application/json'), clear('*/*')])
+    expect(json.body).toEqual({ deleted: 0, isDone: true })
+    expect(stream.text).toMatch(/^({"deleted":0,"isDone":false}\n)+{"deleted":0,"isDone":true}\n$/)
   })
 
   test('a connection that ends inside a body writes nothing', async () => {

@@ -207,7 +207,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     batchRoutes(options),
     listRoute(options),
     collectionRoute(options),
-    clearRoute(options, port),
+    clearRoute(options, port, responseRules),
     indexRoutes(options.router.indexes),
     historyRoutes(options, port),
     userRoutes(options.users),

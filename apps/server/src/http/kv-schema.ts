@@ -250,6 +250,11 @@ export const ErrorBody = Type.Object(
   {
     error: ErrorDetail,
     version: Type.Optional(Type.Integer({ description: `With status 412 for a single key: the ${currentVersion}` })),
+    deleted: Type.Optional(
+      Type.Integer({
+        description: 'For `clearPrefix`: the number of keys known to be deleted or counted before the error.',
+      }),
+    ),
     failed: Type.Optional(
       Type.Array(
         Type.Object(

@@ -33,11 +33,11 @@ export class ResponseRules {
 
   /**
    * Sets the status and headers of an error response, and returns its body. Server errors are logged, except for
-   * overload and shutdown.
+   * overload and shutdown. `deleted` is the number of keys that a bulk deletion had deleted before it failed.
    */
-  renderError(error: unknown, request: RequestHead, route: string, reply: Reply): string {
+  renderError(error: unknown, request: RequestHead, route: string, reply: Reply, deleted?: number): string {
     const { method = '', headers } = request
-    const failure = errorResponse(error)
+    const failure = { ...errorResponse(error), deleted }
     const { status, code, version } = failure
     if (status >= 500 && code !== 'CASKADE_OVERLOADED' && code !== 'CASKADE_CLOSED')
       this.#onFailure(error, code, { method, route })

@@ -50,10 +50,12 @@ const Bytes = Type.Object(
   { title: 'BytesPreview' },
 )
 
-const Score = Type.Union(
-  [Type.Number(), Type.Union([Type.Literal('inf'), Type.Literal('-inf')], { title: 'InfiniteScore' })],
-  { title: 'Score' },
-)
+const InfiniteScore = Type.Union([Type.Literal('inf'), Type.Literal('-inf')], {
+  title: 'InfiniteScore',
+  // Generators drop the sign, and would give both values the same constant.
+  'x-enum-varnames': ['POSITIVE_INFINITY', 'NEGATIVE_INFINITY'],
+})
+const Score = Type.Union([Type.Number(), InfiniteScore], { title: 'Score' })
 
 const Member = Type.Object(
   {

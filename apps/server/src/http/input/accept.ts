@@ -2,14 +2,22 @@ import Negotiator from 'negotiator'
 import { RequestError } from '../../keyspace/request-error.js'
 
 /**
- * Returns the offered media type that an `Accept` header prefers, or the first offered type if the header has no
- * preference.
+ * Returns the offered media type that an `Accept` header prefers, the first offered type if the header has no
+ * preference, or `undefined` if it allows none.
  */
-export function preferredType<T extends string>(accept: string | undefined, offered: readonly [T, ...T[]]): T {
+export function acceptedType<T extends string>(
+  accept: string | undefined,
+  offered: readonly [T, ...T[]],
+): T | undefined {
   if (accept === undefined || accept === '*/*' || accept.trim() === '') return offered[0]
   // Strip all parameters except `q`. A parameter such as `charset` would rule out a type that is offered without it.
   const ranges = accept.replace(/;(?!\s*q=)[^;,]*/gi, '')
-  const best = new Negotiator({ headers: { accept: ranges } }).mediaType([...offered]) as T | undefined
+  return new Negotiator({ headers: { accept: ranges } }).mediaType([...offered]) as T | undefined
+}
+
+/** Like `acceptedType`, but throws if the header allows no offered type. */
+export function preferredType<T extends string>(accept: string | undefined, offered: readonly [T, ...T[]]): T {
+  const best = acceptedType(accept, offered)
   if (best === undefined)
     throw new RequestError('CASKADE_NOT_ACCEPTABLE', `Accept must allow ${offered.join(' or ')}, got "${accept}"`)
   return best
