@@ -80,7 +80,8 @@ describe.each(deployments)('%s', (name, cluster, kind) => {
     const client = await RespClient.connect(cluster.port)
     onTestFinished(() => client.close())
     for (const command of ['HELLO 3', 'CLIENT TRACKING ON', 'GET tracked']) await client.call(...command.split(' '))
-    expect(await client.call('PING')).toMatch(kind.differs('clientCaches') ? 'invalidate' : 'PONG')
+    if (kind.differs('clientCaches')) expect((await client.replies(1))[0]).toMatch('invalidate')
+    expect(await client.call('PING')).toMatch('PONG')
   })
 
   test('a cache evicts keys', async () => {

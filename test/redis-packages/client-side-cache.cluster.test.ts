@@ -41,3 +41,42 @@ test.each([
     expect(await reader.get(key)).toBe('own')
   }
 })
+
+test('caches serve a hot multi-master key, and follow writes at other nodes, also after one is killed', async () => {
+  const config = { requestTimeoutMs: 30_000 }
+  const cluster = await createTestCluster({ nodes: 3, partitions: 2, defaultBucket: 'multi-master', config })
+  onTestFinished(() => cluster.close())
+  const portOf = (node: number) => cluster.node(node).server.resp.port
+  const reader = await connect(portOf(1), true)
+  // Unlike the built-in cache, this one stores a reply after the push messages that have arrived with it.
+  const simple = await createClient({ socket: { host: '127.0.0.1', port: portOf(1) }, RESP: 3, emitInvalidate: true })
+    .on('invalidate', () => (cached = undefined))
+    .connect()
+  onTestFinished(() => simple.destroy())
+  let cached: string | null | undefined
+  async function readBoth(): Promise<unknown[]> {
+    const value = await reader.get('hot')
+    cached ??= await simple.get('hot')
+    return [value, cached]
+  }
+  async function hitsOfTen(): Promise<number> {
+    const before = reader.clientSideCache!.stats().hitCount
+    // Each PING lets the client see an invalidation that has followed the reply.
+    for (let i = 0; i < 10; i++) await reader.get('hot').then(() => reader.ping())
+    return reader.clientSideCache!.stats().hitCount - before
+  }
+  async function expectToFollow(node: number, value: string): Promise<void> {
+    await readBoth()
+    const writer = await connect(portOf(node), false)
+    await expect.poll(() => writer.set('hot', value).catch(String)).toBe('OK')
+    await expect.poll(readBoth).toEqual([value, value])
+    await expect.poll(hitsOfTen).toBeGreaterThan(7)
+  }
+
+  await expectToFollow(2, 'before')
+  await cluster.kill(cluster.node(2))
+  await expectToFollow(3, 'after the kill')
+  await reader.set('hot', 'own')
+  await reader.ping()
+  expect(await reader.get('hot')).toBe('own')
+})

@@ -57,6 +57,20 @@ function waitUntilBlocked(path: string): void {
   writeFileSync(path, readFileSync(path, 'utf8').replace(read, '$&wait_for_blocked_client\n'))
 }
 
+/**
+ * Reads an invalidation, and restarts tracking with the same options. That cancels its repetition, which the next test
+ * would take for a reply.
+ */
+const readInvalidation = `proc read_invalidation {} {
+  set message [r read]
+  for {set info [r CLIENT TRACKINGINFO]} {$info eq $message} {set info [r read]} {}
+  for {set reply [r CLIENT TRACKING off]} {$reply eq $message} {set reply [r read]} {}
+  assert_equal OK $reply
+  r CLIENT TRACKING {*}[dict get $info flags]
+  return $message
+}
+`
+
 /** Makes the tests read invalidations from the tracking connection itself, in RESP3. */
 function withoutRedirect(path: string): void {
   const tests = readFileSync(path, 'utf8')
@@ -65,7 +79,8 @@ function withoutRedirect(path: string): void {
     .replaceAll('set msg [$rd_redirection read]', 'set msg [r read]')
     .replace(/r HELLO 2(?=\s+r config)/, 'r HELLO 3')
     .replace('set rd_sg [redis_client]', '$&\nr HELLO 3\n$rd_sg HELLO 3')
-  writeFileSync(path, tests)
+    .replace(/\br read\b/g, 'read_invalidation')
+  writeFileSync(path, readInvalidation + tests)
 }
 
 /** Runs a unit such as `type/string` with Redis's own runner, against the server on a loopback port. */

@@ -23,6 +23,8 @@ export interface RespLimits {
   trackedKeysMax: number
   /** Maximum memory for those keys, and again for the keys that this node watches as a leader. Default: 128 MiB. */
   trackedBytesMax: number
+  /** Time after a tracked read's reply within which `RecentReads` invalidates its keys. Default: 100 ms. */
+  recentReadMs: number
   /** Maximum size of a reply. Default: 256 MiB. Raised to at least twice `valueBytesMax`. */
   outputBytesMax: number
   /** Time after which a client that reads none of its pending replies is disconnected. Default: 60,000 ms. */
@@ -67,6 +69,7 @@ export const defaultLimits: RespLimits = {
   expiriesBytesMax: 64 * 1024 * 1024,
   trackedKeysMax: 1_000_000,
   trackedBytesMax: 128 * 1024 * 1024,
+  recentReadMs: 100,
   outputBytesMax: 256 * 1024 * 1024,
   slowReaderMs: 60_000,
   clientsBytesMax: 512 * 1024 * 1024,

@@ -34,6 +34,8 @@ export class ConnectionOutput implements ReplySender {
   #unsentCounted = 0
   /** Bytes of replies that wait until their writes are durable. */
   #waitingReplies = 0
+  /** The task of `afterSent` that waits for those replies. */
+  #afterDurable: (() => void) | undefined
   #onDrain: (() => void) | undefined
   /** Backpressure state for a client that reads slowly. Created when its unsent replies first exceed the soft limit. */
   unread: UnreadReplies | undefined
@@ -101,6 +103,9 @@ export class ConnectionOutput implements ReplySender {
       this.#writer.write(replies)
       this.#countUnsent()
     }
+    const task = this.#afterDurable
+    this.#afterDurable = undefined
+    if (task !== undefined) this.afterSent(task)
     this.sendMessages()
     await pressure
     await this.#untilDrained()
@@ -145,6 +150,15 @@ export class ConnectionOutput implements ReplySender {
     if (isCopied) out.clear()
     else out.release()
     this.#countUnsent()
+  }
+
+  /** Calls `task` once the kernel has accepted the replies so far. It may not be called if the connection ends. */
+  afterSent(task: () => void): void {
+    turn.flush()
+    this.#writer.flush()
+    if (this.#waitingReplies > 0) this.#afterDurable = task
+    else if (this.#writer.isIdle) task()
+    else if (this.#socket.writable) this.#socket.write('', task)
   }
 
   /** Sends the subscriber's queued messages. They never overtake replies, such as the subscription's confirmation. */

@@ -165,6 +165,10 @@ export class RespConnection implements SessionLink {
     this.#output.sendMessages()
   }
 
+  afterSent(task: () => void): void {
+    this.#output.afterSent(task)
+  }
+
   ranInExec(queued: QueuedCommand, replyStart: number, runMs: number | undefined): void {
     this.#meter.ranInExec(queued, replyStart, runMs)
   }

@@ -1,6 +1,9 @@
 import { CaskadeError, MemoryStore } from '@caskade/engine'
+import { realRuntime } from '@caskade/engine/internal'
+import { SimulatedRuntime } from '@caskade/engine/testing'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { describe, expect, test } from 'vitest'
+import { Router } from '../routing/router.js'
 import { startRespServer as start } from '../testing/resp-server-start.js'
 
 describe('pipelines', () => {
@@ -291,6 +294,35 @@ describe('the store', () => {
     store.pending = undefined
     resolve()
     expect(await replies).toEqual(['+OK\r\n', '$1\r\n1\r\n'])
+  })
+
+  test.each([
+    ['an fsync', 1, true],
+    ['the client to read', 32 << 20, false],
+  ])('a repeated invalidation keeps its distance from a reply that waits for %s', async (_, bytes, isSyncing) => {
+    const store = new Slow()
+    store.putSync(Buffer.from('a'), Buffer.alloc(bytes))
+    const timers = new SimulatedRuntime()
+    const runtime = { ...realRuntime, after: timers.after.bind(timers) }
+    const { connect } = await start({
+      store,
+      router: new Router({ store, runtime }),
+      limits: { outputBytesSoft: 64 << 20 },
+    })
+    const [client, other] = [await connect(), await connect()]
+    for (const command of ['HELLO 3', 'CLIENT TRACKING ON', 'MULTI', 'GET a', 'DEL a'])
+      await client.call(...command.split(' '))
+    if (isSyncing) store.delay()
+    client.socket.pause()
+    client.send('EXEC\r\n')
+    while ((await other.call('EXISTS', 'a')) !== ':0\r\n');
+    await timers.advance(200)
+    store.pending?.resolve()
+    client.socket.resume()
+    const invalidation = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n'
+    expect([(await client.replies(2))[1], await client.call('PING')]).toEqual([invalidation, '+PONG\r\n'])
+    await timers.advance(51)
+    expect(await client.call('PING')).toBe(invalidation)
   })
 
   test('if a write may not be durable, the connection closes without a reply', async () => {

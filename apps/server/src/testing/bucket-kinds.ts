@@ -71,7 +71,7 @@ export const bucketDifferences = {
   },
   clientCaches: {
     row: 'client-side caching',
-    reason: 'No node sees all writes of a key, so none can tell a client when its copy is outdated.',
+    reason: 'No node sees all writes of a key, so each read is invalidated after 100 ms, whether or not it changes.',
   },
   eviction: {
     row: 'eviction',

@@ -246,7 +246,14 @@ export class SimulatedServer {
   trackingClient(id: number, noLoop: boolean, receive: (text: string) => void): (argv: readonly string[]) => void {
     const node = this.#node
     const subscriber = { append: (messages: Uint8Array) => receive(keyName(messages)) }
-    const tracking = Object.assign(new ClientTracking({ id, user: node.users.default, subscriber, node }), { noLoop })
+    const session = {
+      id,
+      user: node.users.default,
+      subscriber,
+      link: { afterSent: (task: () => void) => task() },
+      node,
+    }
+    const tracking = Object.assign(new ClientTracking(session), { noLoop })
     const run = async (argv: readonly string[]): Promise<string> => {
       const args = argumentsOf(argv)
       const next = { command: findCommand(node, args)!, args, database: 0 }

@@ -128,6 +128,8 @@ export interface SessionLink {
   kill(): void
   /** Sends the subscriber's queued messages. Must not be called while a command is running. */
   sendMessages(): void
+  /** Calls `task` once the kernel has accepted the replies so far. Only one task may wait at a time. */
+  afterSent(task: () => void): void
   stats(): ConnectionStats
   /** Returns this connection's share of `clientBytes`. */
   bytes(): number
@@ -144,6 +146,7 @@ export const noConnection: SessionLink = {
   localAddress: '',
   kill() {},
   sendMessages() {},
+  afterSent() {},
   stats: () => ({ descriptor: -1, queryBytes: 0, queryBytesFree: 0, unsentBytes: 0, isReading: false }),
   bytes: () => 0,
 }

@@ -1,23 +1,20 @@
 import { databaseOfKey, databasePrefixes } from '@caskade/engine'
 import type { Cancel } from '@caskade/engine/internal'
+import { writeSiteOf } from '../../routing/buckets/write-sites.js'
 import type { Router } from '../../routing/router.js'
 import type { Command, QueuedCommand } from '../command.js'
+import type { RespLimits } from '../resp-limits.js'
 import type { ScriptLookup } from '../scripts/undeclared-keys.js'
 import { declaredKeys, isCacheable, type ScriptUser, scriptReads, writtenKeys } from './command-keys.js'
+import { allKeys, invalidationBytes, invalidationsBytesMax, RecentReads } from './recent-reads.js'
 import type { Reader, TrackingTable } from './tracking-table.js'
 
-/** Size of a client's unsent invalidations above which it is told to empty its cache instead. */
-const pendingBytesMax = 1024 * 1024
-/** Estimated size of an invalidation, excluding its key. */
-const invalidationBytes = 40
 /**
  * Time after which an invalidation that waits for a slow reply is also sent ahead of it. A node that can join a cluster
  * uses `timeoutMsMin`, which has this default.
  */
 const heldMsMax = 250
 const pushStart = '>2\r\n$10\r\ninvalidate\r\n'
-/** Stands for all keys. No tracked key is empty. */
-const allKeys = ''
 
 export type TrackingMode = 'plain' | 'optin' | 'optout'
 
@@ -28,7 +25,9 @@ export interface TrackingSession {
   readonly transaction?: { readonly queue: readonly QueuedCommand[]; readonly isAborted: boolean } | undefined
   /** Queues a push message, which the connection sends after the replies that it has written. */
   readonly subscriber: { append(message: Uint8Array): void } | undefined
+  readonly link: { afterSent(task: () => void): void }
   readonly node: ScriptLookup & {
+    readonly limits: RespLimits
     readonly tracking: TrackingTable<ClientTracking>
     readonly router: Pick<Router, 'runtime' | 'localMember'>
   }
@@ -39,6 +38,7 @@ export interface TrackingSession {
  *
  * An invalidation must not overtake the reply to a read of its key, or the client would cache that reply afterwards.
  * It therefore waits until the connection calls `answered`. Invalidations of other keys do not wait.
+ * `RecentReads` repeats those that closely follow such a reply, and invalidates multi-master keys.
  */
 export class ClientTracking implements Reader {
   readonly id: number
@@ -51,6 +51,7 @@ export class ClientTracking implements Reader {
   keys: Set<string> = new Set()
   readonly #session: TrackingSession
   readonly #table: TrackingTable<ClientTracking>
+  readonly #recent: RecentReads
   #user: ScriptUser
   /** The keys of the commands whose replies have not been written yet. */
   readonly #unanswered = new Set<string>()
@@ -66,12 +67,19 @@ export class ClientTracking implements Reader {
     this.id = session.id
     this.#session = session
     this.#table = session.node.tracking
+    this.#recent = new RecentReads({
+      runtime: session.node.router.runtime,
+      limits: session.node.limits,
+      afterSent: (task) => session.link.afterSent(task),
+      push: (keys) => this.#push(keys),
+    })
     this.#user = session.user
     this.#table.addClient(this)
   }
 
   end(): void {
     this.#table.removeClient(this)
+    this.#recent.end()
     this.#pending.clear()
     this.#mustEmptyCache = false
   }
@@ -91,7 +99,12 @@ export class ClientTracking implements Reader {
 
   /** Tracks the keys of a command that is about to run, also if a script calls it. */
   trackReads(queued: QueuedCommand): void {
-    if (this.tracksReads && isCacheable(queued)) for (const key of declaredKeys(queued)) this.#table.track(this, key)
+    if (this.tracksReads && isCacheable(queued)) for (const key of declaredKeys(queued)) this.#track(key)
+  }
+
+  #track(key: string): void {
+    this.#recent.add(key, 'watched')
+    this.#table.track(this, key)
   }
 
   // Commands in a cluster
@@ -119,28 +132,35 @@ export class ClientTracking implements Reader {
   /** Returns the keys that the command reads. If they cannot be known, invalidates all keys after its reply instead. */
   #readKeysOrInvalidate(queued: QueuedCommand): string[] {
     const reads = this.#readsOf(queued)
-    if (reads === 'any') this.#invalidateAfterReply(allKeys)
+    if (reads === 'any') this.#invalidateRead(allKeys)
     return reads === 'declared' ? declaredKeys(queued) : []
   }
 
   /** Call it before a command's keys are read or written at other nodes. */
   beforeSubmit(next: QueuedCommand): void {
     if (this.#newKeys.length > 0) this.#newKeys = []
-    if (!this.tracksReads && this.keys.size === 0) return
+    if (!this.tracksReads && this.keys.size === 0 && this.#recent.isEmpty) return
+    const { node } = this.#session
     const commands = this.#commandsOf(next)
-    // The leader would report the client's own write only after the reply, and the client could meanwhile read its
-    // cache.
-    const written = new Set(this.noLoop ? [] : commands.flatMap(writtenKeys).filter((key) => this.keys.has(key)))
-    for (const key of written) this.#invalidateAfterReply(key)
+    const writes = this.noLoop ? [] : commands.flatMap((queued) => writtenKeys(node, queued))
+    const wereTracked = new Set(writes.filter((key) => this.keys.has(key)))
     for (const queued of commands) {
       const mayBeStale = queued.command.recordSpec?.versionNeeded(queued.args) !== undefined
       for (const key of this.#readKeysOrInvalidate(queued)) {
         this.#unanswered.add(key)
-        if (!this.keys.has(key) && !written.has(key) && !this.#pending.has(key)) this.#newKeys.push(key)
-        if (mayBeStale || written.has(key)) this.#invalidateAfterReply(key)
-        else this.#table.track(this, key)
+        if (!this.keys.has(key) && !this.#pending.has(key)) this.#newKeys.push(key)
+        if (writeSiteOf(node.router.localMember, key) === 'multi-master') this.#recent.add(key, 'unwatched')
+        else if (mayBeStale) this.#invalidateRead(key)
+        else this.#track(key)
       }
     }
+    // The client would learn of its own write only after the reply, and could meanwhile read its cache.
+    for (const key of writes) if (wereTracked.has(key) || this.#recent.isUnwatched(key)) this.#invalidateAfterReply(key)
+  }
+
+  #invalidateRead(key: string): void {
+    this.#recent.add(key, 'invalidated')
+    this.#invalidateAfterReply(key)
   }
 
   #invalidateAfterReply(key: string): void {
@@ -152,9 +172,10 @@ export class ClientTracking implements Reader {
 
   /** Call it if an EXEC has read nothing, because a watched key has changed. */
   discardReads(): void {
+    this.#recent.discard()
     for (const key of this.#newKeys) {
       this.#table.untrack(this, key)
-      if (this.#pending.delete(key)) this.#pendingBytes -= key.length + invalidationBytes
+      if (this.#pending.delete(key)) this.#pendingBytes -= invalidationBytes(key)
     }
   }
 
@@ -169,7 +190,9 @@ export class ClientTracking implements Reader {
    * followed CLIENT TRACKING or CLIENT CACHING inside MULTI.
    */
   afterRead(queued: QueuedCommand): void {
-    for (const key of this.#readKeysOrInvalidate(queued)) if (!this.keys.has(key)) this.#invalidateAfterReply(key)
+    for (const key of this.#readKeysOrInvalidate(queued))
+      if (this.keys.has(key)) this.#recent.add(key, 'watched')
+      else if (!this.#recent.isReadingUnwatched(key)) this.#invalidateRead(key)
   }
 
   /** Call it when a command has stopped blocking, before its reply is written. */
@@ -188,10 +211,10 @@ export class ClientTracking implements Reader {
   // Sending invalidations
 
   invalidate(key: string | undefined): void {
-    if (key === undefined || this.#pendingBytes > pendingBytesMax) this.#mustEmptyCache = true
+    if (key === undefined || this.#pendingBytes > invalidationsBytesMax) this.#mustEmptyCache = true
     else if (!this.#pending.has(key)) {
       this.#pending.add(key)
-      this.#pendingBytes += key.length + invalidationBytes
+      this.#pendingBytes += invalidationBytes(key)
     }
     if (this.#willSend) return
     this.#willSend = true
@@ -217,12 +240,13 @@ export class ClientTracking implements Reader {
   /** Queues all invalidations so far as push messages. Call it when the replies to all commands have been written. */
   answered(): void {
     if (this.#unanswered.size > 0) this.#unanswered.clear()
+    this.#recent.answered()
     this.#cancelHeldTimer?.()
     this.#cancelHeldTimer = undefined
     // A user must not learn of changes to the keys that the connection's previous user has read.
     if (this.#user !== this.#session.user) {
       this.#user = this.#session.user
-      this.#mustEmptyCache ||= this.keys.size + this.#pending.size > 0
+      this.#mustEmptyCache ||= this.keys.size + this.#pending.size > 0 || !this.#recent.isEmpty
       this.#table.untrackAll(this)
     }
     this.flush()
@@ -234,13 +258,15 @@ export class ClientTracking implements Reader {
       this.#mustEmptyCache = false
       this.#pending.clear()
       this.#pendingBytes = 0
+      this.#recent.invalidated([allKeys])
       return void this.#push([allKeys])
     }
     const keys = [...this.#pending].filter((key) => !this.#unanswered.has(key))
     for (const key of keys) {
       this.#pending.delete(key)
-      this.#pendingBytes -= key.length + invalidationBytes
+      this.#pendingBytes -= invalidationBytes(key)
     }
+    this.#recent.invalidated(keys)
     this.#push(keys)
   }
 

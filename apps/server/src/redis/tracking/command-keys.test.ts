@@ -26,18 +26,22 @@ test.each([
   ['PING a', false, [], []],
 ])('%s: cacheable is %s, it declares %j and writes %j', (text, cacheable, declared, written) => {
   const command = queued(text)
-  expect([isCacheable(command), declaredKeys(command), writtenKeys(command)]).toEqual([cacheable, declared, written])
+  expect([isCacheable(command), declaredKeys(command), writtenKeys(nodeOf(), command)]).toEqual([
+    cacheable,
+    declared,
+    written,
+  ])
 })
 
 test('keys have the prefix of their database, and COPY and MOVE also write in their target', () => {
   expect(declaredKeys(queued('GET a', 3))).toEqual([inDatabase(3, 'a')])
-  expect(writtenKeys(queued('MOVE a 0', 3))).toEqual([inDatabase(3, 'a'), 'a'])
-  expect(writtenKeys(queued('COPY a b DB 2'))).toEqual(['b', inDatabase(2, 'b')])
+  expect(writtenKeys(nodeOf(), queued('MOVE a 0', 3))).toEqual([inDatabase(3, 'a'), 'a'])
+  expect(writtenKeys(nodeOf(), queued('COPY a b DB 2'))).toEqual(['b', inDatabase(2, 'b')])
 })
 
 test('a key that is too long for the target of MOVE counts only in its source', () => {
   const key = 'k'.repeat(65_535)
-  expect(writtenKeys(queued(`MOVE ${key} 1`))).toEqual([key])
+  expect(writtenKeys(nodeOf(), queued(`MOVE ${key} 1`))).toEqual([key])
 })
 
 test('keys have one character for each byte, and outlive the buffer of the arguments', () => {
@@ -74,4 +78,14 @@ test('a cached script reads nothing for a user who may not run its reads, but st
   const users = [allowedOnly('set'), allowedOnly('get'), unrestricted, allowedOnly('set')]
   const reads = users.map((user) => scriptReads(node, user, queued(['EVAL', source, '1', 'a'])))
   expect(reads).toEqual(['none', 'declared', 'declared', 'none'])
+})
+
+test.each([
+  ["return redis.call('get', KEYS[1])", []],
+  ["redis.call('get', KEYS[1]) redis.pcall('SET', KEYS[1], 1)", ['a']],
+  ['return redis.call(ARGV[1], KEYS[1])', ['a']],
+  ["return redis.call('xgroup', 'destroy', KEYS[1], 'g')", ['a']],
+])('the script %j may write %j, and an unknown one all its declared keys', (source, expected) => {
+  const writes = (name: string, script: string) => writtenKeys(nodeOf(), queued([name, script, '1', 'a']))
+  expect([writes('EVAL', source), writes('EVALSHA', sha1Of(source))]).toEqual([expected, ['a']])
 })

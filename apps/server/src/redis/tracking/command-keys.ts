@@ -31,28 +31,44 @@ export const declaredKeys = (queued: QueuedCommand): string[] => keysAt(queued, 
 export const isCacheable = ({ command }: QueuedCommand): boolean =>
   command.runOnKeys !== undefined && command.script === undefined && command.flagNames.includes('readonly')
 
+type ScriptSource = Pick<Script, 'body' | 'calls' | 'keyUse'>
+
+const sourceOf = (node: ScriptLookup, { command, args }: QueuedCommand): ScriptSource | undefined =>
+  scriptIn(node, command, args) ?? (command.script!.bySha ? undefined : { body: args.text(1) })
+
+/** Whether the script may call a command that `matches`. A computed name, or one with subcommands, may be any. */
+function mayCall(node: ScriptLookup, script: ScriptSource, matches: (called: Command) => boolean): boolean {
+  script.calls ??= [...new Set(Array.from(script.body.matchAll(scriptCalls), ([, , name = '']) => name.toLowerCase()))]
+  return script.calls.some((name) => {
+    const called = node.commands.named(name)
+    return called === undefined || called.children !== undefined || matches(called)
+  })
+}
+
 /**
  * Returns which keys a script may read when `user` runs it, judging by its source: none, only its declared keys, or
  * any.
  */
 export function scriptReads(node: ScriptLookup, user: ScriptUser, queued: QueuedCommand): 'none' | 'declared' | 'any' {
-  const { command, args } = queued
-  const script: Pick<Script, 'body' | 'calls' | 'keyUse'> | undefined =
-    scriptIn(node, command, args) ?? (command.script!.bySha ? undefined : { body: args.text(1) })
+  const script = sourceOf(node, queued)
   if (script === undefined) return 'any'
-  script.calls ??= [...new Set(Array.from(script.body.matchAll(scriptCalls), ([, , name = '']) => name.toLowerCase()))]
-  const mayRead = (called: Command | undefined): boolean =>
-    called === undefined ||
-    called.children !== undefined ||
-    (called.flagNames.includes('readonly') && !(user.isRestricted && user.denial(called, noAclChecks)))
-  if (!script.calls.some((name) => mayRead(node.commands.named(name)))) return 'none'
+  const isAllowedRead = (called: Command): boolean =>
+    called.flagNames.includes('readonly') && !(user.isRestricted && user.denial(called, noAclChecks))
+  if (!mayCall(node, script, isAllowedRead)) return 'none'
   script.keyUse ??= keyUseOf(script.body, node.commands)
-  return script.keyUse === 'declared' && !script.calls.includes('select') ? 'declared' : 'any'
+  return script.keyUse === 'declared' && !script.calls!.includes('select') ? 'declared' : 'any'
 }
 
-export function writtenKeys(queued: QueuedCommand): string[] {
+/** A script is judged by its source. */
+function mayWrite(node: ScriptLookup, queued: QueuedCommand): boolean {
+  if (!queued.command.isWrite) return false
+  const script = queued.command.script && sourceOf(node, queued)
+  return script === undefined || mayCall(node, script, (called) => called.isWrite)
+}
+
+export function writtenKeys(node: ScriptLookup, queued: QueuedCommand): string[] {
+  if (!mayWrite(node, queued)) return []
   const { command, args } = queued
-  if (!command.isWrite) return []
   const { keyPermissions } = command
   const all = keyIndexes(command, args)
   const flagged = all.filter((_, i) => (keyPermissions[i] ?? keyPermissions.at(-1) ?? 0) & keyPermission.write)

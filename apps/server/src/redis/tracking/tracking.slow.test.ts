@@ -7,6 +7,7 @@ import { clientOf } from '../../testing/api-client.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { redisClient } from '../../testing/redis-client.js'
 import { testNode } from '../../testing/test-node.js'
+import { defaultLimits } from '../resp-limits.js'
 
 const config = { requestTimeoutMs: 60_000, clusterSecret: { secrets: ['users need it'] } }
 const encodeCommands = (commands: string[][]) => Buffer.concat(commands.map(encodeCommand))
@@ -20,7 +21,12 @@ async function startCluster(options: Parameters<typeof createTestCluster>[0]): P
   return started
 }
 
+const { recentReadMs } = defaultLimits
+afterAll(() => void Object.assign(defaultLimits, { recentReadMs }))
+
 beforeAll(async () => {
+  // These tests count invalidations, so none may be repeated while they run.
+  defaultLimits.recentReadMs = 3_600_000
   standalone = await createTestCluster({ nodes: 1, partitions: 2, config })
   cluster = await createTestCluster({ nodes: 3, partitions: 2, config })
 })
@@ -422,7 +428,7 @@ test('very many invalidations at once become one for all keys', async () => {
   expect(await until('_')).toEqual(['_'])
 })
 
-test('a multi-master key is invalidated at once, as are keys whose prefix or node has changed its role', async () => {
+test('an own write invalidates a multi-master key, as does a prefix or node that changes its role', async () => {
   const { nodes } = await startCluster({ nodes: 1 })
   const { client, all, until } = await trackingClient(nodes[0]!.server)
   const { create } = bucketClient(nodes[0]!)
@@ -432,6 +438,7 @@ test('a multi-master key is invalidated at once, as are keys whose prefix or nod
     expect(await until(`${prefix}key`)).toEqual([`${prefix}key`])
   }
   expect(await client.all('GET first:key')).toEqual(['_'])
+  expect(await client.all('SET first:key 1')).toEqual(['+OK'])
   expect(await client.read(1)).toEqual(['>2 invalidate *1 first:key'])
   await create('first:lock:', { kind: 'strong' })
   await all('GET first:lock:key')

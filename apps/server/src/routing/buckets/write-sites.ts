@@ -8,17 +8,20 @@ interface LayoutDeps {
   readonly bucketSettings: Pick<BucketSettingsWriter, 'storeChangeCount'>
 }
 
-/** A standalone node's store, the member number of the key's leader, or `undefined` if no node sees all writes. */
-type WriteSite = 'standalone' | number | undefined
+/**
+ * A standalone node's store, any replica of a multi-master key, or the member number of the key's leader. `undefined`
+ * means that the leader is unknown.
+ */
+type WriteSite = 'standalone' | 'multi-master' | number | undefined
 
-/** `key` includes its database prefix, and is decoded as latin1. A key in a multi-master bucket has no such site. */
+/** `key` includes its database prefix, and is decoded as latin1. */
 export function writeSiteOf(localMember: LocalMember | undefined, key: string): WriteSite {
   if (localMember?.isClustered !== true) return 'standalone'
   const bytes = Buffer.from(key, 'latin1')
-  if (localMember.buckets?.multiMasterOf(bytes) !== undefined) return undefined
+  if (localMember.buckets?.multiMasterOf(bytes) !== undefined) return 'multi-master'
   return localMember.node.topology?.rows[localMember.partitionOf(bytes, 0, bytes.length)]?.at(-1)?.leader
 }
 
-/** Returns a text that changes whenever keys get another kind of site, or none. */
+/** Returns a text that changes whenever keys get another kind of site. */
 export const writeLayoutOf = (deps: LayoutDeps | undefined): string =>
   `${deps?.localMember.isClustered} ${deps?.bucketSettings.storeChangeCount}`
