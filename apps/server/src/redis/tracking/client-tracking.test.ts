@@ -208,6 +208,8 @@ describe('sending', () => {
   ])("a new user learns nothing of the previous one's keys, who had %s", async (_, text, isChanged, expected) => {
     const { rig, table, session, runLocally, answer, after } = standalone()
     runLocally(text)
+    answer()
+    await after(101)
     if (isChanged) rig.put('a1')
     table.watch.report()
     session.user = newUser()
@@ -291,6 +293,7 @@ describe('own writes and transactions in a cluster', () => {
     const { tracking, submit, answer, after } = await clustered()
     submit('MGET a1 a2')
     answer()
+    await after(101)
     Object.assign(tracking, options)
     submit('MSET a1 1 a3 1')
     expect([await after(1), answer(), [...tracking.keys]]).toEqual([[], invalidated, keys])

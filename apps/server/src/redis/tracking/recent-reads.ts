@@ -44,7 +44,6 @@ class ReadGroup {
   }
 
   dueKeys(): string[] {
-    if (this.states.has(allKeys)) return [allKeys]
     const keys: string[] = []
     for (const [key, state] of this.states) if (state !== 'watched') keys.push(key)
     return keys
