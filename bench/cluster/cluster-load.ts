@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { connect, type Socket } from 'node:net'
 import { Random } from '@caskade/loadgen/random'
+import { encodeCommand } from '@caskade/loadgen/testing'
 import { Zipfian } from '@caskade/loadgen/zipfian'
 
 export const valueBytes = 100
@@ -57,6 +58,8 @@ export interface Load {
   isTogether?: boolean
   /** Writes are `SET … XX`. */
   isConditional?: boolean
+  /** Is sent instead of each write. Its last word is the key, and ends with zeros that become the number of the key. */
+  command?: readonly string[] | undefined
   /** To the HTTP port of the node. A pipeline of more than one operation is sent as a batch. */
   isHttp?: boolean
   password?: string | undefined
@@ -123,6 +126,7 @@ export const received: Buffer = Buffer.alloc(1 << 16)
 export class RespClient extends LoadClient {
   readonly #socket: Socket
   readonly #waits: boolean
+  readonly #command: Buffer | undefined
   #out: Buffer
   /** For each pipeline under way: the replies that have not come yet. */
   readonly #missing: number[] = []
@@ -140,7 +144,9 @@ export class RespClient extends LoadClient {
     }
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true, onread: { buffer: received, callback } })
     this.#waits = waits
-    this.#out = Buffer.alloc(load.pipeline * (setBytes.length + conditionBytes.length) + waitBytes.length)
+    this.#command = load.command && encodeCommand(load.command)
+    const writeBytes = Math.max(this.#command?.length ?? 0, setBytes.length + conditionBytes.length)
+    this.#out = Buffer.alloc(load.pipeline * writeBytes + waitBytes.length)
     if (load.password === undefined) return
     this.#socket.write(`*2\r\n$4\r\nAUTH\r\n$${Buffer.byteLength(load.password)}\r\n${load.password}\r\n`)
     this.#authReplies = 1
@@ -153,6 +159,12 @@ export class RespClient extends LoadClient {
     let at = isTogether ? out.write(`*${2 * pipeline + 1}\r\n$4\r\nMSET\r\n`) : 0
     for (let i = 0; i < pipeline; i++) {
       const isRead = Math.random() < reads
+      if (!isRead && this.#command !== undefined) {
+        at += this.#command.copy(out, at)
+        writeDigits(out, at - 2, next())
+        this.written++
+        continue
+      }
       const start = at
       const command = isRead ? getBytes : isTogether ? pairBytes : setBytes
       out.set(command, at)

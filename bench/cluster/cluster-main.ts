@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { medianBy, medianRatio, option, rounded, startBench, sum, temporaryDirectory } from '../runner/index.js'
 import { type BucketKind, type CaskadeCluster, startCaskadeCluster, withHotKey } from './caskade-cluster.js'
 import { valueBytes } from './cluster-load.js'
+import { counterTrials } from './counter-trials.js'
 import { cpuSplit } from './cpu-split.js'
 import { startEtcdCluster } from './etcd-cluster.js'
 import type { MeasuredCluster } from './measured-cluster.js'
@@ -28,6 +29,9 @@ const { options, report, progress, save } = startBench('cluster', {
     'with --buckets; only the first has all --pipelines',
   ),
   conditions: option.flag('instead of these rows, compares a conditional multi-master write with a read and a write'),
+  counters: option.flag(
+    'instead of these rows, compares a script with INCR, and a hot multi-master counter with a strong one',
+  ),
   nodes: option.count(3, 'only three are compared with Redis Cluster and etcd', 3),
   keys: option.count(0, 'default 1000000, with more than three nodes 200000', 1000),
   seconds: option.amount(2, 'of a round'),
@@ -45,7 +49,8 @@ const { options, report, progress, save } = startBench('cluster', {
   split: option.flag('adds a run with a profiler, which shows what the nodes use their processor time for'),
   profiles: option.text('', 'with --split, writes TEXT-BENCH-n1.cpuprofile and so on'),
 })
-const rows = options.replicas || options.buckets || options.conditions ? [] : options.rows
+const comparison = (['replicas', 'buckets', 'conditions', 'counters'] as const).find((name) => options[name])
+const rows = comparison === undefined ? options.rows : []
 const { nodes, seconds, rounds, compactions, pipelines, distributions, kinds, against } = options
 const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
@@ -287,6 +292,15 @@ if (options.conditions) {
   settings.load = settings.load!.replace(', 70 % reads', '')
 }
 
+if (options.counters) {
+  await using subjects = new Subjects()
+  await subjects.add('caskade', startCaskadeCluster(nodes, keys, { kind: 'multi-master' }))
+  const pairs = await counterTrials(subjects.all[0]!, connections, pipelines)
+  for (const { subject, shape } of pairs.flat()) await load(subject.cluster, shape, forSeconds(options.warmUp))
+  for (const pair of pairs) await compare(pair)
+  settings.load = `${connections} clients on ${keys} counters, or 50 callers on one`
+}
+
 const hasRespRows = wants('leaders', 'any')
 if (kinds.includes('strong') && rows.length > 0) {
   await using subjects = new Subjects()
@@ -319,5 +333,4 @@ if (kinds.includes('multi-master') && wants('leaders')) {
 }
 
 const part = !kinds.includes('strong') && 'multi-master'
-const comparison = (['replicas', 'buckets', 'conditions'] as const).find((name) => options[name])
 save(settings, comparison || (nodes > 3 ? `${nodes}` : part))

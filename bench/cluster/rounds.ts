@@ -23,6 +23,7 @@ export interface LoadShape {
   readonly reads?: number
   readonly isTogether?: boolean
   readonly isConditional?: boolean
+  readonly command?: Load['command']
   readonly isHttp?: boolean
   readonly onAnswer?: Load['onAnswer']
 }
@@ -51,6 +52,7 @@ export async function load(
       reads,
       isTogether,
       isConditional: shape.isConditional,
+      command: shape.command,
       isHttp,
       onAnswer: shape.onAnswer,
     })

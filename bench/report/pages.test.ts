@@ -46,7 +46,15 @@ test('each benchmark has a method and tables', () => {
   const marked = Array.from(page.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
   const described = [...marked, ...unsavedBenchmarks(page).map(({ name }) => name)].sort()
   expect(described).toEqual(
-    [...names, 'bulk-large', 'cluster-buckets', 'cluster-conditions', 'cluster-replicas', 'redis-collections'].sort(),
+    [
+      ...names,
+      'bulk-large',
+      'cluster-buckets',
+      'cluster-conditions',
+      'cluster-counters',
+      'cluster-replicas',
+      'redis-collections',
+    ].sort(),
   )
   expect(described).toEqual(Object.keys(tables).sort())
   for (const name of described) expect(methodOf(name), name).toMatch(/^[^<|]{40,}$/)

@@ -162,6 +162,10 @@ export const tables: Record<string, Table[]> = {
       cpuTimes: 'times their sum',
     },
   ],
+  'cluster-counters': [
+    { bench: 'workload', opsPerSec: 'per second', cpuUsPerOp: 'CPU time' },
+    { bench: 'workload', bestPeer: 'compared with', ratio: 'times the rate', cpuTimes: 'times the CPU time' },
+  ],
   'cluster-replicas': [{ bench: 'cluster', cpuTimes: 'times the CPU time of a standalone node' }],
   capacity: [
     { only: /member-p/, subject: 'server', ...rate, mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },

@@ -40,6 +40,12 @@ test('bench:cluster compares conditional writes with plain requests', async () =
   expect(lines).toMatchObject(Array(2).fill({ conditionalUs: expect.any(Number), cpuTimes: expect.any(Number) }))
 })
 
+test('bench:cluster compares a script with INCR, and hot counters', async () => {
+  const sizes = '--keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1'
+  const { page } = await run('cluster', `cluster --counters ${sizes}`)
+  expect(page).toMatch(/script, pipeline 16 \| INCR.*multi-master counter, 50 clients \| one strong counter/s)
+})
+
 test('bench:deletions gives its figures to the page', async () => {
   const { page } = await run('engine', 'deletions --keys 1000 --seconds 0.1 --jobs 2000')
   expect(page).toMatch(/live data.*random ids/s)

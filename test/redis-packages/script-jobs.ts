@@ -3,6 +3,7 @@ import { createServer, type RequestListener } from 'node:http'
 import { createRequire } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { BucketKind } from '@caskade/server/bucket-kinds'
 import fastifyRateLimit from '@fastify/rate-limit'
 import { RedisStore as SessionStore } from 'connect-redis'
 import { rateLimit } from 'express-rate-limit'
@@ -28,7 +29,7 @@ export interface Job {
   check(user: string): Promise<void>
 }
 
-type StartJob = (ports: readonly number[]) => Promise<Job>
+type StartJob = (ports: readonly number[], kind: BucketKind) => Promise<Job>
 
 const hourMs = 3_600_000
 const limit = 12
@@ -87,9 +88,9 @@ const limitJob =
 type TryLock = (name: string) => Promise<(() => Promise<unknown>) | undefined>
 
 const lockJob =
-  (start: (client: Redis) => TryLock): StartJob =>
-  async (ports) => {
-    const instances = ports.map((port) => start(ioredis(port)))
+  (start: (client: Redis, kind: BucketKind) => TryLock): StartJob =>
+  async (ports, kind) => {
+    const instances = ports.map((port) => start(ioredis(port), kind))
     const held = new Set<string>()
     const heldTwice: string[] = []
     /** Locks that stay held until the check. */
@@ -151,11 +152,12 @@ const sessionJob: StartJob = async (ports) => {
 
 /** By the name of the package. */
 export const scriptJobs: Record<string, StartJob> = {
-  redlock: lockJob((client) => {
+  redlock: lockJob((client, kind) => {
     const redlock = new Redlock([client], { retryCount: 0 })
     return async (name) => {
-      // Two resources, which are in different partitions.
-      const lock = await redlock.lock([`first:${name}`, `second:${name}`], hourMs).catch(() => undefined)
+      // Two resources are in different partitions.
+      const resources = kind.differs('scripts') ? [`first:${name}`] : [`first:${name}`, `second:${name}`]
+      const lock = await redlock.lock(resources, hourMs).catch(() => undefined)
       await lock?.extend(hourMs)
       return lock && (() => lock.unlock())
     }

@@ -83,7 +83,8 @@ export function clearRoute(
           // Disable the idle timeout, because nothing is sent until the end.
           request.socket.setTimeout(0)
           const body = await run().then(
-            () => JSON.stringify({ deleted, isDone: true }),
+            // With the line break, it is also a valid stream.
+            () => `${JSON.stringify({ deleted, isDone: true })}\n`,
             (error: unknown) => responseRules.renderError(error, request.raw, route, reply, deleted),
           )
           return reply.type(jsonType).send(body)
