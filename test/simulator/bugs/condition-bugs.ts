@@ -88,7 +88,7 @@ export const conditionBugs: readonly ConditionBug[] = [
   },
   {
     title: 'a postponed EXEC keeps its write',
-    file: 'command-batch.js',
+    file: 'conditions/command-batch.js',
     text: 'store.atomic(run)',
     instead: 'run()',
     seed: 20,
