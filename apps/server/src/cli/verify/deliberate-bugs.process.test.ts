@@ -53,7 +53,7 @@ const bugs: Record<string, [Omit<BugRun, 'roundsMax'>, RegExp]> = {
   ],
   'conditional writes to a multi-master key run at the same time': [
     {
-      bug: ['conditional-leader.js', 'const earlier = this.#queues.get(name)', 'const earlier = undefined'],
+      bug: ['conditional-leader.js', 'this.#queues.set(name, queue)', ''],
       also: ['conditional-mint.js', 'isOutdated(write, context, record) {', 'isOutdated() { return false;'],
       multiMaster: true,
     },

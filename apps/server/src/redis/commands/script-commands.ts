@@ -4,13 +4,13 @@ import { firstScriptKey, type QueuedCommand, type Reply } from '../command.js'
 import type { CommandContext, ScriptKind } from '../command-context.js'
 import { helpReply, integerArgument } from '../command-replies.js'
 import { lockedKeys } from '../command-request.js'
-import { multiMasterKeyOf, runOnOneKey } from '../execution/one-key-commands.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { broadcastRequest, encodeForLeader, fetchScripts, shareScript } from '../scripts/cluster-scripts.js'
 import { shaLength } from '../scripts/script-cache.js'
 import { noScript } from '../scripts/scripts.js'
 import type { Session } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
+import { multiMasterKeyOf, runOnOneKey } from './one-key-commands.js'
 
 /** Maximum number of SHAs that SCRIPT EXISTS sends in one peer request. */
 const requestedShasMax = 10_000

@@ -8,7 +8,6 @@ import { partitionError } from '../../routing/request/partition-error.js'
 import { allOrNothing, execAbort } from '../caskade-limits.js'
 import type { QueuedCommand, Reply } from '../command.js'
 import { lockedKeys, mayUseOtherKeys } from '../command-request.js'
-import { multiMasterKeyOf, runOnOneKey } from '../execution/one-key-commands.js'
 import { isForwarded, wholeKeyspaceInMultiError } from '../host/leader-listing.js'
 import { ReplyError } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -16,6 +15,7 @@ import { encodeForLeader, fetchScripts, isScriptMissing } from '../scripts/clust
 import type { Session, Transaction } from '../sessions/session.js'
 import { runCommand } from '../sessions/session-run.js'
 import type { CommandSpec } from './command-spec.js'
+import { multiMasterKeyOf, runOnOneKey } from './one-key-commands.js'
 import { messageRefusal } from './pubsub/publish-commands.js'
 
 /** Estimated memory overhead of a watched key, excluding the key itself. */

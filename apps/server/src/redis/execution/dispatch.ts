@@ -3,6 +3,7 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { execAbort } from '../caskade-limits.js'
 import { type Command, findCommand, hasArity, type Reply } from '../command.js'
 import { namedDatabase } from '../commands/keyspace/database-argument.js'
+import { bucketRefusal } from '../commands/one-key-commands.js'
 import { failureMessage } from '../error-replies.js'
 import { addRunTime } from '../host/body-run.js'
 import { listsAtLeader, wholeKeyspaceInMultiError } from '../host/leader-listing.js'
@@ -12,7 +13,6 @@ import type { AsyncHandler, ServerCommand, Session } from '../sessions/session.j
 import { audit, runCommand } from '../sessions/session-run.js'
 import { blockingMs, isNullReply } from './blocking/waiter.js'
 import { loadCommand, loadNext } from './command-loading.js'
-import { bucketRefusal } from './one-key-commands.js'
 
 /** Estimated memory that a command queued by MULTI needs, besides its bytes. */
 const queuedCommandBytes = 300

@@ -13,11 +13,11 @@ import type { Deadline } from '../../routing/request/request-timeouts.js'
 import type { Command } from '../command.js'
 import { CommandRequest } from '../command-request.js'
 import { failureReply } from '../commands/client/failure-reply.js'
+import { oneKeyOptions } from '../commands/one-key-commands.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
-import { oneKeyOptions } from './one-key-commands.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
 
 type Replies = Pick<PartitionReplies, 'answered' | 'hasFailed'>
