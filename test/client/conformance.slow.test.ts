@@ -31,7 +31,7 @@ describe.each(deployments)('%s', (name, cluster, kind) => {
 
   databaseSuite(name, connect, { isCluster: cluster.nodes.length > 1, kind })
   historySuite(name, connect, kind)
-  if (!kind.differs('indexes')) indexSuite(name, connect)
+  indexSuite(name, connect, kind)
 
   async function connectEmpty() {
     const db = await connect()

@@ -196,6 +196,9 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
       expect(await repliesTo(at(2), 'MULTI', 'GET cart:KEY', 'EXEC')).toEqual(['*1\r\n$-1\r\n'])
       for (const commands of [['MULTI', 'SET cart:KEY 1', 'EXEC'], ['EVAL return(1) 1 cart:KEY']])
         expect(await repliesTo(at(2), ...commands)).toEqual([expect.stringMatching(/^-ERR scripts.*upgrade finish/)])
+      expect(await repliesTo(at(2), 'CASKADE.INDEX CREATE carts cart: total')).toEqual([
+        expect.stringMatching(/indexes of multi-master buckets.*upgrade finish/),
+      ])
       if (features === undefined) return
       const waiting = 'XREADGROUP GROUP g c BLOCK 20 STREAMS s:KEY >'
       expect(await repliesTo(at(2), 'XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
@@ -240,6 +243,10 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
           .poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), pollOptions)
           .toEqual(['*1\r\n+OK\r\n'])
         await expect.poll(() => repliesTo(at(2), 'EVAL return(1) 1 cart:KEY'), pollOptions).toEqual([':1\r\n'])
+        await expect
+          .poll(() => repliesTo(at(2), 'CASKADE.INDEX CREATE carts cart: total'), pollOptions)
+          .toContain(':1\r\n')
+        await expect.poll(() => repliesTo(at(2), 'CASKADE.QUERY carts'), pollOptions).toEqual(['*1\r\n$0\r\n\r\n'])
         await expect.poll(announcedTlsPorts, pollOptions).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
           'The cluster uses protocol 11. There is nothing to do.',

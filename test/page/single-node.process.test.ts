@@ -95,12 +95,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
   })
 
   test.each(strongInCi)('an index is listed, and its form finds records ($name)', async (kind) => {
-    const { url, put, putBucket } = await start(kind)
-    if (kind.differs('indexes')) {
-      const refused = await put('../indexes/by-customer', '{"prefix": "order:", "paths": ["customer"]}')
-      expect(await refused.text()).toContain('CASKADE_WRONG_BUCKET_KIND')
-      await putBucket('order:', { kind: 'strong' })
-    }
+    const { url, put } = await start(kind)
     await put('order:1', '{"value": {"customer": "ada", "total": 5}}')
     await put('order:2', '{"value": {"customer": "ada", "total": 30}}')
     await put('order:3', '{"value": {"customer": "bob", "total": 30}}')

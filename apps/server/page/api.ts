@@ -213,6 +213,7 @@ export interface Index {
   isReady: boolean
   scanned?: number
   problem?: { message: string }
+  buildingNodes?: { node: number; scanned: number; problem?: { message: string } }[]
   skipped: { longArrays: number; twoArrays: number; longKeys: number }
   hint?: string
 }

@@ -316,10 +316,10 @@ describe('with history, an index, collections and users', () => {
     })
 
     const kind = kindOf(prefix)
-    if (kind.differs('collections') && kind.differs('indexes'))
-      test('collections and indexes are refused', async () => {
+    if (kind.differs('collections'))
+      test('collections are refused', async () => {
         const { last } = await redisClient(node())
-        const commands = [...Object.values(additions), 'CASKADE.INDEX CREATE other ? name']
+        const commands = Object.values(additions)
         for (const command of commands) expect(outcomeOf(await last(command.replace('?', prefix)))).toBe('wrong bucket')
         expect(await last(`EXISTS ${prefix}`)).toBe(':0')
       })

@@ -393,6 +393,11 @@ export interface IndexState {
   /** The error that currently stalls the build, such as a full disk. */
   problem?: { code: string; message: string }
   /**
+   * In a multi-master bucket, the nodes that are building their own entries, by their numbers in `caskade status`. A
+   * ready index answers without them, as long as each partition has a read quorum. Absent if there are none.
+   */
+  buildingNodes?: readonly { node: number; scanned: number; problem?: { code: string; message: string } }[]
+  /**
    * Numbers of records whose index entries are missing or incomplete. Each count stops at 10,000.
    * - `longArrays`: an array has more than 1,000 distinct elements, or needs more than 256 KiB of entries.
    * - `twoArrays`: two of the paths hold arrays.
@@ -761,7 +766,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `CASKADE_UNKNOWN_INDEX` if the index is dropped before it is ready.
    * @throws `CASKADE_DISK_FULL` if a full disk stalls the build.
    * @throws `CASKADE_WRONG_STORE` in a Bitcask store.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` if the prefix overlaps a multi-master bucket.
+   * @throws `CASKADE_WRONG_BUCKET_KIND` if the prefix covers a multi-master bucket's keys and others.
    * @example
    * ```ts
    * await db.createIndex('by-city', { prefix: 'user:', paths: ['address.city', 'age'] })

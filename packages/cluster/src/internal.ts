@@ -8,6 +8,8 @@ export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
 export { publishesChanges } from './multi-master/changes/change-feed.js'
+export type * from './multi-master/indexes/index-messages.js'
+export type { IndexQuorum } from './multi-master/indexes/index-quorum.js'
 export type {
   QuorumScanHost,
   QuorumScanRange,
@@ -32,6 +34,7 @@ export { keyBytesMax as multiMasterKeyBytesMax } from './multi-master/replicatio
 export type { Tolerance } from './placement/failure-domains.js'
 export { type DiskSpace, spaceNeededFor } from './placement/space-policy.js'
 export { takeoverFactor } from './placement/takeover.js'
+export { parentOf, prefixesOverlap, storesOfIndex, storesUnder } from './port/bucket-prefixes.js'
 export { firstIndex } from './port/first-index.js'
 export { defaultNodeConfig } from './port/node-config.js'
 export { requestTimeOf } from './port/now.js'
@@ -68,6 +71,6 @@ export const handBackProtocol: number = gates.handBack.protocol
 export const largeCommandProtocol: number = gates.largeCommands.protocol
 export const redisCommandsProtocol: number = gates.redisCommands.protocol
 export { withMovesFinished } from './coordination/forced-claim.js'
-export { changesStore, parentOf, prefixesOverlap, wouldNest } from './coordination/prefix-changes.js'
+export { changesStore, wouldNest } from './coordination/prefix-changes.js'
 export { lowestMint } from './multi-master/record/rewrite.js'
 export type { ConditionalMint, RestoredRecord } from './port/client-request.js'

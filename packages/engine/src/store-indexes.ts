@@ -77,6 +77,15 @@ export interface IndexStatus {
   /** The error that currently blocks the build, such as a full disk. */
   readonly problem?: { readonly code: ErrorCode; readonly message: string }
   /**
+   * In a multi-master bucket, the nodes that are building their own entries, by their numbers in `caskade status`. A
+   * ready index answers without them, as long as each partition has a read quorum. Absent if there are none.
+   */
+  readonly buildingNodes?: readonly {
+    readonly node: number
+    readonly scanned: number
+    readonly problem?: { readonly code: ErrorCode; readonly message: string }
+  }[]
+  /**
    * Counts of records that are missing index entries because of a limit. Each count is capped at 10,000, and is 0 until
    * the index is ready.
    */

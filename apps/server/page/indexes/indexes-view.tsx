@@ -24,7 +24,7 @@ export function IndexesView({ live }: { live: LiveState }) {
           </p>
         )}
         <ol class="divided">
-          {indexes?.map(({ name, prefix, paths, isReady, scanned = 0, problem, skipped, hint }) => {
+          {indexes?.map(({ name, prefix, paths, isReady, scanned = 0, problem, buildingNodes, skipped, hint }) => {
             const incomplete = skipped.longArrays + skipped.twoArrays + skipped.longKeys
             return (
               <li key={name} class="stack tight">
@@ -49,6 +49,12 @@ export function IndexesView({ live }: { live: LiveState }) {
                   )}
                   .{incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
                 </p>
+                {buildingNodes?.map((each) => (
+                  <p key={each.node} class="hint">
+                    Node {each.node} is building its entries: {each.problem?.message ?? countOf(each.scanned, 'record')}
+                    .
+                  </p>
+                ))}
                 <ErrorNotice text={problem?.message ?? hint} />
               </li>
             )

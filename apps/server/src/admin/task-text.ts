@@ -7,6 +7,8 @@ export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>
   collector: 'records',
   evictor: 'records',
   'index-builder': 'records',
+  'replica-indexes': 'records',
+  'index-readiness': undefined,
   count: 'records',
   clear: 'records',
   'range-subtask': 'records',

@@ -10,6 +10,7 @@ import { conditionalWriteKind } from './multi-master/conditions/conditional-writ
 import { ConditionalWrites } from './multi-master/conditions/conditional-writes.js'
 import { ReadOnlyCommands } from './multi-master/conditions/read-only-commands.js'
 import { Reservations } from './multi-master/conditions/reservations.js'
+import { BucketIndexes } from './multi-master/indexes/bucket-indexes.js'
 import { MultiMaster } from './multi-master/multi-master.js'
 import { ClusterScans } from './strong/cluster-scans.js'
 import { LeaderExecutor } from './strong/leader-executor.js'
@@ -31,6 +32,7 @@ export interface ClusterParts {
   readonly bucketKeys: BucketKeys
   readonly bucketPages: BucketPages
   readonly listing: BucketListing
+  readonly bucketIndexes: BucketIndexes
   readonly conditionalWrites: ConditionalWrites
   readonly readOnlyCommands: ReadOnlyCommands
   readonly bucketSettings: BucketSettingsWriter
@@ -52,6 +54,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
   const bucketKeys = new BucketKeys({ localMember, multiMaster })
   const bucketPages = new BucketPages({ localMember, multiMaster, bucketKeys })
   const listing = new BucketListing({ localMember, scans, bucketPages })
+  const bucketIndexes = new BucketIndexes({ localMember, multiMaster, bucketPages })
   const reservations = new Reservations(localMember)
   const conditionalLeader = new ConditionalLeader({ localMember, multiMaster, leader, reservations })
   const conditionalWrites = new ConditionalWrites({ localMember, bucketKeys, conditionalLeader })
@@ -79,6 +82,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
     bucketKeys,
     bucketPages,
     listing,
+    bucketIndexes,
     conditionalWrites,
     readOnlyCommands,
     bucketSettings,

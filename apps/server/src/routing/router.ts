@@ -123,7 +123,7 @@ export class Router {
       onWarning?.('stream-omits-buckets', new Error(message)),
     )
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
-    this.indexes = new NodeIndexes(this.env, localMember, (error) => onWarning?.('index-not-built', error))
+    this.indexes = new NodeIndexes(this.env, clusterParts, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
     this.strong = clusterParts && new StrongRoute(clusterParts, jobs!)

@@ -29,11 +29,6 @@ export const bucketDifferences = {
     isRefused: true,
     reason: 'A collection has many records, which replicas would merge one by one.',
   },
-  indexes: {
-    row: 'secondary indexes',
-    isRefused: true,
-    reason: 'Index entries are written in the journal of a strong partition.',
-  },
   strongConsistency: {
     row: 'the consistency level `strong`',
     isRefused: true,

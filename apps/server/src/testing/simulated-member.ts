@@ -74,6 +74,11 @@ export class SimulatedMember extends NodeRequests {
     this.#store.onCollection = listener
   }
 
+  /** A step takes no simulated time, so most calls pause. Faults and queries then meet unfinished builds. */
+  override buildIndexes(): number | undefined {
+    return this.runtime.random() < 0.96 ? undefined : super.buildIndexes()
+  }
+
   /**
    * Scans a key range or the change history like `NodeRequests.list`, but returns artificially few results per call.
    * Background tasks then need many calls, between which faults can occur, and history reads end at many different

@@ -614,13 +614,12 @@ export function databaseSuite(
         ['transactions', () => db.batch([{ type: 'del', key: 'a' }, put('a', 2)])],
         ['transactions', () => db.transaction(async (tx) => tx.put('b', await tx.get('a')))],
         ['transactions', () => db.transaction((tx) => ['a', 'b'].map((key) => tx.put(key, 3)))],
-        ['indexes', () => db.createIndex('i', { paths: ['n'] }).then(() => db.dropIndex('i'))],
       ]
       await db.put('a', 1)
       for (const [difference, call] of calls) {
         const before = await db.scan().toArray()
         await kind.unlessRefused(difference, call)
-        if (kind.differs(difference)) expect([await db.scan().toArray(), await db.indexes()]).toEqual([before, []])
+        if (kind.differs(difference)) expect(await db.scan().toArray()).toEqual(before)
       }
     })
 

@@ -1,11 +1,12 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Database, QueryOptions } from '../database.js'
+import { type SuiteKind, withoutDifferences } from './suite-kind.js'
 
 const withCode = (code: string) => ({ code: `CASKADE_${code}` })
 
 /** The conformance suite for the secondary indexes of every `Database`, embedded or remote. */
-export function indexSuite(name: string, open: () => Promise<Database>): void {
+export function indexSuite(name: string, open: () => Promise<Database>, kind: SuiteKind = withoutDifferences): void {
   describe(`index suite: ${name}`, () => {
     let db: Database
     const keys = async (options?: QueryOptions, index = 'i') =>
@@ -49,15 +50,21 @@ export function indexSuite(name: string, open: () => Promise<Database>): void {
       await db.put('a', { n: 9 })
       await db.del('b')
       await db.update<{ n: number }>('c', (old) => ({ n: old!.n - 10 }))
-      await db.batch([
+      const batch = [
         { type: 'put', key: 'f', value: { n: 7 } },
         { type: 'put', key: 'f', value: { n: 8 } },
         { type: 'put', key: 'd', value: 'no longer JSON' },
-      ])
-      await db.transaction(async (tx) => {
-        tx.put('g', await tx.get('e'))
-        tx.del('e')
-      })
+      ] as const
+      if (kind.differs('transactions')) {
+        for (const { key, value } of [...batch, { key: 'g', value: { n: 5 } }]) await db.put(key, value)
+        await db.del('e')
+      } else {
+        await db.batch(batch)
+        await db.transaction(async (tx) => {
+          tx.put('g', await tx.get('e'))
+          tx.del('e')
+        })
+      }
       await db.clear({ prefix: 'x:' })
       expect(await keys()).toEqual(['c', 'g', 'f', 'a'])
       await db.expire('g', 1)

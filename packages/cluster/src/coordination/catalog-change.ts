@@ -1,4 +1,5 @@
 import type { Catalog } from '@caskade/engine'
+import { hasLastingStore } from '../port/bucket-prefixes.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
@@ -26,6 +27,10 @@ export function setCatalog(topology: Topology, { revision, value }: SetCatalog):
       'CASKADE_MOVE_CONFLICT',
       'another client changed the database settings at the same time: try again',
     )
+  // The proposer has checked the index's prefix, but against an earlier topology.
+  const known = new Set(topology.catalog?.value.indexes?.map(({ number }) => number))
+  if (value.indexes?.some(({ number, prefix }) => !known.has(number) && !hasLastingStore(topology, prefix)))
+    throw new ChangeRefusal('CASKADE_BAD_REQUEST', 'a bucket with keys of the index has just changed: try again')
   const bytes = Buffer.byteLength(JSON.stringify(value))
   if (bytes > topologyLimits.catalogBytes)
     throw new ChangeRefusal(

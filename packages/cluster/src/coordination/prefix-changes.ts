@@ -1,3 +1,4 @@
+import { parentOf, prefixesOverlap } from '../port/bucket-prefixes.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { BucketPrefix, Topology } from '../port/topology.js'
 import { type BucketOptions, checkOptions, createBucket } from './bucket-settings.js'
@@ -39,15 +40,6 @@ export function applyPrefixStep(topology: Topology, change: PrefixStep): Topolog
   refuseBesideChange(prefixes, found.prefix)
   if (!changesStore(prefixes, found)) return replaced()
   return replaced({ ...found, state: 'deleting', since: topology.epoch + 1 })
-}
-
-/** Whether a key can have both prefixes. */
-export const prefixesOverlap = (a: string, b: string): boolean => a.startsWith(b) || b.startsWith(a)
-
-/** Returns the bucket that has the keys of `prefix` unless that is a bucket itself: the next shorter one. */
-export function parentOf<Each extends BucketPrefix>(buckets: readonly Each[], prefix: string): Each | undefined {
-  const outer = buckets.filter((each) => each.prefix !== prefix && prefix.startsWith(each.prefix))
-  return outer.sort((a, b) => a.prefix.length - b.prefix.length).at(-1)
 }
 
 /** Whether the bucket keeps its keys in another store than its parent. All strong buckets share one store. */

@@ -2,6 +2,7 @@ import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
 import { ChangeFeed } from '../multi-master/changes/change-feed.js'
 import { markType } from '../multi-master/changes/mark-format.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
+import { MultiMasterIndexes } from '../multi-master/indexes/multi-master-indexes.js'
 import { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import { PackedReads } from '../multi-master/packed/packed-reads.js'
 import { PackedReplica } from '../multi-master/packed/packed-replica.js'
@@ -25,6 +26,7 @@ import { Peers } from '../multi-master/replication/peers.js'
 import { RecordLoads } from '../multi-master/replication/record-loads.js'
 import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.js'
 import { Replica } from '../multi-master/replication/replica.js'
+import { ReplicaIndexes } from '../multi-master/replication/replica-indexes.js'
 import type { PathCounts } from '../multi-master/replication/request-blocks.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
 import { UnverifiedPartitions } from '../multi-master/replication/unverified-partitions.js'
@@ -82,6 +84,7 @@ export class MultiMasterNode {
   readonly hintReplay: HintReplay
   readonly repair: Repair
   readonly scans: BucketScans
+  readonly indexes: MultiMasterIndexes
   readonly changes: ChangeFeed
   readonly rebalance: Rebalance
   readonly absences: AbsenceMonitor
@@ -111,7 +114,7 @@ export class MultiMasterNode {
     this.epoch = new MintingEpoch(store, identity.member, random)
     const clock = new HybridClock(config.clockSkewMaxMs)
     const watermarks = new RepairWatermarks(store, topology.partitions)
-    this.local = new LocalReplica(store, this.epoch, clock, watermarks, sink)
+    this.local = new LocalReplica(store, this.epoch, clock, watermarks, new ReplicaIndexes(store, sink, topology), sink)
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
@@ -158,6 +161,7 @@ export class MultiMasterNode {
     this.register(repairTypes, this.repair)
     this.rebalance = new Rebalance(this.#deps, this.repair.pulls, this.send)
     this.scans = new BucketScans(this.#deps)
+    this.indexes = new MultiMasterIndexes(this.#deps)
     this.absences = new AbsenceMonitor(this.#deps)
     this.register(Object.values(moveType), this.rebalance)
     this.changes = new ChangeFeed(this.#deps, this.packedReads, this.send)
@@ -202,6 +206,7 @@ export class MultiMasterNode {
     this.#header.epoch = topology.epoch
     this.outbox.protocol = protocolOf(topology)
     this.#deps.peers.adopt(this.#deps.routes)
+    this.local.indexes.adopt(topology)
     this.changes.adopt(before)
     this.repair.adopt(before)
     this.gets.onTopology(now)
@@ -233,7 +238,7 @@ export class MultiMasterNode {
 
   /** Delays the reads and forwarded writes of other nodes while this node's disk may still turn out to be an old copy. */
   holdRequestsWhile(isCheckingDisk: (now: Now) => boolean): void {
-    this.#frames.isCheckingDisk = this.replica.isCheckingDisk = isCheckingDisk
+    this.#frames.isCheckingDisk = this.replica.isCheckingDisk = this.indexes.isCheckingDisk = isCheckingDisk
   }
 
   readonly send: SendCold = (to, type, body, canWait) => {

@@ -226,6 +226,8 @@ export const gates = {
     protocol: 11,
     text: 'Scripts and MULTI can write one multi-master key, and commands such as INCR on one key share their round trips.',
   },
+  /** Enables index entries in the store of multi-master records, and the requests for them. */
+  bucketIndexes: { protocol: 11, text: 'Multi-master buckets can have secondary indexes.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

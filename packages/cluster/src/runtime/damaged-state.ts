@@ -6,7 +6,7 @@ import type { Store } from '@caskade/engine'
 import { lazyImport, type Runtime, sleepUnless } from '@caskade/engine/internal'
 import { storedIdentity, wasWiped } from '../node/identity-store.js'
 import { canRunWithout } from '../node/node-info.js'
-import type { ReplicaStore } from '../store/replica-store.js'
+import { entriesPartition, type ReplicaStore } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 import { treatmentOf } from '../store/store-error-policy.js'
 import { storeFile } from '../store/store-file.js'
@@ -69,8 +69,12 @@ export async function checkState(
     const stores = await openState()
     // A repair of the state store may have lost data. If this node is the cluster's only member, keep using the store
     // anyway, because no other node knows its votes or has its records.
-    if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state)))
+    if (stores?.engine.healing?.wasRepaired === true && (await isOnlyMember(marker, stores.state))) {
+      // Index entries may be lost too, so they are built again.
+      stores.state.dropPartition(entriesPartition)
+      await stores.engine.sync()
       return await stores.engine.healing.forgetRepair()
+    }
     reason = damageOf(marker?.step === 'moved' ? undefined : marker, stores)
   } catch (error) {
     if (treatmentOf(error) !== 'heal') throw error

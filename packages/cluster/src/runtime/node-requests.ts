@@ -3,6 +3,7 @@ import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ClusterClock } from '../health/cluster-clock.js'
 import type { ChangeFeed } from '../multi-master/changes/change-feed.js'
+import type { MultiMasterIndexes } from '../multi-master/indexes/multi-master-indexes.js'
 import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { RequestQuorum } from '../node/request-intake.js'
@@ -104,6 +105,17 @@ export abstract class NodeRequests {
   /** Scans of multi-master buckets, or `undefined` until this node is a member. */
   get scans(): BucketScans | undefined {
     return this.core?.node?.scans
+  }
+
+  /** The indexes of multi-master buckets, or `undefined` until this node is a member. */
+  get indexes(): MultiMasterIndexes | undefined {
+    return this.core?.node?.indexes
+  }
+
+  /** Runs `IndexBuild.step`, and wakes the node to sync its writes. The node must be a member. */
+  buildIndexes(): number | undefined {
+    this.wake()
+    return this.indexes!.build.step()
   }
 
   /** The publication of multi-master changes, or `undefined` until this node is a member. */

@@ -241,7 +241,8 @@ export class RunningNode extends NodeRequests {
 
   /** Estimated number of records in `replicaStore`, including tombstones, hints and the node's own state. */
   get replicaRecordsEstimate(): number {
-    return (this.#stores.state && this.#stores.stateStore)?.stats().keysEstimate ?? 0
+    const keys = (this.#stores.state && this.#stores.stateStore)?.stats().keysEstimate ?? 0
+    return Math.round(keys / (1 + (this.indexes?.entriesPerRecord ?? 0)))
   }
 
   get #openStores(): Store[] {

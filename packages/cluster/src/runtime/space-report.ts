@@ -1,9 +1,12 @@
 import type { Store } from '@caskade/engine'
+import { bytesOf, indexPrefix } from '@caskade/engine/internal'
 import { bucketHolders, type DiskSpace, headroomFor } from '../placement/space-policy.js'
+import { storesOfIndex } from '../port/bucket-prefixes.js'
 import type { MemberNumber } from '../port/identity.js'
 import { isPlaced, type Topology } from '../port/topology.js'
 import { partitionCountsOf } from '../rebalance/disk-space.js'
 import type { SpaceReport } from '../rebalance/space-plan.js'
+import { entriesPartition } from '../store/replica-store.js'
 import { tableBytesOf } from './combined-stats.js'
 import { diskUseOf } from './disk-use.js'
 
@@ -20,7 +23,7 @@ export function diskSpaceOf(stores: readonly Store[]): DiskSpace | undefined {
   return totalBytes === 0 ? undefined : space
 }
 
-/** Returns the average bytes of the member's partitions in each bucket. The memtables of `state` should be sorted. */
+/** Returns the average bytes of the member's partitions in each bucket, with their index entries. The memtables of `state` should be sorted. */
 export function bucketBytesOf(
   topology: Topology,
   self: MemberNumber,
@@ -36,7 +39,13 @@ export function bucketBytesOf(
     const sizes = sampled.map((partition) =>
       state.approximateSize({ prefix: Uint8Array.of(partition >>> 8, partition, bucket.number >>> 8, bucket.number) }),
     )
-    if (sizes.length > 0) averages[bucket.number] = sizes.reduce((a, b) => a + b) / sizes.length
+    if (sizes.length === 0) continue
+    let entryBytes = 0
+    for (const { prefix, number } of topology.catalog?.value.indexes ?? []) {
+      const entries = Uint8Array.of(entriesPartition >>> 8, entriesPartition, ...bytesOf(indexPrefix(number)))
+      if (storesOfIndex(topology, prefix)[0] === bucket.name) entryBytes += state.approximateSize({ prefix: entries })
+    }
+    averages[bucket.number] = sizes.reduce((a, b) => a + b) / sizes.length + entryBytes / held.length
   }
   return averages
 }

@@ -4,14 +4,15 @@ import { keysPerPrefetch } from '@caskade/engine/internal'
 import { LossWitness, type LossWitnessOptions } from './loss-witness.js'
 import {
   type DiscardedPage,
+  entriesPartition,
   type KeyedRecord,
-  marksPartition,
   type NamedBytes,
   type RecordLoad,
   type RecordVisitor,
   type ReplicaStore,
   replicaKeyBytesMax,
   type SkipBudget,
+  type VisitedRange,
 } from './replica-store.js'
 import { StoreError, storeErrorOf } from './store-error.js'
 import { treatmentOf } from './store-error-policy.js'
@@ -38,7 +39,7 @@ const witnessKey = Buffer.from('witness')
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 
 /** The engine keys of all records are below this key. */
-export const recordKeysEnd: Uint8Array = Uint8Array.of(marksPartition >>> 8, marksPartition & 0xff)
+export const recordKeysEnd: Uint8Array = Uint8Array.of(entriesPartition >>> 8, entriesPartition & 0xff)
 
 /** Returns the engine key of a metadata entry. */
 export const metaKey = (name: string): Uint8Array =>
@@ -209,6 +210,22 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#lsn++
   }
 
+  removeBlindly(partition: number, key: Uint8Array): void {
+    this.#checkOpen()
+    this.#store.deleteFrom(this.#key, 0, this.#compose(partition, key))
+    this.#lsn++
+  }
+
+  atomic(apply: () => void): void {
+    try {
+      this.#store.atomic(apply)
+    } catch (error) {
+      // As in `put`. The engine does not measure inside a batch.
+      if (treatmentOf(error) === 'full') this.#fullError?.(true)
+      throw error
+    }
+  }
+
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix: Uint8Array = noBytes): KeyedRecord[] {
     const range = {
       prefix: this.#ownedKey(partition, prefix),
@@ -226,6 +243,20 @@ export class EngineReplicaStore implements ReplicaStore {
     skips: SkipBudget,
   ): Uint8Array | undefined {
     const range = { prefix: this.#ownedKey(partition, prefix), ...(after && { gt: this.#ownedKey(partition, after) }) }
+    return this.#visit(range, visitor, skips)
+  }
+
+  visitRange(
+    partition: number,
+    range: VisitedRange,
+    visitor: RecordVisitor,
+    skips: SkipBudget,
+  ): Uint8Array | undefined {
+    const [gte, lt] = [this.#ownedKey(partition, range.gte), this.#ownedKey(partition, range.lt)]
+    return this.#visit({ gte, lt, reverse: range.reverse }, visitor, skips)
+  }
+
+  #visit(range: KeyRange & { reverse?: boolean }, visitor: RecordVisitor, skips: SkipBudget): Uint8Array | undefined {
     const scan: Iterator<BorrowedEntry> & Pick<Scan, 'prepareStep' | 'passedKey'> = this.#store
       .borrowRange(range)
       [Symbol.iterator]()

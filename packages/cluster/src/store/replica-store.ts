@@ -46,6 +46,10 @@ export interface ReplicaStore {
   readonly refusesValues: boolean
   /** Removes the record without a trace: no tombstone or version vector remains. Uses no LSN if the key is absent. */
   remove(partition: number, key: Uint8Array): void
+  /** Like `remove`, but saves the lookup. It always uses an LSN. */
+  removeBlindly(partition: number, key: Uint8Array): void
+  /** Runs `apply`, whose writes form one batch. A crash keeps all of them or none, and so does an error. */
+  atomic(apply: () => void): void
   /**
    * Returns copies of up to `limit` records whose keys follow `after` (which need not exist) and begin with `prefix`,
    * in bytewise order. If `after` is `undefined`, starts at the first record.
@@ -64,6 +68,8 @@ export interface ReplicaStore {
     visitor: RecordVisitor,
     skips: SkipBudget,
   ): Uint8Array | undefined
+  /** Like `visit`, for the keys of a range, in either direction. */
+  visitRange(partition: number, range: VisitedRange, visitor: RecordVisitor, skips: SkipBudget): Uint8Array | undefined
   /**
    * Sorts a bounded number of recent writes, so that the next scan does not block on sorting them. Returns whether all
    * are sorted. See `Store.prepareScan`.
@@ -114,6 +120,12 @@ export interface RecordLoad {
   onEnd?: () => void
 }
 
+export interface VisitedRange {
+  readonly gte: Uint8Array
+  readonly lt: Uint8Array
+  readonly reverse: boolean
+}
+
 export type RecordVisitor = (key: Uint8Array, record: Uint8Array) => boolean
 
 /**
@@ -147,6 +159,8 @@ export interface NamedBytes {
   bytes: Uint8Array
 }
 
+/** The reserved partition number under which a node stores index entries. It is the lowest reserved one. */
+export const entriesPartition = 0xfffc
 /** The reserved partition number under which a node stores the marks of unpublished changes. */
 export const marksPartition = 0xfffd
 

@@ -1,12 +1,13 @@
 import { firstIndex } from '../port/first-index.js'
 import {
   type DiscardedPage,
+  entriesPartition,
   type KeyedRecord,
-  marksPartition,
   type NamedBytes,
   type RecordLoad,
   type RecordVisitor,
   type ReplicaStore,
+  type VisitedRange,
 } from '../store/replica-store.js'
 import { StoreError } from '../store/store-error.js'
 
@@ -61,7 +62,7 @@ export class ModelReplicaStore implements ReplicaStore {
    * Number of scans that would have blocked, because they began before `prepareScan` had finished sorting the store.
    */
   blockingScans = 0
-  /** Called after a record was written, but not for metadata or marks. The bytes are not borrowed. */
+  /** Called after a record was written, but not for metadata, marks or index entries. The bytes are not borrowed. */
   onPut: ((partition: number, key: Uint8Array, record: Uint8Array) => void) | undefined
   readonly #loaded = new Set<string>()
   #borrowed: Uint8Array | undefined
@@ -114,6 +115,11 @@ export class ModelReplicaStore implements ReplicaStore {
     return this.#partitions.get(partition)?.get(nameOf(key))?.record
   }
 
+  /** Like `peek`, for all records of a partition, in no order. */
+  peekAll(partition: number): KeyedRecord[] {
+    return [...(this.#partitions.get(partition)?.values() ?? [])]
+  }
+
   /** Returns bytes that the next read or write overwrites, so that tests detect any later use of them. */
   borrow(partition: number, key: Uint8Array): Uint8Array | undefined {
     if (this.#isCold(key)) this.blockingReads++
@@ -157,13 +163,30 @@ export class ModelReplicaStore implements ReplicaStore {
     this.#checkWritable()
     const stored = { key: copyOf(key), record: copyOf(record), isCorrupt: false }
     this.#set(++this.#lsn, partition, nameOf(key), stored)
-    if (partition < marksPartition) this.onPut?.(partition, stored.key, stored.record)
+    if (partition < entriesPartition) this.onPut?.(partition, stored.key, stored.record)
   }
 
   remove(partition: number, key: Uint8Array): void {
     this.#checkWritable()
     const name = nameOf(key)
     if (this.#partitions.get(partition)?.has(name)) this.#set(++this.#lsn, partition, name, undefined)
+  }
+
+  removeBlindly(partition: number, key: Uint8Array): void {
+    this.#checkWritable()
+    this.#set(++this.#lsn, partition, nameOf(key), undefined)
+  }
+
+  atomic(apply: () => void): void {
+    const first = this.#undo.length
+    try {
+      apply()
+    } catch (error) {
+      for (const { partition, name, before } of this.#undo.splice(first).reverse())
+        this.#setRecord(partition, name, before)
+      throw error
+    }
+    for (const undo of this.#undo.slice(first)) undo.lsn = this.#lsn
   }
 
   scan(partition: number, after: Uint8Array | undefined, limit: number, prefix?: Uint8Array): KeyedRecord[] {
@@ -193,6 +216,16 @@ export class ModelReplicaStore implements ReplicaStore {
       if (!visitor(next.key, next.record)) return from
       for (const borrowed of [next.key, next.record]) borrowed.fill(0xee)
     }
+  }
+
+  visitRange(partition: number, { gte, lt, reverse }: VisitedRange, visitor: RecordVisitor): Uint8Array | undefined {
+    const all = this.#namesOf(partition)
+    const names = all.slice(firstNotBefore(all, nameOf(gte)), firstNotBefore(all, nameOf(lt)))
+    for (const name of reverse ? names.reverse() : names) {
+      const stored = this.#partitions.get(partition)!.get(name)!
+      if (!visitor(copyOf(stored.key), copyOf(readable(stored, partition)))) return copyOf(stored.key)
+    }
+    return undefined
   }
 
   prepareScan(): boolean {
@@ -265,7 +298,7 @@ export class ModelReplicaStore implements ReplicaStore {
   /** Like `crash`, but after `deferFsyncs` it also undoes the durable writes since the last fsync. */
   losePower(): void {
     if (this.#fsync === undefined) return void this.crash()
-    const forgotten = this.#undo.filter(({ lsn, partition }) => lsn <= this.#durableLsn && partition < marksPartition)
+    const forgotten = this.#undo.filter(({ lsn, partition }) => lsn <= this.#durableLsn && partition < entriesPartition)
     this.forgottenWrites += forgotten.length
     this.#durableLsn = this.#fsync.done
     this.crash()

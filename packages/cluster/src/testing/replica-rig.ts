@@ -9,6 +9,7 @@ import { alwaysConfirmed, type MultiMasterDeps } from '../multi-master/replicati
 import { Peers } from '../multi-master/replication/peers.js'
 import { RecordLoads } from '../multi-master/replication/record-loads.js'
 import { RepairWatermarks } from '../multi-master/replication/repair-watermarks.js'
+import { ReplicaIndexes } from '../multi-master/replication/replica-indexes.js'
 import { replyStatus } from '../multi-master/replication/reply-status.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
 import { clientKeyOf, keyPrefix, storedKey } from '../multi-master/replication/stored-key.js'
@@ -114,7 +115,8 @@ export class ReplicaRig {
     peers.adopt(routes)
     const clock = new HybridClock(config.clockSkewMaxMs)
     this.epoch = new MintingEpoch(store, self, () => 0)
-    const local = new LocalReplica(store, this.epoch, clock, new RepairWatermarks(store, claim.length), sink)
+    const indexes = new ReplicaIndexes(store, sink, routes.topology)
+    const local = new LocalReplica(store, this.epoch, clock, new RepairWatermarks(store, claim.length), indexes, sink)
     const header = { clusterLow: 0, clusterHigh: 0, member: self, incarnation: 1, epoch: 1 }
     const outbox = new Outbox(header, config.peerBytesMax)
     const loads = new RecordLoads(store)
@@ -172,6 +174,7 @@ export class ReplicaRig {
     const { deps } = this
     deps.routes = new RoutingTable({ ...deps.routes.topology, epoch: deps.routes.epoch + 1, ...fields })
     deps.peers.adopt(deps.routes)
+    deps.local.indexes.adopt(deps.routes.topology)
   }
 
   changeMember(member: number, fields: Partial<Member>): void {

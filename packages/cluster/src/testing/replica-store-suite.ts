@@ -110,6 +110,35 @@ export function replicaStoreSuite(name: string, makeFixture: () => Promise<Repli
       expect(scanned(1)).toEqual(['again=1'])
     })
 
+    test('a batch that throws has no effect', () => {
+      put(1, 'a', '1')
+      const replace = (): void => {
+        store.removeBlindly(1, bytes('a'))
+        store.removeBlindly(1, bytes('absent'))
+        put(2, 'b', '2')
+      }
+      expect(() => store.atomic(() => replace() ?? expect.fail('stop'))).toThrow('stop')
+      expect([scanned(1), scanned(2)]).toEqual([['a=1'], []])
+      store.atomic(replace)
+      expect([scanned(1), scanned(2)]).toEqual([[], ['b=2']])
+    })
+
+    test('a range is visited in either direction, until the visitor stops', () => {
+      for (const partition of [6, 7, 8]) for (const key of 'abcde') put(partition, key, '')
+      const visited = (reverse: boolean, limit: number): (string | undefined)[] => {
+        const keys: (string | undefined)[] = []
+        const range = { gte: bytes('b'), lt: bytes('e'), reverse }
+        const last = store.visitRange(7, range, (key) => keys.push(text(key)) < limit, newSkipBudget())
+        return [keys.join(''), text(last)]
+      }
+      expect([visited(false, 9), visited(true, 9), visited(false, 2), visited(true, 1)]).toEqual([
+        ['bcd', undefined],
+        ['dcb', undefined],
+        ['bc', 'c'],
+        ['d', 'd'],
+      ])
+    })
+
     test('a prefix limits a scan and a drop', () => {
       for (const key of ['a', 'b1', 'b2', 'c']) put(7, key, '')
       const keysAfter = (after: string) => store.scan(7, bytes(after), 9, bytes('b')).map(({ key }) => text(key))

@@ -1,6 +1,7 @@
 import type { Catalog, CatalogIndex } from '../catalog.js'
 import type { Runtime } from '../runtime.js'
 import type { Entry, Store } from '../store.js'
+import type { IndexCheck, IndexStatus } from '../store-indexes.js'
 import type { TaskRound, Tasks } from './tasks.js'
 
 /** Limit on the value bytes in one page of range scan results. The record that reaches the limit is the page's last. */
@@ -76,6 +77,32 @@ export interface BuildProgress {
   readonly last: Uint8Array | undefined
 }
 
+/** How far the nodes of a cluster have built an index of a multi-master bucket. */
+export interface NodeBuilds {
+  /** The nodes that have not finished. */
+  readonly nodes: NonNullable<IndexStatus['buildingNodes']>
+  /** About how many of the bucket's records have been indexed. */
+  readonly scanned: number
+  /** An error that keeps the index from becoming ready. */
+  readonly problem: IndexStatus['problem']
+  /** Whether each partition has enough replicas that have finished. */
+  readonly hasQuorum: boolean
+}
+
+/**
+ * An index whose entries are not among the database's keys, because each replica of a multi-master bucket keeps its own.
+ * `Indexes` reads it through this interface, and `IndexBuilder` leaves it alone.
+ */
+export interface LeaderlessIndex {
+  /** Like `DatabaseEnv.list`, for a range of the index's entries. A record may no longer match its entry. */
+  list(range: PageRange): Promise<Page>
+  /** Returns up to `limit` of the records that the index covers. */
+  sample(limit: number): Promise<Entry[]>
+  builds(): Promise<NodeBuilds>
+  /** Runs the step of a check at `position`, or the first one. `next` is absent after the last. */
+  check(position: Uint8Array | undefined): Promise<Omit<IndexCheck, 'cursor'> & { next?: Uint8Array | undefined }>
+}
+
 export type CatalogEdit = (catalog: Catalog) => Catalog
 
 /**
@@ -131,6 +158,8 @@ export interface DatabaseEnv {
   list(range: PageRange): Promise<Page>
   /** Returns whether the key exists, reflecting all writes acknowledged before the call. */
   has(key: Uint8Array): Promise<boolean>
+  /** Returns the index if its keys are in a multi-master bucket. */
+  leaderless?(index: CatalogIndex): LeaderlessIndex | undefined
 
   // Each of the following methods runs on the partition leader for the keys that it affects, where its reads and writes
   // are atomic.

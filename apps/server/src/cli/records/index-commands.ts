@@ -61,7 +61,13 @@ function indexTable(indexes: readonly IndexStatus[]): string {
   ])
   table.fit(rows)
   const hints = indexes.map(({ name, hint }) => (hint === undefined ? '' : `${name}: ${printable(hint)}\n`))
-  return table.header() + table.rows(rows) + hints.join('')
+  const builds = indexes.flatMap(({ name, buildingNodes = [] }) =>
+    buildingNodes.map(
+      ({ node, scanned, problem }) =>
+        `${name}: node ${node} is building its entries: ${printable(problem?.message ?? countOf(scanned, 'record'))}\n`,
+    ),
+  )
+  return table.header() + table.rows(rows) + [...hints, ...builds].join('')
 }
 
 export const list: Command = withClient(async (context, client) => {

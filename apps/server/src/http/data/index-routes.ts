@@ -44,6 +44,19 @@ const Status = Type.Object(
     isReady: Type.Boolean({ description: 'Whether the index is fully built. Until then, queries fail.' }),
     scanned: Type.Optional(count('The approximate number of records indexed so far. Present only during the build.')),
     problem: Type.Optional(ErrorDetail),
+    buildingNodes: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            node: count('The number of the node.'),
+            scanned: count('The number of its records that it has indexed so far.'),
+            problem: Type.Optional(ErrorDetail),
+          },
+          { title: 'NodeBuild' },
+        ),
+        { description: 'In a multi-master bucket, the nodes that are building their own entries. Absent if none is.' },
+      ),
+    ),
     skipped: Type.Object(
       {
         longArrays: count(

@@ -1,10 +1,11 @@
 import { WriteCursor } from '@caskade/cluster'
-import { parentOf } from '@caskade/cluster/internal'
+import { gates, parentOf, storesUnder } from '@caskade/cluster/internal'
 import { firstIn, inTurns } from '@caskade/engine/internal'
 import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
+import { requireGate } from '../member/protocol-gate.js'
 import type { BucketKeys } from '../multi-master/bucket-keys.js'
 import type { MultiMaster } from '../multi-master/multi-master.js'
 import type { ClusterScans } from '../strong/cluster-scans.js'
@@ -56,28 +57,35 @@ export class StoreChange {
   }
 
   /**
-   * Throws if the change would hide a key, or make the keys of an index multi-master. With `repairs`, a multi-master
+   * Throws if the change would hide a key, or put the keys of an index into two stores. With `repairs`, a multi-master
    * key is first read from all replicas, which repairs those that missed its deletion.
    */
   async check(repairs: boolean): Promise<void> {
     const { source } = this
     if (source === undefined && !this.#endsMultiMaster) return
-    if (this.#endsMultiMaster) this.#refuseIndexed()
+    this.#checkIndexes()
     const key = await (source === undefined ? this.#findStrongKey() : this.#findMultiMasterKey(source, repairs))
     if (key !== undefined) throw this.#notEmpty(key)
   }
 
-  #refuseIndexed(): void {
-    const { topology, records } = this.#localMember.node
-    const index = (topology ?? records).catalog?.value?.indexes?.find(({ prefix }) =>
-      this.#ranges.some((range) => hasKeys(intersection(range, rangeUnder(Buffer.from(prefix))))),
-    )
-    if (index === undefined) return
-    throw new RequestError(
-      'CASKADE_WRONG_BUCKET_KIND',
-      `the multi-master bucket cannot be created, because the index ${index.name} covers its keys, and such ` +
-        'a bucket cannot be indexed: drop the index first',
-    )
+  /** An index whose keys all change their store follows them, which takes no work, because there are none. */
+  #checkIndexes(): void {
+    const localMember = this.#localMember
+    const { topology, records } = localMember.node
+    const { prefix, state, isMultiMaster } = this.#intent
+    const others = topology?.prefixes?.filter((each) => each.prefix !== prefix) ?? []
+    const buckets = state === 'deleting' ? others : [...others, { prefix, multiMaster: isMultiMaster ? 'new' : '' }]
+    for (const index of (topology ?? records).catalog?.value?.indexes ?? []) {
+      if (!this.#ranges.some((range) => hasKeys(intersection(range, rangeUnder(Buffer.from(index.prefix)))))) continue
+      if (storesUnder(buckets, index.prefix).length > 1)
+        throw new RequestError(
+          'CASKADE_WRONG_BUCKET_KIND',
+          `${state} the ${bucketLabel({ prefix })} would split the keys of the index ${index.name}, which must be ` +
+            'all strong, or all in one multi-master bucket: drop the index first',
+        )
+      if (this.#endsMultiMaster && localMember.isClustered)
+        requireGate(localMember, gates.bucketIndexes, 'indexes of multi-master buckets')
+    }
   }
 
   async #findStrongKey(): Promise<Uint8Array | undefined> {

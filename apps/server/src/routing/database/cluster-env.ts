@@ -5,6 +5,7 @@ import type {
   CatalogEdit,
   DatabaseEnv,
   GarbageStep,
+  LeaderlessIndex,
   Page,
   PageRange,
   Runtime,
@@ -16,6 +17,7 @@ import { encodeGarbageStep } from '../../keyspace/garbage-step.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { BucketSettingsWriter } from '../buckets/bucket-settings.js'
 import type { LocalMember } from '../member/local-member.js'
+import type { BucketIndexes } from '../multi-master/indexes/bucket-indexes.js'
 import { selectedRanges } from '../request/key-selection.js'
 import { becomingMemberError } from '../request/partition-error.js'
 import type { Deadline } from '../request/request-timeouts.js'
@@ -30,6 +32,7 @@ const syncMs = 30_000
 export interface ClusterEnvDeps extends RangeJobsDeps {
   readonly localMember: LocalMember
   readonly bucketSettings: Pick<BucketSettingsWriter, 'fenceLeaders'>
+  readonly bucketIndexes: Pick<BucketIndexes, 'of'>
 }
 
 /**
@@ -128,6 +131,10 @@ export class ClusterEnv implements DatabaseEnv {
       false,
     )
     return decodeVersions(reply)[0] !== 0
+  }
+
+  leaderless(index: CatalogIndex, deadline?: Deadline): LeaderlessIndex | undefined {
+    return this.#deps.bucketIndexes.of(index, deadline)
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {

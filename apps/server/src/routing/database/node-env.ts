@@ -89,6 +89,7 @@ export class NodeEnv implements DatabaseEnv {
   readonly announce: DatabaseEnv['announce'] = () => this.#current.announce()
   readonly spread: DatabaseEnv['spread'] = () => this.#current.spread()
   readonly has: DatabaseEnv['has'] = (key) => this.#current.has(key)
+  readonly leaderless: NonNullable<DatabaseEnv['leaderless']> = (index) => this.cluster?.leaderless(index)
   readonly collect: DatabaseEnv['collect'] = (step) => this.#current.collect(step)
   readonly sync: DatabaseEnv['sync'] = () => this.#current.sync()
   readonly list: DatabaseEnv['list'] = (range) => this.#retryAfterSwitch((env) => env.list(range))
@@ -107,6 +108,7 @@ export class NodeEnv implements DatabaseEnv {
         return env.history
       },
       list: (range) => env.cluster!.list(range, deadline),
+      leaderless: (index) => env.cluster!.leaderless(index, deadline),
     }
   }
 

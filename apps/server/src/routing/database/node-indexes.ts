@@ -10,10 +10,10 @@ import {
   type StoreIndexes,
 } from '@caskade/engine'
 import { buildProblem } from '@caskade/engine/internal'
-import { bucketChangingError, bucketLabel, isMultiMaster, strongBucketAdvice } from '../../keyspace/bucket-table.js'
+import { bucketChangingError } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
-import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
+import type { BucketIndexes } from '../multi-master/indexes/bucket-indexes.js'
 import type { Deadline } from '../request/request-timeouts.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 
@@ -23,20 +23,27 @@ import { asRequestError, type NodeEnv } from './node-env.js'
  */
 const saveProgressEveryMs = 5000
 
+interface NodeIndexesDeps {
+  readonly localMember: LocalMember
+  readonly bucketIndexes: Pick<BucketIndexes, 'start' | 'checkPrefix'>
+}
+
 /**
  * Gives the Redis and HTTP ports access to secondary indexes, in standalone or cluster mode, and runs the cluster's
- * index builder. It converts errors to `RequestError`, and rejects indexes over multi-master buckets.
+ * index builders. It converts errors to `RequestError`, and rejects indexes whose keys are in several stores.
  */
 export class NodeIndexes implements StoreIndexes {
-  readonly #localMember: LocalMember | undefined
+  readonly #deps: NodeIndexesDeps | undefined
   readonly #env: NodeEnv
   readonly #indexes: StoreIndexes
 
-  constructor(env: NodeEnv, localMember: LocalMember | undefined, onError: (error: Error) => void) {
-    this.#localMember = localMember
+  constructor(env: NodeEnv, deps: NodeIndexesDeps | undefined, onError: (error: Error) => void) {
+    this.#deps = deps
     this.#env = env
-    this.#indexes = localMember ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
-    if (localMember === undefined) return
+    this.#indexes = deps ? new Indexes(env, () => buildProblem(env.tasks)) : indexesOf(env.store)
+    if (deps === undefined) return
+    const { localMember, bucketIndexes } = deps
+    bucketIndexes.start(env.cluster!, onError)
     // On a standalone node, the store builds its own indexes. In a cluster, the leader of partition 0 coordinates the
     // build across all leaders.
     const isWanted = () => localMember.node.topology?.rows[0]?.at(-1)?.leader === localMember.node.member
@@ -46,16 +53,10 @@ export class NodeIndexes implements StoreIndexes {
   }
 
   async create(name: string, definition: IndexDefinition): Promise<boolean> {
-    for (const { bucket } of this.#localMember?.buckets?.spansIn(rangeUnder(Buffer.from(definition.prefix ?? ''))) ??
-      []) {
+    const { prefix = '' } = definition
+    for (const { bucket } of this.#deps?.localMember.buckets?.spansIn(rangeUnder(Buffer.from(prefix))) ?? [])
       if (bucket !== undefined && bucket.state !== 'active') throw bucketChangingError(bucket)
-      if (isMultiMaster(bucket))
-        throw new RequestError(
-          'CASKADE_WRONG_BUCKET_KIND',
-          'multi-master buckets cannot be indexed, but the prefix of the index covers keys of the ' +
-            `multi-master ${bucketLabel(bucket)}: ${strongBucketAdvice}`,
-        )
-    }
+    this.#deps?.bucketIndexes.checkPrefix(prefix)
     return this.#indexes.create(name, definition).catch(asRequestError)
   }
 

@@ -1,5 +1,6 @@
 import type { Now } from '../../port/now.js'
 import { storeErrorOf } from '../../store/store-error.js'
+import { treatmentOf } from '../../store/store-error-policy.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { keyPrefix } from '../replication/stored-key.js'
@@ -8,6 +9,7 @@ import type { PartitionTrees } from './partition-trees.js'
 
 const retryMs = 1000
 const partitionsPerTurn = 32
+const purgedPerTurn = 128
 
 /**
  * Drops the records of partitions that this node does not replicate. `Repair` runs it after a partition move has
@@ -26,6 +28,8 @@ export class PartitionDrop {
   readonly #epoch: MintingEpoch
   readonly #handoff: PartitionHandoff
   #adoptedEpoch = 0
+  /** The drop that has begun, by partition, bucket and version of the replica set, and the last key that it has purged. */
+  #dropping: { readonly id: string; after: Uint8Array | undefined } | undefined
 
   constructor(deps: MultiMasterDeps, trees: PartitionTrees, epoch: MintingEpoch, handoff: PartitionHandoff) {
     this.#handoff = handoff
@@ -71,20 +75,47 @@ export class PartitionDrop {
       const { number, n } = bucket
       if (routes.route(partition, n).members.includes(self)) continue
       if (store.prepareScan?.() === false) return false
-      let isEmpty = false
-      storeErrorOf(() => {
-        isEmpty = store.scan(partition, undefined, 1, keyPrefix(number)).length === 0
-      })
-      if (isEmpty) continue
-      const outcome = this.#handoff.step(partition, bucket)
-      if (outcome === 'no room') this.wakeAtMs = now.monotonicMs + retryMs
-      if (outcome !== 'done') return false
-      this.#epoch.raise()
+      const id = `${partition} ${number} ${routes.replicaEpochOf(partition)}`
+      if (this.#dropping?.id !== id) {
+        let isEmpty = false
+        storeErrorOf(() => {
+          isEmpty = store.scan(partition, undefined, 1, keyPrefix(number)).length === 0
+        })
+        if (isEmpty) continue
+        const outcome = this.#handoff.step(partition, bucket)
+        if (outcome === 'no room') this.wakeAtMs = now.monotonicMs + retryMs
+        if (outcome !== 'done') return false
+        this.#epoch.raise()
+        this.#dropping = { id, after: undefined }
+      }
       this.#trees.discard(partition)
+      if (!this.#purgeIndexed(partition, number)) return false
+      this.#dropping = undefined
       store.dropPartition(partition, keyPrefix(number))
       sink.event('partition-dropped', { partition, bucket: number })
     }
     this.unchecked.delete(partition)
     return true
+  }
+
+  /**
+   * Purges the next records of a bucket with indexes, and returns whether none is left. Entries are not stored by
+   * partition, so each goes with its record, which keeps the index complete even if the partition comes back.
+   */
+  #purgeIndexed(partition: number, bucket: number): boolean {
+    const { store, local, config } = this.#deps
+    if (local.indexes.all.every((index) => index.bucket !== bucket)) return true
+    const pageSize = Math.min(purgedPerTurn, config.pageRecordsMax)
+    try {
+      const page = store.scan(partition, this.#dropping!.after, pageSize, keyPrefix(bucket))
+      for (const { key, record } of page) local.purge(partition, key, record)
+      this.#dropping!.after = page.at(-1)?.key
+      return page.length < pageSize
+    } catch (error) {
+      // A range deletion needs neither readable records nor room for their tombstones.
+      if (!['heal', 'full'].includes(treatmentOf(error))) throw error
+      local.indexes.rebuild()
+      return true
+    }
   }
 }

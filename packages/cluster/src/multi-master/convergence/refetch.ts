@@ -179,12 +179,14 @@ export class Refetch {
    * restarts from the partition's beginning.
    */
   #discardPage(): void {
-    const { store, sink, config } = this.#deps
+    const { store, local, sink, config } = this.#deps
     const pageSize = Math.min(discardPageSize, config.pageRecordsMax)
     const [partition, progress] = this.#discarding.entries().next().value!
     const error = storeErrorOf(() => {
       const { ranges, last } = store.discardDamaged(partition, progress.after, pageSize)
       if (ranges > 0 && progress.ranges === 0) this.#reportSoleReplicaLoss(partition)
+      // The index entries of discarded records can no longer be found through them.
+      if (ranges > 0) local.indexes.rebuild()
       progress.ranges += ranges
       progress.after = last
     })

@@ -96,7 +96,7 @@ export class Repair implements ColdReceiver {
   get wakeAtMs(): number {
     // Wake immediately while any store scan is running, because a scan reads only one batch of records per event loop
     // turn.
-    if (this.trees.isBuilding || this.#unscanned.length > 0 || this.collection.cursors.size > 0) return 0
+    if (this.#isScanning || this.collection.cursors.size > 0) return 0
     let atMs = Math.min(this.#drop.wakeAtMs, this.#refetch.wakeAtMs, this.#rounds.wakeAtMs, this.pulls.wakeAtMs)
     if (this.#scrubs.size > 0) for (const scrub of this.#scrubs.values()) atMs = Math.min(atMs, scrub.wakeAtMs)
     return Math.min(atMs, this.poll.table.wakeAtMs, this.#hidden.wakeAtMs, this.verification.wakeAtMs)
@@ -105,6 +105,7 @@ export class Repair implements ColdReceiver {
   onTimer(now: Now): void {
     if (this.trees.isBuilding) this.trees.build()
     else if (this.#unscanned.length > 0) this.trees.rebuild(this.#unscanned.pop()!)
+    else if (this.#deps.local.indexes.isVerifying) this.#deps.local.indexes.verifyStep()
     else if (this.collection.cursors.size > 0) this.collection.step()
     this.#drop.onTimer(now)
     this.#refetch.onTimer(now)
@@ -123,6 +124,7 @@ export class Repair implements ColdReceiver {
   findDamage(): void {
     this.#unscanned = [...this.#deps.routes.topology.claim.keys()]
     this.#deps.local.marks?.onDamage(false)
+    this.#deps.local.indexes.verify()
   }
 
   /**
@@ -133,11 +135,17 @@ export class Repair implements ColdReceiver {
    */
   prepareLoss(): void {
     this.#refetch.prepareLoss()
+    const { indexes } = this.#deps.local
+    indexes.isLosingWrites = true
+    indexes.rebuild()
+    indexes.settle()
   }
 
   /** Refetches all replicated partitions after the store has lost writes, which may belong to any partition. */
   refetchAll(): void {
     this.#deps.local.marks?.onDamage(true)
+    this.#deps.local.indexes.isLosingWrites = false
+    this.#deps.local.indexes.rebuild()
     this.#refetch.onLostWrites()
     this.#drop.checkAll()
     // A hint that is counted but lost would block the collection of its partition's tombstones.
@@ -211,7 +219,11 @@ export class Repair implements ColdReceiver {
   }
 
   get isHealing(): boolean {
-    return this.#unscanned.length > 0 || this.trees.isBuilding || this.damagedPartitions > 0
+    return this.#isScanning || this.damagedPartitions > 0
+  }
+
+  get #isScanning(): boolean {
+    return this.#unscanned.length > 0 || this.trees.isBuilding || this.#deps.local.indexes.isVerifying
   }
 
   /** Switches to the topology in `deps.routes`. `before` is the previous one. */

@@ -3,19 +3,9 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { resultOfRead } from '../replication/key-result.js'
-import { isAlive, isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
-import {
-  conditionalQuorum,
-  countBits,
-  intersectsReadQuorums,
-  isMonotonic,
-  isQuorum,
-  majority,
-  mayMissWrites,
-  responsesNeeded,
-  unheardReplicas,
-} from '../replication/quorum.js'
-import { bitOf, maskOf, type Route, type RoutingTable } from '../replication/route.js'
+import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { countBits, majority, mayMissWrites } from '../replication/quorum.js'
+import { bitOf, type Route, type RoutingTable } from '../replication/route.js'
 import { clientKeyOf, partitionOf, storedKey } from '../replication/stored-key.js'
 import {
   type CompareRequest,
@@ -30,6 +20,7 @@ import {
   scanKeyOf,
   scanKeyText,
 } from './scan-format.js'
+import { isScanComplete, reachableIn, type ScanProgress } from './scan-quorum.js'
 
 /** The part of a bucket to scan. All keys are client keys, without the storage prefix. */
 export interface QuorumScanRange {
@@ -100,17 +91,9 @@ export type ScanRounds<Result> = Generator<ScanCall[], Result, undefined>
 
 type Position = Pick<ScannedRecord, 'partition' | 'key'>
 
-/**
- * The replicas of one partition that were queried and that responded. Bit i of each mask stands for `route.members[i]`.
- */
-interface PartitionProgress {
-  readonly route: Route
+interface PartitionProgress extends ScanProgress {
+  /** The mask of the replicas that were queried. */
   queried: number
-  responded: number
-  /** Those of `responded` that may have forgotten an acknowledged write. */
-  unverified: number
-  /** Those that answered that they cannot read the partition. */
-  refused: number
 }
 
 const comparePositions = (a: Position, b: Position): number => a.partition - b.partition || compareBytes(a.key, b.key)
@@ -177,7 +160,7 @@ export class QuorumScan {
     yield* this.#queryUntil(
       (progress) => this.#range.queriesAll !== true && this.#isComplete(progress),
       ({ route, unverified }) =>
-        mayMissWrites(this.#bucket) || unverified !== 0 ? this.#reachableIn(route) : route.membersMask,
+        mayMissWrites(this.#bucket) || unverified !== 0 ? reachableIn(this.#deps, route) : route.membersMask,
       (member, partitions) => this.#compare(member, partitions),
     )
     return this.#partitionsInPage.every((progress) => this.#isComplete(progress)) ? this.#page() : undefined
@@ -189,32 +172,8 @@ export class QuorumScan {
     return [...this.#progress.values()].filter(({ route }) => route.partition <= lastPartition)
   }
 
-  /** Whether enough replicas have responded. A slow one is never left out if it may have a write's only copy. */
   #isComplete(progress: PartitionProgress): boolean {
-    const { route, responded, unverified, refused } = progress
-    const bucket = this.#bucket
-    if (!this.#hasQuorum(progress)) return false
-    if (unverified === 0 && !mayMissWrites(bucket)) return true
-    const unheardBy = (r: number): number => unheardReplicas(route.readSets, bucket, r, responded, unverified)
-    if (unverified !== 0 && this.#range.atMajority && unheardBy(conditionalQuorum(bucket)) !== 0) return false
-    return (unheardBy(bucket.n) & this.#reachableIn(route) & ~refused) === 0
-  }
-
-  #reachableIn(route: Route): number {
-    return maskOf(route, (member) => isReachable(this.#deps, member))
-  }
-
-  /**
-   * Whether a read quorum of the partition's replicas has responded. If it is monotonic, the responding replicas must also
-   * overlap every possible later read quorum.
-   */
-  #hasQuorum({ route, responded }: PartitionProgress): boolean {
-    const r = Math.min(this.#bucket.r, this.#bucket.n)
-    if (this.#range.atMajority && !isQuorum(route.readSets, responded, conditionalQuorum(this.#bucket))) return false
-    return (
-      isQuorum(route.readSets, responded, responsesNeeded(this.#bucket, r, route.n)) &&
-      (!isMonotonic(this.#bucket, r) || intersectsReadQuorums(route.writeSets, responded, r))
-    )
+    return isScanComplete(this.#deps, this.#bucket, progress, this.#range.atMajority)
   }
 
   /**

@@ -82,7 +82,7 @@ export class PackedReplica {
     let i = from
     for (let hasCapacity = true; hasCapacity && i < entries.length; i++) {
       const entry = entries[i]!
-      const needsRecord = !local.hasLeaf(entry)
+      const needsRecord = !(isForWrites ? local.canPutBlindly(entry) : local.hasLeaf(entry))
       needsRecords ||= needsRecord
       if (needsRecord || isForWrites) hasCapacity = store.announce(entry.partition, entry.key, 0, entry.key.length)
     }

@@ -23,6 +23,7 @@ import { siblingCountOf } from '../record/record-format.js'
 import { checkMinted } from '../record/record-invariants.js'
 import type { MintingEpoch } from './minting-epoch.js'
 import type { RepairWatermarks } from './repair-watermarks.js'
+import type { EntryChange, ReplicaIndexes } from './replica-indexes.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
 import { leafOfKey } from './stored-key.js'
 
@@ -76,6 +77,7 @@ export class LocalReplica {
    */
   beforeFirstWrite: ((stampMs: number) => void) | undefined
   readonly watermarks: RepairWatermarks
+  readonly indexes: ReplicaIndexes
   readonly counters: ResolutionCounters = { lwwLosses: 0, reusedDots: 0 }
   readonly #store: ReplicaStore
   readonly #epoch: MintingEpoch
@@ -91,8 +93,10 @@ export class LocalReplica {
     epoch: MintingEpoch,
     clock: HybridClock,
     watermarks: RepairWatermarks,
+    indexes: ReplicaIndexes,
     sink: NodeSink,
   ) {
+    this.indexes = indexes
     this.watermarks = watermarks
     this.#sink = sink
     this.#store = store
@@ -164,10 +168,15 @@ export class LocalReplica {
     return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.leavesOf(partition, key)
   }
 
-  /** Stores a record without reading the old one. `hasLeaf` must be true: the record was then minted from the old one. */
+  /** Whether the sender's record was minted from this node's, and no index needs the old one. */
+  canPutBlindly(entry: EntryKey): boolean {
+    return this.hasLeaf(entry) && !this.indexes.concerns(entry.key)
+  }
+
+  /** Stores a record without reading the old one. `canPutBlindly` must be true. */
   putBlindly({ partition, key, leaf }: EntryKey, record: Uint8Array): ReplyStatus {
     try {
-      this.#write(partition, key, record)
+      this.#write(partition, key, record, undefined)
     } catch (error) {
       return statusOf(error)
     }
@@ -343,8 +352,9 @@ export class LocalReplica {
     // Notify the observer before writing, because `before` points into a store buffer that the write may overwrite. If
     // the write fails, a second notification reverts the first.
     this.observer?.changed(partition, key, before, record)
+    const entries = this.indexes.concerns(key) ? this.indexes.changesOf(key, before, record) : undefined
     try {
-      this.#write(partition, key, record)
+      this.#write(partition, key, record, entries)
     } catch (error) {
       if (this.#read(partition, key) !== replyStatus.damaged)
         this.observer?.changed(partition, key, record, this.record)
@@ -359,17 +369,28 @@ export class LocalReplica {
     return replyStatus.ok
   }
 
-  /** Writes a record to the store. On a full disk, a deletion uses the reserved space. */
-  #write(partition: number, key: Uint8Array, record: Uint8Array): void {
+  /** Writes a record to the store, with the changes of its index entries. On a full disk, a deletion uses the reserved space. */
+  #write(partition: number, key: Uint8Array, record: Uint8Array, entries: EntryChange[] | undefined): void {
     try {
       this.marks?.beforeWrite(partition, key, record, false)
-      this.#store.put(partition, key, record)
+      if (entries === undefined) this.#store.put(partition, key, record)
+      else this.#writeIndexed('put', partition, key, record, entries)
     } catch (error) {
       if (statusOf(error) !== replyStatus.diskFull || !isDeletion(record, this.#store.borrow(partition, key)))
         throw error
       this.marks?.beforeWrite(partition, key, record, true)
-      this.#store.putReserved(partition, key, record)
+      this.#writeIndexed('putReserved', partition, key, record, entries ?? [])
     }
+  }
+
+  #writeIndexed(
+    method: 'put' | 'putReserved',
+    partition: number,
+    key: Uint8Array,
+    record: Uint8Array,
+    entries: EntryChange[],
+  ): void {
+    this.indexes.write(key, entries, () => this.#store[method](partition, key, record))
   }
 
   /**
@@ -378,7 +399,7 @@ export class LocalReplica {
    * @throws the store's errors
    */
   purge(partition: number, key: Uint8Array, record: Uint8Array): void {
-    this.#store.remove(partition, key)
+    this.indexes.write(key, this.indexes.changesOf(key, record, undefined), () => this.#store.remove(partition, key))
     this.#unsynced.record(partition, key, this.#store.ticket)
     this.observer?.changed(partition, key, record, undefined)
   }

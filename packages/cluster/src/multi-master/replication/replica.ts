@@ -91,7 +91,7 @@ export class Replica {
     if (message.requester === requesterKind.minter && loads.isOverloaded) return replyStatus.overloaded
     // The acknowledgement would also say that no other sibling exists, which an old copy cannot know.
     if (replicated.replacesAll && this.isCheckingDisk(now)) return replyStatus.overloaded
-    const isBlind = local.hasLeaf(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
+    const isBlind = local.canPutBlindly(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
     const mayWait = replicated.hintFor === 0 && (!isBlind || loads.isThrottling)
     if (mayWait && loads.mustWaitToWrite(message.partition, message.key)) return undefined
     if (replicated.isRewrite && !isBlind && this.#refusesRewrite(message, replicated)) return replyStatus.condition

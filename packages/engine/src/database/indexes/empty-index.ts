@@ -2,7 +2,7 @@ import { prefixSuccessor } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
 import type { Entry } from '../../store.js'
 import { valueTag } from '../../value-tag.js'
-import { type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
+import { type DatabaseEnv, type LeaderlessIndex, type PageRange, pagesOf } from '../database-env.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, lowestValue } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
@@ -28,7 +28,7 @@ export interface EmptyIndex {
  * if they cannot be read now.
  */
 export async function diagnoseEmptyIndex(
-  env: Pick<DatabaseEnv, 'list'>,
+  env: Pick<DatabaseEnv, 'list'> & Partial<Pick<LeaderlessIndex, 'sample'>>,
   index: CatalogIndex,
 ): Promise<EmptyIndex | undefined> {
   const shape = IndexShape.of(index)
@@ -49,7 +49,7 @@ export async function diagnoseEmptyIndex(
   return { unmatched: records.length, hint: `the index has no entries: ${reasons.join('; ')}` }
 }
 
-async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape): Promise<Entry[]> {
+async function sampleIfEmpty(env: Parameters<typeof diagnoseEmptyIndex>[0], shape: IndexShape): Promise<Entry[]> {
   const firstOf = async (range: PageRange): Promise<Entry[]> => {
     for await (const { entries } of pagesOf(env, range)) if (entries.length > 0) return entries
     return []
@@ -61,6 +61,7 @@ async function sampleIfEmpty(env: Pick<DatabaseEnv, 'list'>, shape: IndexShape):
     limit: 1,
   })
   if (entries.length > 0) return []
+  if (env.sample !== undefined) return env.sample(sampledMax)
   // Skip keys that begin with a zero byte. They belong to other Redis databases or to internal records, and would fill
   // the sample.
   const gte = keys.gte.length === 0 ? Uint8Array.of(1) : keys.gte

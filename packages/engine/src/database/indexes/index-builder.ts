@@ -82,9 +82,12 @@ export class IndexBuilder {
   }
 
   #next(): ((round: TaskRound) => Promise<void>) | undefined {
-    const { catalog } = this.#source
+    const source = this.#source
+    const { catalog } = source
     if (catalog?.indexCount === undefined) return undefined
-    const index = catalog.indexes?.find(({ building }) => building !== undefined)
+    const index = catalog.indexes?.find(
+      (each) => each.building !== undefined && ('pause' in source || source.leaderless?.(each) === undefined),
+    )
     if (index !== undefined) return (round) => this.#build(index, round)
     const state = `${catalog.indexCount} ${numbersOf(catalog)}`
     if (state === this.#swept) return undefined

@@ -110,6 +110,9 @@ const sevenBitsEach = (word: number) =>
 export const newIndexKey = (): Buffer =>
   Buffer.allocUnsafeSlow(valuesAt + 4 * (2 * stringBytesMax + 2) + slotMarkBytes + indexedKeyBytesMax)
 
+/** The buffer in which entries' keys are composed. */
+export const entryKey: Buffer = newIndexKey()
+
 /** Writes an index entry's key, and returns its length. `name` replaces the record's key if that key is too long. */
 export function writeIndexKey(target: Buffer, prefix: string, values: string, key: Uint8Array, name = key): number {
   let at = 0

@@ -1,4 +1,5 @@
 import { type Buffer, isUtf8 } from 'node:buffer'
+import { createHash } from 'node:crypto'
 import { prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../catalog.js'
 import { databaseOfKey } from '../../database-key-format.js'
@@ -8,10 +9,12 @@ import { valueTag } from '../../value-tag.js'
 import {
   encodeString,
   encodeValue,
+  entryKey,
   indexedKeyBytesMax,
   indexPrefix,
   skipMarker,
   stringBytesMax,
+  writeIndexKey,
 } from './index-key-format.js'
 
 /** Maximum number of distinct array elements that get index entries for one record. */
@@ -101,6 +104,17 @@ export class IndexShape {
       entries.add(entries.size < elementsMax && bytes <= entryBytesMax ? entry : skipMarker.longArrays)
     })
     return [...entries]
+  }
+
+  /** Writes the key of a record's entry with these values to the shared buffer `entryKey`, and returns its length. */
+  setEntryKey(values: string, key: Uint8Array): number {
+    const name = key.length > indexedKeyBytesMax ? createHash('sha256').update(key).digest() : key
+    return writeIndexKey(entryKey, this.entryPrefix, values, key, name)
+  }
+
+  /** Like `setEntryKey`, but returns the key, which is valid until the next call of either method. */
+  entryKey(values: string, key: Uint8Array): Uint8Array {
+    return entryKey.subarray(0, this.setEntryKey(values, key))
   }
 
   /**

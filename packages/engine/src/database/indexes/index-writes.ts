@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { compareBytes, prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
 import type { Catalog } from '../../catalog.js'
@@ -7,16 +6,7 @@ import type { BorrowedRecord, Store } from '../../store.js'
 import type { PlainWrites } from '../../store-features.js'
 import { valueTag } from '../../value-tag.js'
 import type { IndexWork } from '../database-env.js'
-import {
-  bufferOf,
-  bytesOf,
-  indexedKeyBytesMax,
-  newIndexKey,
-  recordKeyOf,
-  skipMarker,
-  valuesOf,
-  writeIndexKey,
-} from './index-key-format.js'
+import { bufferOf, bytesOf, entryKey, recordKeyOf, skipMarker, valuesOf } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
 /**
@@ -30,19 +20,12 @@ export type IndexTarget = Pick<Store, 'borrow' | 'putFrom' | 'deleteFrom'>
  */
 type RangeTarget = Pick<PlainWrites, 'borrowRange' | 'deleteRange'>
 
-const entryKey = newIndexKey()
 const none: readonly string[] = []
 /**
  * Estimated size of an index entry besides its values and record key, in bytes: the key prefix, hash tag and write
  * header.
  */
 const entryOverheadBytes = 40
-
-/** Writes the key of an entry to `entryKey`, and returns its length. */
-function setEntryKey(shape: IndexShape, values: string, key: Uint8Array): number {
-  const name = key.length > indexedKeyBytesMax ? createHash('sha256').update(key).digest() : key
-  return writeIndexKey(entryKey, shape.entryPrefix, values, key, name)
-}
 
 const entriesOf = (shape: IndexShape, key: Uint8Array, record: BorrowedRecord | undefined) =>
   record === undefined
@@ -51,7 +34,7 @@ const entriesOf = (shape: IndexShape, key: Uint8Array, record: BorrowedRecord | 
 
 /** Writes an index entry, which has no value and expires with its record. Returns the length of the entry's key. */
 function putEntry(target: IndexTarget, shape: IndexShape, values: string, key: Uint8Array, expiresAt: number): number {
-  const length = setEntryKey(shape, values, key)
+  const length = shape.setEntryKey(values, key)
   target.putFrom(entryKey, 0, length, noBytes, 0, 0, expiresAt, valueTag.derived, 0)
   return length
 }
@@ -96,7 +79,7 @@ export class IndexWrites {
     for (const [i, shape] of shapes.entries()) {
       const before = allBefore[i]!
       const after = entriesOf(shape, key, next)
-      for (const values of without(before, after)) target.deleteFrom(entryKey, 0, setEntryKey(shape, values, key))
+      for (const values of without(before, after)) target.deleteFrom(entryKey, 0, shape.setEntryKey(values, key))
       for (const values of keepsExpiry ? without(after, before) : after)
         putEntry(target, shape, values, key, next!.expiresAt)
     }
@@ -140,7 +123,7 @@ export class IndexWrites {
         if (!shape.covers(record.keyBytes, record.keyStart, record.keyEnd)) continue
         const key = ownedCopy(record.keyBytes, record.keyStart, record.keyEnd)
         for (const values of entriesOf(shape, key, record))
-          this.#target.deleteFrom(entryKey, 0, setEntryKey(shape, values, key))
+          this.#target.deleteFrom(entryKey, 0, shape.setEntryKey(values, key))
       }
     }
   }
@@ -207,7 +190,7 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
     bytes += record === undefined ? 0 : record.valueEnd - record.valueStart
     const entries = entriesOf(shape, key, record)
     const isStored = (values: string) =>
-      target.borrow(entryKey, 0, setEntryKey(shape, values, key))?.expiresAt === expiresAt
+      target.borrow(entryKey, 0, shape.setEntryKey(values, key))?.expiresAt === expiresAt
     // If an index entry is missing, confirm that the record still exists. The record and its entries may have expired
     // since the record was read.
     const isMissing = () => !entries.every(isStored) && target.borrow(key, 0, key.length) !== undefined

@@ -76,35 +76,49 @@ export class Indexes implements StoreIndexes {
 
   async list(): Promise<IndexStatus[]> {
     await this.#admit()
-    const indexes = this.#source.catalog?.indexes ?? []
-    const problem = this.#problem()
-    return Promise.all(
-      indexes.map(async (index) => {
-        const { name, prefix, paths, building } = index
-        const skipped = { longArrays: 0, twoArrays: 0, longKeys: 0 }
-        // Count skipped records only once the index is ready. Earlier counts would be incomplete, and waiting callers
-        // poll often.
-        if (building === undefined)
-          for (const [reason, marker] of Object.entries(skipMarker))
-            skipped[reason as keyof typeof skipMarker] = await this.#count(IndexShape.of(index).entryPrefix + marker)
-        const empty = building === undefined ? await diagnoseEmptyIndex(this.#source, index) : undefined
-        return {
-          name,
-          prefix,
-          paths: [...paths],
-          isReady: !building,
-          ...(building && { scanned: building.scanned, ...(problem && { problem }) }),
-          skipped,
-          ...(empty && { skipped: { ...skipped, unmatched: empty.unmatched }, hint: empty.hint }),
-        }
+    const statuses = (this.#source.catalog?.indexes ?? []).map((index) =>
+      this.#statusOf(index).catch((error: CaskadeError) => {
+        // The index was dropped meanwhile.
+        if (error.code === 'CASKADE_UNKNOWN_INDEX') return []
+        throw error
       }),
     )
+    return (await Promise.all(statuses)).flat()
   }
 
-  async #count(prefix: string): Promise<number> {
+  async #statusOf(index: CatalogIndex): Promise<IndexStatus> {
+    const { name, prefix, paths, building } = index
+    const leaderless = this.#source.leaderless?.(index)
+    const source = leaderless ?? this.#source
+    const builds = await leaderless?.builds()
+    const problem = builds === undefined ? this.#problem() : builds.problem
+    const status: IndexStatus = {
+      name,
+      prefix,
+      paths: [...paths],
+      isReady: !building,
+      ...(building && { scanned: (builds ?? building).scanned, ...(problem && { problem }) }),
+      ...(builds !== undefined && builds.nodes.length > 0 && { buildingNodes: builds.nodes }),
+      skipped: { longArrays: 0, twoArrays: 0, longKeys: 0 },
+    }
+    // Count skipped records only once the index is ready. Earlier counts would be incomplete, and waiting callers poll
+    // often. An index that too few nodes have is listed too, to show their builds.
+    if (building !== undefined || builds?.hasQuorum === false) return status
+    const skipped = { ...status.skipped }
+    for (const [reason, marker] of Object.entries(skipMarker))
+      skipped[reason as keyof typeof skipMarker] = await this.#count(source, IndexShape.of(index).entryPrefix + marker)
+    const empty = await diagnoseEmptyIndex(source, index)
+    return {
+      ...status,
+      skipped,
+      ...(empty && { skipped: { ...skipped, unmatched: empty.unmatched }, hint: empty.hint }),
+    }
+  }
+
+  async #count(source: Pick<DatabaseEnv, 'list'>, prefix: string): Promise<number> {
     const gte = bytesOf(prefix)
     let count = 0
-    for await (const { entries } of pagesOf(this.#source, { gte, lt: prefixSuccessor(gte) })) {
+    for await (const { entries } of pagesOf(source, { gte, lt: prefixSuccessor(gte) })) {
       count += entries.length
       if (count >= countedMax) return countedMax
     }
@@ -129,10 +143,8 @@ export class Indexes implements StoreIndexes {
       )
     }
     if (index.building === undefined) return index
-    throw new CaskadeError(
-      'CASKADE_INDEX_NOT_READY',
-      `the index ${name} is being built, with ${index.building.scanned} records indexed so far: try again later`,
-    )
+    const progress = this.#source.leaderless?.(index) ? '' : `, with ${index.building.scanned} records indexed so far`
+    throw new CaskadeError('CASKADE_INDEX_NOT_READY', `the index ${name} is being built${progress}: try again later`)
   }
 
   /** Throws if the index was dropped or rebuilt during a read, because the entries that were read may be incomplete. */
@@ -152,9 +164,10 @@ export class Indexes implements StoreIndexes {
     let after = cursor === undefined ? undefined : range.keyOf(cursor)
     const entries: Entry[] = []
     if (range.isEmpty || limit === 0) return { entries }
+    const source = this.#source.leaderless?.(index) ?? this.#source
     let bytes = 0
     for (let listings = 0; listings < listingsMax && entries.length < limit && bytes < pageBytesMax; listings++) {
-      const page = await this.#source.list({
+      const page = await source.list({
         gte,
         lt,
         after,
@@ -185,7 +198,14 @@ export class Indexes implements StoreIndexes {
     if (!this.#isReady(name)) await this.#admit()
     const index = this.#requireReady(name)
     const shape = IndexShape.of(index)
-    const purpose = `check ${index.number}`
+    const leaderless = this.#source.leaderless?.(index)
+    const purpose = `check ${index.number}${leaderless ? ' at replicas' : ''}`
+    if (leaderless !== undefined) {
+      const { next, ...step } = await leaderless.check(
+        cursor === undefined ? cursor : decodeCursor(shape, purpose, cursor),
+      )
+      return { ...step, ...(next && { cursor: encodeCursor(shape, purpose, next) }) }
+    }
     const position = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
     const isEntryPhase = position[0] === 1
     const gte = bytesOf(shape.entryPrefix)

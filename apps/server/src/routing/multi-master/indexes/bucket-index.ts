@@ -1,0 +1,260 @@
+import type {
+  CheckPosition,
+  CheckRequest,
+  CheckResponse,
+  EntriesRequest,
+  EntriesResponse,
+  IndexQuorum,
+} from '@caskade/cluster/internal'
+import { mayMissWrites, multiMasterKeyBytesMax } from '@caskade/cluster/internal'
+import { type CatalogIndex, type Entry, type ErrorCode, recordKeyOf } from '@caskade/engine'
+import {
+  bufferOf,
+  bytesOf,
+  IndexShape,
+  type LeaderlessIndex,
+  type NodeBuilds,
+  type Page,
+  type PageRange,
+  pageBytesMax,
+} from '@caskade/engine/internal'
+import { bucketLabel, type MultiMasterBucket } from '../../../keyspace/bucket-table.js'
+import { RequestError } from '../../../keyspace/request-error.js'
+import { type DeferrableRequest, retryUntilSorted } from '../../member/deferrable-request.js'
+import type { LocalMember } from '../../member/local-member.js'
+import type { Deadline } from '../../request/request-timeouts.js'
+import type { BucketPages } from '../bucket-pages.js'
+import { entryOf, type MultiMaster, valueBytesOf } from '../multi-master.js'
+
+export interface BucketIndexDeps {
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'buckets' | 'peers' | 'timeouts'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
+  readonly bucketPages: Pick<BucketPages, 'next'>
+}
+
+/** Maximum number of concurrent quorum reads. It bounds memory, because value sizes are unknown in advance. */
+const concurrentReadsMax = 64
+const retryMs = 20
+const timeoutMsMin = 1000
+/** The sample of an empty index ends after this many pages, because few of the bucket's keys may have its prefix. */
+const samplePagesMax = 4
+/** A position of a check is the member (u32) and the partition (u16), then a key. */
+const positionHeadBytes = 6
+
+const noRecord = { value: new Uint8Array(), tag: 0, sequence: 0, version: 0, writtenAt: 0, expiresAt: 0 }
+
+const textOf = (bytes: Uint8Array, start = 0): string => bufferOf(bytes, start).toString('latin1')
+
+/**
+ * One request's access to an index of a multi-master bucket (docs/cluster/bucket-indexes.md). The replicas' entries name
+ * candidates, which it reads at a quorum. `Indexes` then drops those that do not match.
+ */
+export class BucketIndex implements LeaderlessIndex {
+  readonly #deps: BucketIndexDeps
+  readonly #index: CatalogIndex
+  readonly #deadline: Deadline | undefined
+
+  constructor(deps: BucketIndexDeps, index: CatalogIndex, deadline?: Deadline) {
+    this.#deps = deps
+    this.#index = index
+    this.#deadline = deadline
+  }
+
+  /** The bucket with its current quorums. */
+  get #bucket(): MultiMasterBucket {
+    const { name, number, prefix } = this.#index
+    const { buckets, node } = this.#deps.localMember
+    const bucket = buckets?.stored.multiMasterOf(Buffer.from(prefix))
+    if (node.topology!.catalog!.value.indexes?.every((each) => each.number !== number))
+      throw new RequestError('CASKADE_UNKNOWN_INDEX', `the index ${name} was dropped during the request`)
+    if (bucket !== undefined) return bucket
+    throw new RequestError('CASKADE_UNAVAILABLE', `the bucket of the index ${name} has changed: try again`)
+  }
+
+  async list({ gte, lt, after, reverse = false, limit = 1000, withRecords }: PageRange): Promise<Page> {
+    const { entryPrefix } = IndexShape.of(this.#index)
+    const valuesOf = (key: Uint8Array): string => textOf(checkedCursor(key), entryPrefix.length)
+    // The end of the whole index has another prefix.
+    const end = lt !== undefined && textOf(lt).startsWith(entryPrefix) ? valuesOf(lt) : '\xff'
+    const range = { gte: valuesOf(gte), lt: end, after: after && valuesOf(after), reverse }
+    const { keys, last } = await this.#retry(async (timeoutMs) => {
+      const quorum = this.#quorum(false)
+      const request = this.#entriesRequest(range, quorum.shareOf(limit))
+      return (await this.#gather(quorum, request, timeoutMs)) ? quorum.candidates(limit, reverse) : undefined
+    })
+    const candidates = keys.map((key) => bytesOf(entryPrefix + key))
+    const lastKey = last === undefined ? undefined : bytesOf(entryPrefix + last)
+    if (withRecords) return this.#read(candidates, lastKey)
+    return { entries: candidates.map((key) => ({ ...noRecord, key })), last: lastKey }
+  }
+
+  async #read(candidates: readonly Uint8Array[], last: Uint8Array | undefined): Promise<Page> {
+    const { multiMaster, localMember } = this.#deps
+    const bucket = this.#bucket
+    const options = mayMissWrites(bucket.replication) ? ({ widensTo: 'reachable' } as const) : { isPlain: true }
+    const entries: Entry[] = []
+    let bytes = 0
+    for (let at = 0; at < candidates.length; at += concurrentReadsMax) {
+      const keys = candidates.slice(at, at + concurrentReadsMax)
+      const deadlineMs = localMember.runtime.nowMs() + this.#timeoutMs
+      const results = await Promise.all(
+        keys.map((key) => multiMaster.read(bucket, recordKeyOf(key), options, deadlineMs)),
+      )
+      for (const [i, key] of keys.entries()) {
+        const entry = entryOf(key, results[i]!)
+        if (entry === undefined) continue
+        entries.push(entry)
+        bytes += valueBytesOf(entry)
+        if (bytes >= pageBytesMax) return { entries, last: key }
+      }
+    }
+    return { entries, last }
+  }
+
+  async sample(limit: number): Promise<Entry[]> {
+    const { localMember, bucketPages } = this.#deps
+    const partitions = [...Array(localMember.partitionCount).keys()]
+    const range = { ...IndexShape.of(this.#index).keys, partitions, limit, bytesMax: pageBytesMax }
+    let after: Uint8Array | undefined
+    for (let pages = 0; pages < samplePagesMax; pages++) {
+      const { found, last } = await bucketPages.next(this.#bucket, { ...range, after, detail: 'values' })
+      if (found.length > 0 || last === undefined) return found.flatMap(({ key, result }) => entryOf(key, result!) ?? [])
+      after = last
+    }
+    return []
+  }
+
+  async builds(): Promise<NodeBuilds> {
+    const [built, possible] = [this.#quorum(true), this.#quorum(true)]
+    const { n } = this.#bucket.replication
+    const request = this.#entriesRequest({ gte: '', lt: '', reverse: false }, 0)
+    const responses = await Promise.all(built.members.map((member) => this.#call<EntriesResponse>(member, request)))
+    const nodes: NodeBuilds['nodes'][number][] = []
+    let total = 0
+    for (const [i, response] of responses.entries()) {
+      if (response === undefined) continue
+      const node = built.members[i]!
+      const { unbuilt, scanned = 0, problem } = response
+      built.add(node, response)
+      possible.add(node, problem === undefined ? { ...response, unbuilt: [] } : response)
+      total += scanned
+      if (unbuilt.length > 0)
+        nodes.push({ node, scanned, ...(problem && { problem: { ...problem, code: problem.code as ErrorCode } }) })
+    }
+    const blocked = possible.isComplete ? undefined : nodes.find(({ problem }) => problem !== undefined)
+    return {
+      nodes,
+      scanned: Math.round(total / Math.max(1, Math.min(n, built.members.length))),
+      problem: blocked && { ...blocked.problem!, message: `node ${blocked.node}: ${blocked.problem!.message}` },
+      hasQuorum: built.isComplete,
+    }
+  }
+
+  async check(position: Uint8Array | undefined): ReturnType<LeaderlessIndex['check']> {
+    const head = position && bufferOf(checkedCursor(position))
+    const first = head?.readUInt32BE(0) ?? 0
+    const after = head !== undefined && head.length > positionHeadBytes ? textOf(head, positionHeadBytes) : undefined
+    let asked: number | undefined
+    const attempt = async (timeoutMs: number) => {
+      const { members } = this.#quorum(false)
+      const [member, following] = members.filter((each) => each >= first)
+      if (member === undefined) return first > 0 ? { records: 0, entries: 0, missing: [], extra: [] } : undefined
+      asked = member
+      const from = member === first ? { partition: head!.readUInt16BE(4), after } : { partition: 0 }
+      const request: CheckRequest = { about: 'index-check', ...this.#aboutIndex, ...from, members }
+      const response = await this.#call<CheckResponse>(member, request, timeoutMs)
+      if (response === undefined) return undefined
+      const { records, entries, missing, extra, next } = response
+      return {
+        records,
+        entries,
+        missing: missing.map(bytesOf),
+        extra: extra.map(bytesOf),
+        next: next === undefined ? encodePosition(following, { partition: 0 }) : encodePosition(member, next),
+      }
+    }
+    return this.#retry(attempt, () => asked)
+  }
+
+  get #timeoutMs(): number {
+    return (this.#deadline ?? this.#deps.localMember.timeouts.deadline()).timeoutMs
+  }
+
+  get #aboutIndex(): Pick<EntriesRequest, 'epoch' | 'number' | 'wallMs'> {
+    const { localMember, multiMaster } = this.#deps
+    return { epoch: localMember.node.topology!.epoch, number: this.#index.number, wallMs: multiMaster.clock.now() }
+  }
+
+  #entriesRequest(range: Pick<EntriesRequest, 'gte' | 'lt' | 'after' | 'reverse'>, limit: number): EntriesRequest {
+    return { about: 'index-entries', ...this.#aboutIndex, ...range, limit }
+  }
+
+  #quorum(isFirstBuild: boolean): IndexQuorum {
+    return this.#deps.localMember.node.indexes!.quorum(this.#bucket.replication.number, isFirstBuild)
+  }
+
+  /** Repeats `attempt` until it has a result. Its timeout grows, so that a replica with a slow disk can finish. */
+  async #retry<T>(
+    attempt: (timeoutMs: number) => Promise<T | undefined>,
+    soleNode?: () => number | undefined,
+  ): Promise<T> {
+    const { node, runtime } = this.#deps.localMember
+    const { clock } = this.#deps.multiMaster
+    const beganMs = runtime.nowMs()
+    const deadlineMs = beganMs + this.#timeoutMs
+    if (!clock.isKnown) await clock.ready(this.#bucket.replication.r > 1, deadlineMs)
+    do {
+      const result = await attempt(Math.max(timeoutMsMin, runtime.nowMs() - beganMs))
+      if (result !== undefined) return result
+      await runtime.sleep(retryMs)
+    } while (runtime.nowMs() < deadlineMs && !node.isClosed)
+    if (soleNode?.() !== undefined)
+      throw new RequestError(
+        'CASKADE_UNAVAILABLE',
+        `node ${soleNode()} did not respond, or cannot read its store: try again`,
+      )
+    throw new RequestError(
+      'CASKADE_UNAVAILABLE',
+      `too few replicas of the ${bucketLabel(this.#bucket)} responded with the index ${this.#index.name}: try again. ` +
+        '"caskade index list" names the nodes that are building it',
+    )
+  }
+
+  /** Asks all live replicas at once, and resolves as soon as it is known whether their responses are enough. */
+  #gather(quorum: IndexQuorum, request: EntriesRequest, timeoutMs: number): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      let left = quorum.members.length
+      const onResponse = (member: number, response: EntriesResponse | undefined): void => {
+        if (left === 0) return
+        if (response !== undefined) quorum.add(member, response)
+        const { isComplete } = quorum
+        left = isComplete ? 0 : left - 1
+        if (left === 0) resolve(isComplete)
+      }
+      if (left === 0) resolve(false)
+      for (const member of quorum.members)
+        this.#call<EntriesResponse>(member, request, timeoutMs).then((response) => onResponse(member, response), reject)
+    })
+  }
+
+  #call<T>(member: number, request: EntriesRequest | CheckRequest, timeoutMs = timeoutMsMin): Promise<T | undefined> {
+    const { runtime, peers } = this.#deps.localMember
+    return retryUntilSorted(runtime, (canWait) =>
+      peers.callMember<T | null>(member, { ...request, canWait } as typeof request & DeferrableRequest, timeoutMs),
+    )
+  }
+}
+
+/** A cursor comes from a client, and a replica's store takes no key of any length. */
+function checkedCursor(key: Uint8Array): Uint8Array {
+  if (key.length <= 2 * multiMasterKeyBytesMax) return key
+  throw new RequestError('CASKADE_BAD_CURSOR', 'the cursor is too long: use the one from the previous page')
+}
+
+function encodePosition(member: number | undefined, { partition, after = '' }: CheckPosition): Uint8Array | undefined {
+  if (member === undefined) return undefined
+  const head = Buffer.alloc(positionHeadBytes)
+  head.writeUInt32BE(member)
+  head.writeUInt16BE(partition, 4)
+  return Buffer.concat([head, bytesOf(after)])
+}

@@ -1,0 +1,206 @@
+import { bytesOf, IndexShape, indexPrefix } from '@caskade/engine/internal'
+import { storesOfIndex } from '../../port/bucket-prefixes.js'
+import type { NodeSink } from '../../port/node-sink.js'
+import { gates, protocolOf } from '../../port/protocol.js'
+import type { Topology } from '../../port/topology.js'
+import { entriesPartition, newSkipBudget, type ReplicaStore } from '../../store/replica-store.js'
+import { storeErrorOf } from '../../store/store-error.js'
+import { treatmentOf } from '../../store/store-error-policy.js'
+import {
+  type BuildState,
+  decodeStates,
+  encodeExpiry,
+  encodeStates,
+  entriesOf,
+  statesKey,
+} from './index-entry-format.js'
+import { bucketOfKey, clientKeyOf, keyHeadBytes } from './stored-key.js'
+
+/** An index of a multi-master bucket, as one node has it. */
+export interface LocalIndex extends BuildState {
+  readonly shape: IndexShape
+}
+
+/** An entry to write, or with an expiry of 0 to delete. */
+export interface EntryChange {
+  readonly shape: IndexShape
+  readonly values: string
+  readonly expiresAt: number
+}
+
+const allKeys = new Uint8Array()
+const verifiedPerStep = 1024
+
+export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boolean =>
+  bucket === bucketOfKey(key) && shape.covers(key, keyHeadBytes, key.length)
+
+/**
+ * Keeps index entries for this node's own multi-master records (docs/cluster/bucket-indexes.md). `LocalReplica` writes
+ * through it, and `IndexBuild` adds the entries of older records.
+ *
+ * Its invariant: outside an index's `unbuilt` partitions, the store has an entry for every sibling that it has. The
+ * build states are in the same store as the records and entries, so the invariant holds for any copy of the disk.
+ */
+export class ReplicaIndexes {
+  all: readonly LocalIndex[] = []
+  /** Set while the store is discarding writes, which would undo parts of a build. */
+  isLosingWrites = false
+  readonly #store: ReplicaStore
+  readonly #sink: NodeSink
+  readonly #partitions: number
+  /** Prefixes of the entries that must be deleted. */
+  #obsolete: Uint8Array[] = []
+  /** Whether the store has states for exactly the indexes in `all`, and no obsolete entries. */
+  #isSettled = true
+  /** Whether the cluster has ever had an index, so that the store may have entries. */
+  #mayHaveEntries = false
+  /** The key after which the search for corrupt entries continues, while one is running. */
+  #verifiedUpTo: Uint8Array | undefined
+
+  constructor(store: ReplicaStore, sink: NodeSink, topology: Topology) {
+    this.#store = store
+    this.#sink = sink
+    this.#partitions = topology.partitions
+    let stored: Uint8Array | undefined
+    const error = storeErrorOf(() => {
+      stored = store.get(entriesPartition, statesKey)
+    })
+    if (error !== undefined) this.#discard(allKeys)
+    this.adopt(topology, stored && decodeStates(stored))
+  }
+
+  /** Starts to maintain the topology's indexes of multi-master buckets, and deletes the entries of all others. */
+  adopt(topology: Topology, before: readonly BuildState[] = this.all): void {
+    const isOn = protocolOf(topology) >= gates.bucketIndexes.protocol
+    this.#mayHaveEntries = isOn && topology.catalog?.value.indexCount !== undefined
+    this.all = (isOn ? (topology.catalog?.value.indexes ?? []) : []).flatMap((index) => {
+      const [name, other] = storesOfIndex(topology, index.prefix)
+      const bucket = topology.buckets.find((each) => each.name === name)?.number
+      if (bucket === undefined || other !== undefined) return []
+      const known = before.find((each) => each.number === index.number && each.bucket === bucket)
+      return { shape: IndexShape.of(index), ...(known ?? this.#unbuilt(index.number, bucket)) }
+    })
+    for (const { number, bucket } of before)
+      if (!this.all.some((each) => each.number === number && each.bucket === bucket))
+        this.#discard(this.all.length === 0 ? allKeys : bytesOf(indexPrefix(number)))
+    storeErrorOf(() => this.settle())
+  }
+
+  /** Deletes all entries and starts all builds again, because the store has lost entries or records, or may have. */
+  rebuild(): void {
+    for (const { shape, unbuilt } of this.all)
+      if (unbuilt.size === 0) this.#sink.event('index-rebuilding', { index: shape.name })
+    this.all = this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), shape }))
+    if (this.#mayHaveEntries) this.#discard(allKeys)
+    this.#verifiedUpTo = undefined
+    storeErrorOf(() => this.settle())
+  }
+
+  /** Starts a search for corrupt entries, after the store has reported a corrupt block. `verifyStep` runs it. */
+  verify(): void {
+    if (this.#mayHaveEntries) this.#verifiedUpTo = allKeys
+  }
+
+  get isVerifying(): boolean {
+    return this.#verifiedUpTo !== undefined
+  }
+
+  verifyStep(): void {
+    if (this.#store.prepareScan?.() === false) return
+    let left = verifiedPerStep
+    const after = this.#verifiedUpTo
+    this.#verifiedUpTo = undefined
+    storeErrorOf(() => {
+      this.#verifiedUpTo = this.read(() =>
+        this.#store.visit(entriesPartition, after, allKeys, () => --left > 0, newSkipBudget()),
+      )
+    })
+  }
+
+  /** Runs a read of entries. If they are corrupt, it starts all builds again, and rethrows the error. */
+  read<T>(readEntries: () => T): T {
+    try {
+      return readEntries()
+    } catch (error) {
+      if (treatmentOf(error) === 'heal') this.rebuild()
+      throw error
+    }
+  }
+
+  #unbuilt(number: number, bucket: number): BuildState {
+    this.#isSettled = false
+    return { number, bucket, unbuilt: new Set(Array(this.#partitions).keys()), after: undefined, scanned: 0 }
+  }
+
+  #discard(prefix: Uint8Array): void {
+    this.#obsolete.push(prefix)
+    this.#isSettled = false
+  }
+
+  get isSettled(): boolean {
+    return this.#isSettled
+  }
+
+  /**
+   * Brings the stored states up to date with `all`. No record may be written before: a stored state would claim entries
+   * that this process does not maintain, or entries would have no state by which a later process finds them.
+   *
+   * @throws the store's errors
+   */
+  settle(): void {
+    if (this.#isSettled) return
+    this.#store.atomic(() => {
+      for (const prefix of this.#obsolete) this.#store.dropPartition(entriesPartition, prefix)
+      if (this.all.length > 0) this.saveStates()
+    })
+    this.#obsolete = []
+    this.#isSettled = true
+  }
+
+  /** @throws the store's errors */
+  saveStates(): void {
+    this.#store.putReserved(entriesPartition, statesKey, encodeStates(this.all))
+  }
+
+  /** Whether a write of this stored key must go through `changesOf` and `write`. */
+  concerns(key: Uint8Array): boolean {
+    const { all } = this
+    for (let i = 0; i < all.length; i++) if (coversKey(all[i]!, key)) return true
+    return !this.#isSettled
+  }
+
+  /** Returns how the entries change if `after` replaces `before`. It does not use the store, so both may be borrowed. */
+  changesOf(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): EntryChange[] {
+    const changes: EntryChange[] = []
+    for (const index of this.all) {
+      if (!coversKey(index, key)) continue
+      const { shape } = index
+      const old = entriesOf(shape, key, before)
+      const next = entriesOf(shape, key, after)
+      for (const values of old.keys()) if (!next.has(values)) changes.push({ shape, values, expiresAt: 0 })
+      for (const [values, expiresAt] of next)
+        if (old.get(values) !== expiresAt) changes.push({ shape, values, expiresAt })
+    }
+    return changes
+  }
+
+  /**
+   * Calls `writeRecord`, and applies the changes in the same atomic batch. They may use the reserved disk space, because
+   * the record's write decides whether there is room.
+   *
+   * @throws the store's errors, in which case nothing is written
+   */
+  write(key: Uint8Array, changes: readonly EntryChange[], writeRecord: () => void): void {
+    this.settle()
+    const store = this.#store
+    if (changes.length === 0) writeRecord()
+    else
+      store.atomic(() => {
+        writeRecord()
+        const clientKey = clientKeyOf(key)
+        for (const { shape, values, expiresAt } of changes)
+          if (expiresAt === 0) store.removeBlindly(entriesPartition, shape.entryKey(values, clientKey))
+          else store.putReserved(entriesPartition, shape.entryKey(values, clientKey), encodeExpiry(expiresAt))
+      })
+  }
+}
