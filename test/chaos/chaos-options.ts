@@ -21,7 +21,7 @@ all nodes, while a plan causes faults. The last line is a JSON object. If it cou
   --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
   --strong-only   no multi-master buckets
-  --indexes       also JSON records with two indexes, of which one is built again and again
+  --indexes       also JSON records with two indexes in each kind of bucket, of which one is built again and again
   --history       switches the history on before the first node gets company, reads the change stream, and finally
                   compares a mirror of the multi-master buckets with the cluster
   --backup        implies --history; runs a continuous backup, and finally compares a restore with the cluster

@@ -49,7 +49,11 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     refusedStarts: 0,
     messages: [],
   }
-  const indexed = options.indexes ? new IndexedRecords(() => nodes.members, new SeededRandom(seed)) : undefined
+  const indexedKinds = options.indexes
+    ? (['strong', 'multi-master'] as const).slice(0, options.multiMaster ? 2 : 1)
+    : []
+  const indexed = indexedKinds.map((kind) => new IndexedRecords(() => nodes.members, new SeededRandom(seed), kind))
+  const stopIndexed = () => Promise.all(indexed.map((each) => each.stop()))
   let verdict: Verdict | undefined
   let backup: CheckedBackup | undefined
   let mirror: BucketMirror | undefined
@@ -62,12 +66,14 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     if (options.multiMaster) {
       nodes.bucketReplicasMin = layout ? lowestReplicas(layout) : 3
       await clients.addMultiMaster(nodes.bucketReplicasMin)
+      const settings = { kind: 'multi-master', n: nodes.bucketReplicasMin }
+      if (options.indexes) await nodes.members[0]!.ask(`buckets/${indexed[1]!.prefix}`, settings, 'PUT')
     }
     if (options.history && options.multiMaster) {
       mirror = new BucketMirror(() => nodes.members.map(({ http }) => `http://${http.host}:${http.port}`), clockErrorMs)
       mirror.mayReset = true
     }
-    await indexed?.start()
+    for (const each of indexed) await each.start()
     if (options.backup) backup = await CheckedBackup.start(nodes, directory)
     endLoad = await used?.use(rate, nodes.members)
     const checkStored = async (node: NodeProcess) => stored?.check(node)
@@ -75,12 +81,15 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     await plans[options.plan]!.run(cluster, { seconds, faults, random: new SeededRandom(seed) })
     await nodes.complete()
     print('reading and checking')
-    await Promise.all([clients.stop(), endLoad?.(), indexed?.stop()])
+    await Promise.all([clients.stop(), endLoad?.(), stopIndexed()])
     verdict = await clients.check()
     for (const { violations } of verdict.checks) violations.slice(0, messagesMax).forEach(printViolation)
     for (const each of [stored, used]) await each?.check(nodes.members[0]!)
-    await indexed?.check()
-    if (indexed) print(`the indexes are sound after ${indexed.writes} writes and ${indexed.builds} builds`)
+    for (const each of indexed) {
+      await each.check()
+      const { prefix, writes, queries, builds } = each
+      print(`the indexes are sound under ${prefix} after ${writes} writes, ${queries} queries and ${builds} builds`)
+    }
     const buckets = await mirror?.compare()
     if (mirror) print(`a mirror equals the ${buckets!.size} multi-master keys, after ${JSON.stringify(mirror.counts)}`)
     if (backup) print(`a restore of the backup equals the cluster's ${await backup.check(buckets)} records`)
@@ -91,7 +100,7 @@ export async function chaosRun(options: ChaosOptions, directory: string, isIsola
     addViolation(findings, String((error as Error).stack ?? error))
   }
   await Promise.all([backup?.stop().catch(() => {}), mirror?.stop()])
-  await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), indexed?.stop().catch(() => {})])
+  await Promise.all([clients.close(), nodes.end(), endLoad?.().catch(() => {}), stopIndexed().catch(() => {})])
   // A node that is paused cannot answer.
   const late =
     verdict?.late.filter(

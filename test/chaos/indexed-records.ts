@@ -5,8 +5,10 @@ import type { SeededRandom } from '@caskade/engine/testing'
 import type { TargetNode } from '@caskade/server/verify'
 import { type Database, open } from 'caskade'
 
-const definition = { prefix: 'indexed:', paths: ['n'] }
 const keyCount = 3000
+/** The entry of the records that never change, so that each query must find all of them. */
+const steadyValue = -1
+const steadyCount = 200
 const patiently = { timeoutMs: 120_000 }
 /** What faults may cause. */
 const passingCodes = [
@@ -20,25 +22,43 @@ const passingCodes = [
 export const urlOf = (nodes: readonly TargetNode[]) =>
   `caskade://${nodes.map(({ resp }) => `${resp.host}:${resp.port}`)}`
 
-/** JSON records with two indexes. One lasts through all faults, and the other is dropped and built again and again. */
+/**
+ * JSON records in one kind of bucket, with two indexes. One lasts through all faults, and the other is dropped and built
+ * again and again.
+ */
 export class IndexedRecords {
   readonly #nodes: () => readonly TargetNode[]
   readonly #random: SeededRandom
+  readonly #kind: 'strong' | 'multi-master'
+  readonly #definition: { prefix: string; paths: ['n'] }
   #loops: Promise<unknown> | undefined
   #isStopped = false
   writes = 0
   builds = 0
+  queries = 0
 
-  constructor(nodes: () => readonly TargetNode[], random: SeededRandom) {
+  constructor(nodes: () => readonly TargetNode[], random: SeededRandom, kind: 'strong' | 'multi-master') {
+    this.#kind = kind
+    this.#definition = { prefix: `indexed-${kind}:`, paths: ['n'] }
     this.#nodes = nodes
     this.#random = random
   }
 
+  get prefix(): string {
+    return this.#definition.prefix
+  }
+
   async start(): Promise<void> {
     await using db = await open(urlOf(this.#nodes()), patiently)
-    await Promise.all(Array.from({ length: keyCount }, (_, i) => db.put(`indexed:${i}`, { n: [i % 50] })))
-    await db.createIndex('lasting', definition)
-    this.#loops = Promise.all([this.#repeat(20, (db) => this.#write(db)), this.#repeat(500, (db) => this.#build(db))])
+    const { prefix } = this.#definition
+    await Promise.all(Array.from({ length: keyCount }, (_, i) => db.put(prefix + i, { n: [i % 50] })))
+    await Promise.all(Array.from({ length: steadyCount }, (_, i) => db.put(`${prefix}s${i}`, { n: [steadyValue] })))
+    await db.createIndex(`lasting-${this.#kind}`, this.#definition)
+    this.#loops = Promise.all([
+      this.#repeat(20, (db) => this.#write(db)),
+      this.#repeat(500, (db) => this.#build(db)),
+      this.#repeat(200, (db) => this.#query(db)),
+    ])
     this.#loops.catch(() => {})
   }
 
@@ -63,17 +83,33 @@ export class IndexedRecords {
     const random = this.#random
     const first = random.below(keyCount)
     const operations = Array.from({ length: 1 + random.below(3) }, (_, i) => {
-      const key = `indexed:${first + i}`
+      const key = this.#definition.prefix + (first + i)
       const value = { n: [random.below(50), random.below(50)] }
       return random.below(5) === 0 ? { type: 'del' as const, key } : { type: 'put' as const, key, value }
     })
-    await db.batch(operations)
+    if (this.#kind === 'strong') await db.batch(operations)
+    else await Promise.all(operations.map((each) => db.batch([each])))
     this.writes++
   }
 
+  /** A query must find a record that was just written, and those that never change. */
+  async #query(db: Database): Promise<void> {
+    const key = `${this.#definition.prefix}new${this.#random.next()}`
+    await db.put(key, { n: [key] })
+    const keysWith = async (value: string | number) =>
+      (await db.query(`lasting-${this.#kind}`, { eq: [value] }).toArray()).map((each) => each.key)
+    deepStrictEqual(await keysWith(key), [key], 'a query of the index lasting differs from an acknowledged write')
+    deepStrictEqual(
+      (await keysWith(steadyValue)).length,
+      steadyCount,
+      'a query of the index lasting differs from its steady records',
+    )
+    this.queries++
+  }
+
   async #build(db: Database): Promise<void> {
-    await db.dropIndex('rebuilt')
-    await db.createIndex('rebuilt', definition)
+    await db.dropIndex(`rebuilt-${this.#kind}`)
+    await db.createIndex(`rebuilt-${this.#kind}`, this.#definition)
     this.builds++
   }
 
@@ -81,10 +117,10 @@ export class IndexedRecords {
   async check(): Promise<void> {
     await using db = await open<{ n: number[] }>(urlOf(this.#nodes()), patiently)
     await using client = await connect(urlOf(this.#nodes()))
-    await db.createIndex('rebuilt', { prefix: definition.prefix, paths: ['n'] })
-    const records = await db.entries({ prefix: definition.prefix }).toArray()
+    await db.createIndex(`rebuilt-${this.#kind}`, this.#definition)
+    const records = await db.entries({ prefix: this.#definition.prefix }).toArray()
     const expected = records.flatMap(([key, { n }]) => Array.from(new Set(n), () => key)).sort()
-    for (const name of ['lasting', 'rebuilt']) {
+    for (const name of [`lasting-${this.#kind}`, `rebuilt-${this.#kind}`]) {
       const found = (await db.query(name).toArray()).map(({ key }) => key).sort()
       deepStrictEqual(found, expected, `a query of the index ${name} differs from a scan`)
       let cursor: string | undefined

@@ -42,12 +42,11 @@ describe.concurrent('npm run chaos', { timeout: 900_000 }, () => {
 
 // One after another: more clusters at a time would starve two cores.
 describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 900_000 }, () => {
-  // With --strong-only, here and for the bugs: multi-master buckets have no indexes or blocks.
   test('readers and indexes of five nodes outlast faults', async ({ expect }) => {
-    const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut --strong-only --history --indexes'
+    const args = '--nodes 5 --partitions 32 --seconds 20 --faults kill,restart,cut,empty --history --indexes'
     const [[code], out, err] = await seeded(args).ended
     expect(code, out + err).toBe(0)
-    expect(out).toContain('the indexes are sound')
+    expect(out).toMatch(/sound under indexed-strong:.*sound under indexed-multi-master: after \d+ writes, [1-9]/s)
   })
 
   test('a mirror and a restore equal the multi-master buckets after faults', async ({ expect }) => {
@@ -120,7 +119,7 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
 
   test.for([
     ['blocks', blockBugs['a follower does not store what a block has committed']!, '', /stale|lost|missing|differ/i],
-    ['indexes', indexBugs['a deletion leaves its entries'], ' --indexes', /the index \w+ (differs|has missing)/],
+    ['indexes', indexBugs['a deletion leaves its entries'], ' --indexes', /the index [\w-]+ (differs|has missing)/],
   ] as const)('a deliberate bug in %s is found', async ([, bug, flags, said], { expect }) => {
     using directory = new TemporaryDirectory()
     const NODE_OPTIONS = `--import ${new URL('bug-main.js', import.meta.url).href}`

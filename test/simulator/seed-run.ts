@@ -5,6 +5,7 @@ import { naiveCluster } from './clusters/naive-cluster.js'
 import { faultKinds } from './faults/all-faults.js'
 import { hasHotKey, withHotKey } from './loads/hot-key-load.js'
 import { withAlteredBuckets } from './plans/altering-policy.js'
+import { bucketIndexPlan } from './plans/bucket-index-plans.js'
 import { changesPlan } from './plans/change-plans.js'
 import { clockPlan } from './plans/clock-plans.js'
 import { hasCollections, withCollections } from './plans/collection-plans.js'
@@ -37,6 +38,7 @@ const ownPlans = {
   clocks: clockPlan,
   power: powerPlan,
   expiry: expiryPlan,
+  'bucket-indexes': bucketIndexPlan,
 }
 export const ownPlanNames = Object.keys(ownPlans) as (keyof typeof ownPlans)[]
 

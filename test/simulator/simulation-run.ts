@@ -7,6 +7,7 @@ import { partitionOf, partitions } from './clusters/caskade-cluster.js'
 import type { MakeCluster } from './clusters/cluster-under-test.js'
 import { diskLost } from './faults/disk.js'
 import { Nemesis } from './faults/nemesis.js'
+import { BucketIndexLoad } from './loads/bucket-index-load.js'
 import { ChangeLoad } from './loads/change-load.js'
 import { Client } from './loads/client.js'
 import { ClockLoad } from './loads/clock-load.js'
@@ -97,6 +98,7 @@ class SimulationRun {
   #conditions: ConditionLoad | undefined
   #expiries: ExpiryLoad | undefined
   #nesting: NestingLoad | undefined
+  #bucketIndexes: BucketIndexLoad | undefined
   #changes: ChangeLoad | undefined
   #clocks: ClockLoad | undefined
   /** The first violation of each broken rule. */
@@ -177,7 +179,8 @@ class SimulationRun {
     // So far there were only pings, to the nodes that started later and had refused a connection.
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
-    this.#conditions = plan.conditions && new ConditionLoad(world, plan)
+    if (plan.hasBucketIndexes) this.#bucketIndexes = new BucketIndexLoad(world, plan)
+    else this.#conditions = plan.conditions && new ConditionLoad(world, plan)
     this.#expiries = plan.conditions?.hasExpiryChanges ? new ExpiryLoad(world, plan) : undefined
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
     this.#changes = plan.changes && new ChangeLoad(world, plan)
@@ -212,6 +215,7 @@ class SimulationRun {
     this.#conditions?.stop()
     this.#expiries?.stop()
     this.#nesting?.stop()
+    this.#bucketIndexes?.stop()
     this.#clocks?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
@@ -236,6 +240,7 @@ class SimulationRun {
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
     if (this.#expiries !== undefined) world.failures.push(...(await this.#expiries.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
+    if (this.#bucketIndexes !== undefined) world.failures.push(...(await this.#bucketIndexes.check()))
     const probes = await this.#phase('probe')
     await this.#changeOnceMore()
     // A read repairs the differences that it finds. Two reads of every key repair all differences.
@@ -416,7 +421,7 @@ class SimulationRun {
       topology: world.topology,
       violations: [...this.#brokenRules.values(), ...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
-        operations: this.#conditions?.requests ?? history.operations.length,
+        operations: this.#conditions?.requests ?? this.#bucketIndexes?.counts.written ?? history.operations.length,
         requestMessages: this.#requestMessages,
         ...counts,
         epochs: world.topology?.epoch ?? 0,
@@ -430,6 +435,7 @@ class SimulationRun {
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
         ...(this.#expiries && prefixed('expiries', this.#expiries.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
+        ...(this.#bucketIndexes && prefixed('bucketIndexes', this.#bucketIndexes.counts)),
         ...(this.#changes && prefixed('changes', this.#changes.counts)),
         ...(this.#clocks && prefixed('clocks', this.#clocks.counts)),
         ...prefixed('path', world.paths.counts),

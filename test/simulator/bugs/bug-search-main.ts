@@ -1,5 +1,6 @@
 // Program of a child process that has a deliberate bug. It runs seeds until a violation matches, and prints the seed.
 import { caskadeCluster } from '../clusters/caskade-cluster.js'
+import { bucketIndexPlan } from '../plans/bucket-index-plans.js'
 import { changesPlan } from '../plans/change-plans.js'
 import { clockPlan } from '../plans/clock-plans.js'
 import { plans as collectionPlans } from '../plans/collection-plans.js'
@@ -11,7 +12,16 @@ import { simulationRun } from '../simulation-run.js'
 
 /** Any change of the nodes may change which seeds find a bug. */
 const seedsMax = 30
-const plans = { ...collectionPlans, changesPlan, clockPlan, conditionPlan, expiryPlan, nestingPlan, powerPlan }
+const plans = {
+  ...collectionPlans,
+  bucketIndexPlan,
+  changesPlan,
+  clockPlan,
+  conditionPlan,
+  expiryPlan,
+  nestingPlan,
+  powerPlan,
+}
 
 const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
 for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {

@@ -10,12 +10,13 @@ const hotRecords = 500
  * only the leaves of writes that are under way during a comparison, for which as much again is allowed.
  */
 export function recordsScanned(
-  { faults, operations, hasNesting, changes, conditions }: Plan,
+  { faults, operations, hasNesting, hasBucketIndexes, changes, conditions }: Plan,
   { nodes }: World,
 ): string[] {
   if (
     faults.length > 0 ||
     hasNesting ||
+    hasBucketIndexes ||
     conditions?.hasExpiryChanges ||
     changes !== undefined ||
     operations.some(({ kind, expiresInMs }) => kind === 'delete' || expiresInMs > 0)

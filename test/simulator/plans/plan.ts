@@ -122,6 +122,8 @@ export interface Plan {
   readonly conditions?: ConditionsPlan
   /** With `conditions`: nested buckets are created and deleted under load. */
   readonly hasNesting?: boolean
+  /** With `conditions`: its buckets get plain writes and index queries, in place of conditional writes. */
+  readonly hasBucketIndexes?: boolean
   /** Takes the place of the loads of strong partitions. */
   readonly changes?: ChangesPlan
   /** With `changes`: clients use the buckets through the router, with the buckets' names as prefixes. */

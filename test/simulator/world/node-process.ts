@@ -29,6 +29,7 @@ export interface NodeProcess {
         | 'disconnected'
         | 'repair'
         | 'scans'
+        | 'indexes'
         | 'paths'
         | 'minter'
         | 'packedReads'

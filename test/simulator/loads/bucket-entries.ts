@@ -1,0 +1,47 @@
+import { decodeRecord, entriesPartition, type ModelReplicaStore } from '@caskade/cluster/testing'
+import type { CatalogIndex } from '@caskade/engine'
+import { textOf } from './index-commands.js'
+import { readEntryKey, valuesOf } from './index-model.js'
+
+/** What a node claims about one of its indexes. */
+interface Claim {
+  readonly number: number
+  readonly bucket: number
+  readonly unbuilt: ReadonlySet<number>
+}
+
+/**
+ * Compares a node's entries with a full scan of its records, by the format in docs/cluster/multi-master-formats.md. It
+ * returns a missing entry, or with `isFinal` also an extra one.
+ */
+export function wrongBucketEntry(
+  store: ModelReplicaStore,
+  claims: readonly Claim[],
+  indexes: readonly CatalogIndex[],
+  isFinal: boolean,
+): string | undefined {
+  const stored = new Map<string, number>()
+  for (const { key, record } of store.peekAll(entriesPartition)) {
+    const entry = readEntryKey(textOf(key))
+    const expiresAt = record.length === 0 ? Number.POSITIVE_INFINITY : Buffer.from(record).readUIntBE(0, 6)
+    if (entry !== undefined) stored.set(JSON.stringify([entry.number, entry.values, entry.record]), expiresAt)
+  }
+  const wanted = new Map<string, number>()
+  for (const { number, bucket, unbuilt } of claims) {
+    const index = indexes.find((each) => each.number === number)!
+    for (const partition of store.partitions().filter((each) => each < entriesPartition && !unbuilt.has(each)))
+      for (const { key, record } of store.peekAll(partition)) {
+        const name = textOf(key.subarray(4))
+        if (Buffer.from(key).readUInt16BE() !== bucket || !name.startsWith(index.prefix)) continue
+        for (const { value, expiresAt } of decodeRecord(record).siblings)
+          for (const values of valuesOf(index, textOf(value.subarray(1)))) {
+            const entry = JSON.stringify([number, values, name])
+            wanted.set(entry, Math.max(wanted.get(entry) ?? 0, expiresAt || Number.POSITIVE_INFINITY))
+          }
+      }
+  }
+  for (const [entry, expiresAt] of wanted)
+    if (stored.get(entry) !== expiresAt) return `lacks the entry ${entry} that expires at ${expiresAt}`
+  const extra = isFinal ? [...stored.keys()].find((entry) => !wanted.has(entry)) : undefined
+  return extra && `has the entry ${extra}, which no record gives`
+}
