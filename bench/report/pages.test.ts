@@ -48,6 +48,7 @@ test('each benchmark has a method and tables', () => {
   expect(described).toEqual(
     [
       ...names,
+      'bucket-indexes-large',
       'bulk-large',
       'cluster-buckets',
       'cluster-conditions',

@@ -93,6 +93,19 @@ export const tables: Record<string, Table[]> = {
   scan: [{ round: 'round', medianMs: 'median step', p99Ms: 'p99', longestMs: 'longest' }],
   work: [{ bench: 'workload', tokens: 'tokens per key' }],
   indexes: [{ records: 'records', workload: 'workload', caskadeUs: 'Caskade', sqliteUs: 'SQLite', ratio: 'ratio' }],
+  'bucket-indexes': [
+    { bench: 'workload', cpuUs: 'CPU time', baseline: 'compared with', baselineUs: 'its CPU time', cpuTimes: 'times' },
+  ],
+  'bucket-indexes-large': [
+    {
+      records: 'records',
+      wallSeconds: 'build',
+      cpuUsPerRecord: 'CPU time per record and replica',
+      beforeBytes: 'memory of a node: before',
+      peakBytes: 'peak',
+    },
+    { bench: 'workload', writesPerSec: 'writes per second', p50Us: 'p50', p99Us: 'p99' },
+  ],
   redis: [
     { ...versus('opsPerSec', 'requests per second', /./), 'own.p99Us': 'p99: Caskade', 'peer.p99Us': 'p99: peer' },
     versus('p50Us', 'measure', /start /),

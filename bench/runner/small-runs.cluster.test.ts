@@ -46,6 +46,12 @@ test('bench:cluster compares a script with INCR, and hot counters', async () => 
   expect(page).toMatch(/script, pipeline 16 \| INCR.*multi-master counter, 50 clients \| one strong counter/s)
 })
 
+test('bench:bucket-indexes compares both kinds of bucket, and measures a build', async () => {
+  const sizes = '--rounds 1 --operations 100'
+  expect((await run('cluster', `bucket-indexes --records 1000 ${sizes}`)).page).toContain('query of 100, multi-master')
+  expect((await run('cluster', `bucket-indexes --large 1000 ${sizes}`)).page).toMatch(/1,000 .*query of 20/s)
+})
+
 test('bench:deletions gives its figures to the page', async () => {
   const { page } = await run('engine', 'deletions --keys 1000 --seconds 0.1 --jobs 2000')
   expect(page).toMatch(/live data.*random ids/s)
