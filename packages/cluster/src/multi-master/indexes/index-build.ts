@@ -44,18 +44,21 @@ export class IndexBuild {
     const { indexes } = local
     indexes.settle()
     if (indexes.isLosingWrites || store.isThrottled() || store.prepareScan?.() === false) return undefined
-    // The builds take turns, so that a large one does not delay the others. Those that have failed come last.
+    // The builds take turns, so that a large one does not delay the others. A failed one gets a turn after each save.
     const building = indexes.all.filter(({ unbuilt }) => unbuilt.size > 0)
     const working = building.filter(({ number }) => !this.errors.has(number))
-    const candidates = working.length > 0 ? working : building
-    const index = candidates[this.#unsavedSteps++ % candidates.length]
+    const [failed] = [...this.errors.keys()].flatMap((number) => building.filter((each) => each.number === number))
+    const turn = this.#unsavedSteps++
+    const index = (turn === 0 ? failed : undefined) ?? working[turn % working.length] ?? failed
     let count = 0
     try {
-      if (index !== undefined) count = this.#scan(index)
-      if (index !== undefined) this.errors.delete(index.number)
+      if (index !== undefined) {
+        this.errors.delete(index.number)
+        count = this.#scan(index)
+      }
     } catch (error) {
       this.errors.set(index!.number, error as Error)
-      if (working.length <= 1 || treatmentOf(error) === 'stop') throw error
+      if (working.every((each) => each === index) || treatmentOf(error) === 'stop') throw error
     }
     if (index?.unbuilt.size === 0) sink.event('index-built', { index: index.shape.name, records: index.scanned })
     if (index?.unbuilt.size && this.#unsavedSteps < stepsPerSave) return count

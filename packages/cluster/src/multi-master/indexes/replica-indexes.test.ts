@@ -363,6 +363,15 @@ describe('a build', () => {
     ])
   })
 
+  test('that has failed goes on before a long one has ended', () => {
+    const rig = new IndexRig({ ...withIndexes(byV, other), config: { pageRecordsMax: 1 } }).preload(sortedNames(200))
+    rig.store.shortage = 'margin'
+    expect(() => rig.build()).toThrow('too full')
+    rig.store.shortage = undefined
+    for (let steps = 70; steps > 0; steps--) rig.indexes.build.step()
+    expect([rig.indexes.build.errors.size, rig.local.all.every(({ scanned }) => scanned > 0)]).toEqual([0, true])
+  })
+
   test('passes over corruption in a partition of other nodes', () => {
     const rig = new IndexRig({ self: 4 }).preload(['k'])
     rig.store.corrupt(0, keyOf('k'))
