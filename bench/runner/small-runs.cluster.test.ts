@@ -42,14 +42,19 @@ test('bench:cluster compares conditional writes with plain requests', async () =
 
 test('bench:cluster compares a script with INCR, and hot counters', async () => {
   const sizes = '--keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1'
-  const { page } = await run('cluster', `cluster --counters ${sizes}`)
-  expect(page).toMatch(/script, pipeline 16 \| INCR.*multi-master counter, 50 clients \| one strong counter/s)
+  const { lines } = await run('cluster', `cluster --counters ${sizes}`)
+  expect(lines.filter((line) => 'cpuTimes' in line)).toMatchObject([
+    { bench: 'script, pipeline 16', bestPeer: 'INCR, pipeline 16' },
+    { bench: 'one multi-master counter, 50 clients', bestPeer: 'one strong counter, 50 clients' },
+    { bench: 'one multi-master counter, pipeline 50', bestPeer: 'one strong counter, pipeline 50' },
+  ])
 })
 
 test('bench:bucket-indexes compares both kinds of bucket, and measures a build', async () => {
   const sizes = '--rounds 1 --operations 100'
   expect((await run('cluster', `bucket-indexes --records 1000 ${sizes}`)).page).toContain('query of 100, multi-master')
-  expect((await run('cluster', `bucket-indexes --large 1000 ${sizes}`)).page).toMatch(/1,000 .*query of 20/s)
+  const { lines } = await run('cluster', `bucket-indexes --large 1000 ${sizes}`)
+  expect(lines).toMatchObject([{ records: 1000 }, { writesPerSec: 0 }, { p99Us: expect.any(Number) }])
 })
 
 test('bench:deletions gives its figures to the page', async () => {

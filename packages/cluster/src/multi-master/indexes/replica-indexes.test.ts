@@ -1,9 +1,10 @@
 import { type CatalogIndex, recordKeyOf } from '@caskade/engine'
 import { IndexShape, skipMarker } from '@caskade/engine/internal'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { highestProtocol } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
 import { entriesPartition } from '../../store/replica-store.js'
+import { StoreError } from '../../store/store-error.js'
 import { keyOf, ReplicaRig, type RigOptions, sortedNames, statusName } from '../../testing/replica-rig.js'
 import { defaultBucket, siblingsBucket } from '../../testing/small-cluster.js'
 import { stateOf } from '../../testing/test-records.js'
@@ -137,6 +138,15 @@ describe('writes', () => {
     expect([isBlind('j'), isBlind('k')]).toEqual([true, false])
   })
 
+  test('a write changes only the entries that differ, in the indexes that cover its key', () => {
+    const rig = new IndexRig(withIndexes(byV, { ...other, prefix: 'j' }))
+    rig.write('k', 'A1 | A1=ab@10')
+    expect(rig.local.changesOf(keyOf('k'), rig.store.get(0, keyOf('k')), documents('A2 | A2=bc@20'))).toMatchObject([
+      { values: '\x14a\0', expiresAt: 0 },
+      { values: '\x14c\0', expiresAt: Number.POSITIVE_INFINITY },
+    ])
+  })
+
   test('a crash keeps a record with its entries, or neither', () => {
     for (const lost of [0, 1]) {
       const rig = new IndexRig()
@@ -251,6 +261,17 @@ describe('the set of indexes', () => {
     expect([verify(), rig.entries, rig.ask()!.unbuilt]).toEqual([2, [], [0]])
   })
 
+  test('a read that fails without corruption neither deletes entries nor skips records', () => {
+    const rig = new IndexRig({ self: 4 }).preload(['k'])
+    const fail = () => {
+      throw new StoreError('CASKADE_IO', 'failed')
+    }
+    vi.spyOn(rig.store, 'visit').mockImplementationOnce(fail)
+    expect(() => rig.build()).toThrow('failed')
+    vi.spyOn(rig.build().store, 'visitRange').mockImplementationOnce(fail)
+    expect([rig.ask(), valuesIn(rig.ask()), rig.trees.unreadable.size]).toEqual([undefined, 'a', 0])
+  })
+
   test('the entries of the last index go again if their deletion is lost', () => {
     const rig = new IndexRig().preload(['k']).build()
     const loseLog = rig.store.flush()
@@ -288,6 +309,7 @@ describe('a build', () => {
     expect(rig.ask({ limit: 0 })).toMatchObject({ entries: [], unbuilt: [0], scanned: rig.entries.length })
     const [resumed] = rig.restarted().all
     expect(resumed!.scanned).toBe(counts.slice(0, 64).reduce((sum, count) => sum + count))
+    expect([...resumed!.unbuilt]).toEqual([0])
     expect(resumed!.after).toHaveLength(4 + sortedNames(200)[resumed!.scanned - 1]!.length)
     expect([rig.build().entries.length, rig.events, rig.restarted().all[0]!.unbuilt.size]).toEqual([
       200,
@@ -457,6 +479,8 @@ describe('a request for entries', () => {
     expect(rig.ask()).toMatchObject({ refused: [], unverified: [], unbuilt: [] })
     rig.losePower().watermarks.markIncomplete(0)
     expect(rig.ask()).toMatchObject({ refused: [0], unverified: [0] })
+    rig.deps.unverified.markVerified(0, siblingsBucket)
+    expect(rig.ask()!.unverified).toEqual([])
   })
 })
 
@@ -476,6 +500,7 @@ describe('a check', () => {
     expect(rig.check()).toMatchObject({ records: 3, missing: [] })
     rig.build().preload(['k1'], 'A2 | A2=ab@20').preload(['k2'], 'A2 | A2=a@20~5000').preload(['k3'], 'A2 | A2-@20')
     rig.write('k'.repeat(5000), 'A1 | A1=a@10')
+    rig.store.remove(0, keyOf('k3'))
     const { missing, extra } = rig.check()
     expect([missing.sort(), extra]).toEqual([['k1', 'k2'], ['k3']])
   })
