@@ -1,4 +1,4 @@
-/** One deliberate bug for each rule of docs/cluster/bucket-indexes.md. `seed` is a `bucketIndexPlan` that has found it. */
+/** Deliberate bugs that break the rules of docs/cluster/bucket-indexes.md. `seed` is a `bucketIndexPlan` that has found it. */
 export const bucketIndexBugs = [
   {
     title: 'candidates come from the first response',
@@ -26,14 +26,14 @@ export const bucketIndexBugs = [
     file: 'index-quorum.js',
     text: 'last ?? []))',
     instead: 'last ?? [])).reverse()',
-    seed: 6,
+    seed: 12,
   },
   {
     title: 'a node answers before its own build',
     file: 'replica-entries.js',
     text: '[...index.unbuilt]',
     instead: '[]',
-    seed: 6,
+    seed: 22,
   },
   {
     title: 'only the first sibling has entries',
@@ -61,7 +61,7 @@ export const bucketIndexBugs = [
     file: 'model-replica-store.js',
     text: 'undo.lsn = this.#lsn',
     instead: '',
-    seed: 36,
+    seed: 4,
   },
   {
     title: 'an indexed key is written blindly',
@@ -75,7 +75,7 @@ export const bucketIndexBugs = [
     file: 'replica-indexes.js',
     text: 'rebuild() {',
     instead: 'rebuild() { return;',
-    seed: 6,
+    seed: 7,
   },
   {
     title: 'a dropped partition leaves its entries',
@@ -89,6 +89,6 @@ export const bucketIndexBugs = [
     file: 'replica-indexes.js',
     text: 'bytesOf(indexPrefix(number))',
     instead: 'bytesOf(indexPrefix(0))',
-    seed: 5,
+    seed: 6,
   },
 ]
