@@ -32,7 +32,7 @@ import {
   envOf,
   nextTurn,
   notLoaded,
-  prefetchAt,
+  prefetchPlainAt,
   threadTurn,
   type WatchQueue,
   withMembersLater,
@@ -161,7 +161,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
   async getMany<T>(keys: readonly Key[], options?: AsBytes): Promise<T[]> {
     checkGetMany(keys, options)
     const read = (key: Key, i: number) => {
-      prefetchAt(this.#store, keys, i)
+      prefetchPlainAt(this.#store, keys, i)
       return this.#value(key, options)
     }
     const values = this.#reads.many(keys, read, (cold) => this.#valuesLater(cold, options))

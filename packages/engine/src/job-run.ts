@@ -12,6 +12,7 @@ import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
 import { runSample } from './lsm/garbage/sample-run.js'
 import { build, compact, flush } from './lsm/kernel/kernel-jobs.js'
+import { runHashIndex } from './lsm/lookup/hash-index-run.js'
 import type { LsmJob } from './lsm/lsm-jobs.js'
 import { runSalvage } from './lsm/repair/salvage-run.js'
 import { runVerify } from './lsm/verify-run.js'
@@ -52,6 +53,8 @@ function dispatch(storage: Storage, job: StoreJob, stopping: Int32Array | undefi
       return runVerify(storage, job)
     case 'warmup':
       return runWarmup(storage, job, stopping)
+    case 'hash-index':
+      return runHashIndex(storage, job, stopping)
     case 'finalize':
       return runFinalize(storage, job)
     case 'merge':

@@ -7,6 +7,7 @@ import { enableCpuYield } from './jobs/cpu-yield.js'
 import { ThreadGarbage } from './jobs/thread-garbage.js'
 import type { PostedJob, ThreadStart } from './jobs/worker-pool.js'
 import { dropKernel } from './kernel/kernel.js'
+import type { HashIndexData } from './lsm/table/hash-index.js'
 
 // Entry point of a background worker thread, which runs posted jobs one at a time.
 
@@ -48,7 +49,9 @@ const garbage = isDedicated
 
 port.on('message', (posted: PostedJob) => {
   const response = runPostedJob(posted)
-  port.postMessage(response)
+  // A hash index is moved, because copying a large one would stall the main thread.
+  const index = posted.job.type === 'hash-index' ? (response.result as HashIndexData | undefined) : undefined
+  port.postMessage(response, index && [index.cells.buffer as ArrayBuffer])
   // Increment the counter only after posting, so that a thread waiting on the counter finds the response in its port.
   Atomics.add(done, 0, 1)
   Atomics.notify(done, 0)

@@ -15,3 +15,7 @@ export const mappingFor = (option: OpenOptions['mmap'] = 'auto'): 'auto' | 'off'
  */
 export const defaultMappedBytes = (memoryBytes: number, areAddressesScarce: boolean): number =>
   Math.max(2 ** 30, areAddressesScarce ? 0 : tableBytesFor(memoryBytes))
+
+/** Returns the default of `tableMemoryBytes`. Under `ulimit -v` it is 0, to avoid starting another thread. */
+export const defaultTableMemoryBytes = (memoryBytes: number, areAddressesScarce: boolean): number =>
+  areAddressesScarce ? 0 : tableBytesFor(memoryBytes)

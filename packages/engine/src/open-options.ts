@@ -47,6 +47,7 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
   cacheBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   mappedBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
+  tableMemoryBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => Object(value) === value },
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),

@@ -23,7 +23,7 @@ import { currentName } from './manifest/manifest-format.js'
 import { readManifest } from './manifest/manifest-log.js'
 import { memberRefusal } from './manifest/member-directory.js'
 import { kindOf } from './manifest/store-directory.js'
-import { defaultMappedBytes, mappingFor } from './mapping-policy.js'
+import { defaultMappedBytes, defaultTableMemoryBytes, mappingFor } from './mapping-policy.js'
 import { checkOpenOptions, checkRecordLogOptions, segmentBytesMin } from './open-options.js'
 import { inNextTurn, systemClock } from './real-timers.js'
 import type { RecordLog, RecordLogOptions } from './record-log.js'
@@ -131,6 +131,7 @@ function openStoreNow(pool: WorkerPool, directory: string, options: OpenOptions)
     policy: policyFor(memtableBytes),
     memtableBytesMax: options.memtableBytes ?? memtableBytesMaxFor(memoryLimitBytes()),
     mappedBytes: options.mappedBytes ?? defaultMappedBytes(memoryLimitBytes(), areAddressesScarce()),
+    tableMemoryBytes: defaultTableMemoryBytes(memoryLimitBytes(), areAddressesScarce()),
     copiesFilters: !isServer(options),
     cacheBytes: sizeForMemory(keys === undefined ? lsmDefaults.cacheBytes : encryptedCacheBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),

@@ -1,4 +1,5 @@
 import { copyBytes } from './bytes/copy-bytes.js'
+import { withPlainReads } from './plain-reads.js'
 import type { Store } from './store.js'
 
 /** Keys per prefetch batch. The prefetched data must stay in the CPU cache until it is read. */
@@ -25,6 +26,15 @@ export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readon
     bounds[2 * count++ + 1] = end
   }
   store.prefetch(bytes, bounds, count)
+}
+
+/** Like `prefetchAt`, for a loop that enters a plain read for each key. See `borrowPlain`. */
+export function prefetchPlainAt(
+  store: Parameters<typeof prefetchAt>[0],
+  keys: readonly unknown[],
+  index: number,
+): void {
+  if (index % keysPerPrefetch === 0) withPlainReads(true, () => prefetchAt(store, keys, index))
 }
 
 /** Prefetches one batch of keys, prepending `prefix` to each. */

@@ -466,7 +466,7 @@ export interface Store extends AsyncDisposable {
   putMark(key: Uint8Array): number
 
   /**
-   * Prefetches the records of `count` keys into the CPU cache, so that the cache misses of the following reads overlap.
+   * Looks up `count` keys together, so that their CPU cache misses overlap. Reading them next, in order, is faster.
    * `bounds` holds each key's start and end offset in `source`. Set `isForWrites` if the keys will only be written. It
    * has no other effect, and never throws.
    */
@@ -915,8 +915,14 @@ export interface OpenOptions extends LockWaitOptions {
    */
   warmupBytes?: number
   /**
-   * LSM stores that are opened with the same object share one budget for each of `mappedBytes`, `warmupBytes` and
-   * `cacheBytes`. This option is for Caskade's own server, and any release may change it.
+   * Memory in bytes for the tables, their hash indexes and the row cache together. The indexes and the cache speed up
+   * `getMany`, and get only what the tables leave of this size and of `mappedBytes`. 0 disables both. LSM only.
+   * @default the memory limit minus a reserve of about 700 MiB, and at least half the limit
+   */
+  tableMemoryBytes?: number
+  /**
+   * LSM stores that are opened with the same object share one budget for each of `mappedBytes`, `warmupBytes`,
+   * `tableMemoryBytes` and `cacheBytes`. This option is for Caskade's own server, and any release may change it.
    * @default undefined (each store has its own budgets)
    */
   memoryGroup?: object

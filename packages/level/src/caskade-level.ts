@@ -22,7 +22,7 @@ import {
   asyncReadsOf,
   kindOf,
   notLoaded,
-  prefetchAt,
+  prefetchPlainAt,
   threadTurn,
   withMembersLater,
   yieldAfter,
@@ -442,7 +442,7 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
     readLater: (keys: Encoded[]) => Promise<T[]>,
   ): MaybePromise<T[]> {
     const readAt = (key: Encoded, i: number): T => {
-      prefetchAt(this.#store, keys, i)
+      prefetchPlainAt(this.#store, keys, i)
       return read(key, options)
     }
     const results = this.#reads.many(keys, readAt, readLater)

@@ -204,6 +204,8 @@ export interface KeyCommandFields {
    * commands.
    */
   joinsGroup?: boolean
+  /** Set for GET and the forms of SET, which run together in a pipeline. See resp/string-run.ts. */
+  joinsRun?: boolean
   /** Set for blocking commands. Their `runOnKeys` never waits, and replies null if there is no data. */
   blocking?: BlockingSpec
   /** Whether the command's put keeps the record's existing expiry, and therefore emits no `expire` event. */

@@ -2,6 +2,7 @@
 // value.
 import { Buffer } from 'node:buffer'
 import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
+import type { FoundValue } from '@caskade/engine/internal'
 import { digitsOf, writeDigits } from '../decimal-digits.js'
 import { doubleText } from './double-text.js'
 
@@ -10,6 +11,9 @@ const bufferBytes = 128 * 1024
 
 /** Longest value that is copied with `copyWide`. Node's native copy is faster for longer values. */
 const wideBytesMax = 256
+
+/** Longest value that is decompressed straight into the reply. The store decodes longer ones faster by itself. */
+const foundBytesMax = 512
 
 /** Longest text that is copied in a loop. `Buffer.write` is faster for longer texts. */
 const loopedTextMax = 32
@@ -234,6 +238,23 @@ export class ReplyWriter {
     copyWide(source.view, source.bytes.length, start, end, this.#view, length)
     this.#view.setUint16(length + size, 0x0d0a)
     this.length = length + size + 2
+  }
+
+  /** Whether `bulkFound` can write this value. It must be short, and the buffer must not have to grow. */
+  hasRoomFor({ size }: FoundValue): boolean {
+    return size <= foundBytesMax && this.length + 2 * foundBytesMax <= this.bytes.length
+  }
+
+  /** Decompresses a value into a bulk string, after `hasRoomFor`. Writes nothing and returns false if it is malformed. */
+  bulkFound(value: FoundValue): boolean {
+    const { size } = value
+    const start = this.length
+    this.#header(36, size)
+    const { length } = this
+    const isCopied = value.copyTo(this.#view, length)
+    this.#view.setUint16(length + size, 0x0d0a)
+    this.length = isCopied ? length + size + 2 : start
+    return isCopied
   }
 
   /** Writes a bulk string with one non-negative safe integer, or with two joined by a dash, as in a stream id. */

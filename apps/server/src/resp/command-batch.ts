@@ -1,3 +1,5 @@
+import type { CommandStore } from '@caskade/cluster'
+import type { FoundValue } from '@caskade/engine/internal'
 import { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Command } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
@@ -23,6 +25,12 @@ export class CommandBatch implements Pipeline {
   readonly ends = new Int32Array(batchMax)
   /** The command table entry for each command's name, set by `prepare`. */
   readonly commands: (Command | undefined)[] = Array.from({ length: batchMax }, () => undefined)
+  /** The database in which `prepare` has looked up the keys. */
+  database = 0
+  /** In a cluster, the partition of each command's first key if `prepare` has found that this node leads it, or -1. */
+  readonly partitions = new Int32Array(batchMax)
+  /** The position of each command's first key in the store's lookup, or -1. */
+  readonly #positions = new Int8Array(batchMax)
   readonly #prefetch = new PipelinePrefetch()
   #start = 0
 
@@ -65,18 +73,28 @@ export class CommandBatch implements Pipeline {
   prepare({ node: { commands, store }, database, usesMultiMaster }: Session, localMember?: LocalMember): void {
     const strong = localMember?.node.strong
     const buckets = usesMultiMaster && database === 0 ? localMember?.buckets : undefined
+    this.database = database
     for (let i = 0; i < this.count; i++) {
       const args = this.args[i]!
       const command = commands.find(args.bytes, args.start(0), args.end(0))
       this.commands[i] = command
+      this.partitions[i] = -1
+      this.#positions[i] = -1
       if (this.count === 1 || !hasFirstKey(command, args)) continue
       const key = command.firstKey
       if (buckets?.multiMasterOf(args.bytes, args.start(key), args.end(key)) !== undefined) continue
-      const isLedElsewhere =
-        strong?.isLeader(localMember!.partitionOf(args.bytes, args.start(key), args.end(key))) === false
+      const partition = strong === undefined ? -1 : localMember!.partitionOf(args.bytes, args.start(key), args.end(key))
+      const isLedElsewhere = strong?.isLeader(partition) === false
+      if (!isLedElsewhere) this.partitions[i] = partition
       if (!isLedElsewhere || command.recordSpec?.versionNeeded(args) !== undefined)
-        this.#prefetch.add(store, command, args, database)
+        this.#positions[i] = this.#prefetch.add(store, command, args, database)
     }
     this.#prefetch.run(store, strong === undefined)
+  }
+
+  /** Reads the first key of command `index` from the lookup that `prepare` has made. See `BatchReads`. */
+  readKey(store: CommandStore, index: number): FoundValue | 'absent' | 'unknown' {
+    const position = this.#positions[index]!
+    return position < 0 ? 'unknown' : this.#prefetch.valueAt(store, this.args[index]!, position)
   }
 }

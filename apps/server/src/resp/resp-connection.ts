@@ -18,6 +18,7 @@ import { ReceiveBuffer } from './receive-buffer.js'
 import { Redirects } from './redirects.js'
 import { ReplyMeter } from './reply-meter.js'
 import { RespParser } from './resp-parser.js'
+import { StringRun } from './string-run.js'
 
 /** Maximum number of commands that one connection runs before it yields to other connections. */
 const commandsInARowMax = 1024
@@ -61,6 +62,7 @@ export class RespConnection implements SessionLink {
   readonly #out: ReplyWriter
   readonly #output: ConnectionOutput
   readonly #meter: ReplyMeter
+  readonly #strings: StringRun
   readonly #parser: RespParser
   readonly #received = new ReceiveBuffer()
   readonly #arrivals = new Arrivals()
@@ -120,6 +122,7 @@ export class RespConnection implements SessionLink {
     this.#redirects = isClusterClient ? new Redirects(this.session, this.#received) : undefined
     this.session.redirects = this.#redirects
     this.#meter = new ReplyMeter(this.session, this.#received, out)
+    this.#strings = new StringRun(this.session, batch, out, this.#meter)
     this.#output = new ConnectionOutput(this.session, socket, out, this.#meter, () => this.#endClientPause())
     receiveInto(socket, shared, (bytes, length) => this.#onBytes(bytes, length))
     // On 'end', the client has stopped sending, but may still read replies, so finish its commands before closing.
@@ -304,7 +307,7 @@ export class RespConnection implements SessionLink {
       const parsed = batch.fill(parser, bytes, end)
       batch.prepare(session)
       for (let i = 0; i < batch.count; i++) {
-        const grouped = batch.commands[i]?.joinsGroup === true ? this.#runGroup(i) : 0
+        const grouped = batch.count > 1 ? this.#runTogether(i) : 0
         const pending = grouped > 0 ? undefined : this.#dispatch(i, false)
         if (grouped > 0) i += grouped - 1
         if (pending !== undefined) {
@@ -398,9 +401,7 @@ export class RespConnection implements SessionLink {
           if (mustSubscribe) subscribing = subscribeAhead(session, batch, i)
         }
         const maySubmit = !isFull && !mustSubscribe && ran++ < commandsInARowMax
-        const named = batch.commands[i]
-        const beginsGroup = maySubmit && named?.joinsGroup === true && named.isWrite
-        const grouped = beginsGroup ? this.#submitGroup(i, now) : 0
+        const grouped = maySubmit ? this.#submitTogether(i, now) : 0
         if (grouped > 0 || (maySubmit && this.#submit(i, now))) {
           // This connection may just have been closed for using too much memory. If so, discard its replies, because
           // all connections share the reply buffer `out`, and the next one would send them.
@@ -512,6 +513,13 @@ export class RespConnection implements SessionLink {
     return undefined
   }
 
+  /** Tries to run the commands from index `first` on together, and returns how many ran. */
+  #runTogether(first: number): number {
+    const command = batch.commands[first]
+    if (command?.joinsRun === true) return this.#strings.run(first)
+    return command?.joinsGroup === true ? this.#runGroup(first) : 0
+  }
+
   /**
    * Tries to run the adjacent collection commands from index `first` with coalesced writes, and returns how many ran.
    */
@@ -548,6 +556,18 @@ export class RespConnection implements SessionLink {
     if (!hasSlot) this.#meter.checkReply(start)
     if (command!.isWrite) this.#submittedWrites++
     return true
+  }
+
+  /** The cluster version of `#runTogether`. */
+  #submitTogether(first: number, now: Now): number {
+    const command = batch.commands[first]
+    const replies = this.#replies!
+    if (command === undefined) return 0
+    if (command.isWrite) return command.joinsGroup === true ? this.#submitGroup(first, now) : 0
+    if (command.joinsRun !== true) return 0
+    // Immediate replies count towards the limit only while they are held behind a command in flight.
+    const countMax = replies.count === 0 ? batch.count : this.#submittedMax - replies.count
+    return this.#strings.readAtLeader(first, countMax, replies, now)
   }
 
   /**

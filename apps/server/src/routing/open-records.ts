@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
 import { type ClusterClock, clockOffsetMaxMs } from '@caskade/cluster/internal'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
-import { every, InvariantError } from '@caskade/engine/internal'
+import { areAddressesScarce, defaultTableMemoryBytes, every, InvariantError } from '@caskade/engine/internal'
 import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
@@ -135,6 +135,7 @@ function commonOptions(config: NodeConfig): OpenOptions {
     ...storeSizesOf(config),
     mappedBytes: config.mappedBytes,
     warmupBytes: config.warmupBytes,
+    tableMemoryBytes: defaultTableMemoryBytes(config.memoryLimitBytes, areAddressesScarce()),
     cacheBytes: config.cacheBytes,
     memoryGroup: config,
     mmap: config.mmap,

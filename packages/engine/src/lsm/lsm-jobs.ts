@@ -6,9 +6,10 @@ import type { VerifyReport } from '../store.js'
 import type { LostRange } from '../store-healing.js'
 import type { RangeFragment } from './range/range-tombstones.js'
 import type { BuiltIndex } from './table/block-index.js'
+import type { HashIndexData } from './table/hash-index.js'
 import type { TableOptions } from './table/table-format.js'
 
-export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob | SampleJob
+export type LsmJob = FlushJob | CompactJob | BuildJob | VerifyJob | SalvageJob | WarmupJob | HashIndexJob | SampleJob
 
 /** Writes the records of a sealed log segment, which is also a memtable, as one table. */
 export interface FlushJob extends Job<WrittenTable[]> {
@@ -88,6 +89,12 @@ export interface WarmupJob extends Job<boolean>, OutputFile {
   pages: MappedPages | undefined
   /** Whether to verify the blocks too. False if this process has written and verified the table. */
   verifies: boolean
+}
+
+/** Builds a table's hash index. The result is `undefined` if the table cannot have one. */
+export interface HashIndexJob extends Job<HashIndexData | undefined>, OutputFile {
+  type: 'hash-index'
+  digest: number
 }
 
 /** Reads a sample of a table's records. */

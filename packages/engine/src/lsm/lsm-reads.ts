@@ -1,5 +1,6 @@
 import { checkedSnapshot, checkKey, checkKeyLength, checkRange, checkScan } from '../arguments.js'
 import type { PinnedRecords } from '../async-reads.js'
+import type { BatchReads, FoundValue } from '../batch-reads.js'
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { diskReads } from '../disk-miss.js'
@@ -24,6 +25,9 @@ import type {
 } from '../store.js'
 import type { SkippedKeys } from './garbage/skipped-keys.js'
 import { LazyScan } from './lazy-scan.js'
+import { BatchLookup } from './lookup/batch-lookup.js'
+import { outcome } from './lookup/key-lookup.js'
+import type { LookupMemory } from './lookup/lookup-memory.js'
 import type { MemtableLog } from './memtable-log.js'
 import { UnwrittenKeys } from './merge/empty-ranges.js'
 import { MergeCursor } from './merge/merge-cursor.js'
@@ -33,7 +37,6 @@ import type { RecordCursor } from './record-cursor.js'
 import { ResidencyPolicy } from './residency-policy.js'
 import { ScanLoads } from './scan-loads.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
-import { PrefetchedKeys, TablePrefetch } from './table-prefetch.js'
 import type { VersionSet } from './version-set.js'
 
 /**
@@ -58,7 +61,7 @@ const hitScoreMax = 32
  * A read searches the memtables first, then the tables of the current version, and hides deleted and expired records.
  * With a snapshot, it skips records that are newer than the snapshot's sequence.
  */
-export class LsmReads {
+export class LsmReads implements BatchReads {
   /**
    * Whether scans skip the internal history and index records (the `derivedKeys` range). A scan that lies entirely
    * within that range still sees them. See `StoreCatalog.change`.
@@ -66,6 +69,10 @@ export class LsmReads {
   hidesDerived = false
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly skipped: SkippedKeys
+  readonly batch: BatchLookup
+  /** Point reads that a memtable has answered, and those that went on to the row cache or the tables. */
+  memtableReads = 0
+  tableReads = 0
   readonly #log: MemtableLog
   readonly #versionSet: VersionSet
   readonly #sequences: SnapshotSequences
@@ -76,8 +83,6 @@ export class LsmReads {
   #closed = false
   readonly #foundRecord = new RecordView()
   readonly #borrowed = newBorrowed()
-  readonly #prefetched = new PrefetchedKeys()
-  readonly #tablePrefetch = new TablePrefetch()
   /**
    * Keys are prefetched from the tables only while this credit is positive. Each prefetched key lowers it, and each
    * real read from the tables raises it. Prefetching thus stops if the caller does not read the prefetched keys, for
@@ -94,8 +99,10 @@ export class LsmReads {
     clock: StoreClock,
     skipped: SkippedKeys,
     evictions: EvictionSampler,
+    memory: LookupMemory,
     onRelease: () => void,
   ) {
+    this.batch = new BatchLookup(log, versionSet, memory)
     this.skipped = skipped
     this.#log = log
     this.#versionSet = versionSet
@@ -131,25 +138,30 @@ export class LsmReads {
     return this.#find(key, 0, key.length, sequence)
   }
 
-  /** Prefetches the records of up to 64 keys into the CPU cache. See `Store.prefetch`. */
+  /** Looks up to 64 keys for the reads that follow. See `Store.prefetch`. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
+    const { batch } = this
     // A prefetch would wait for any evicted page that it touches.
-    if (diskReads.checksLoaded) return
-    const keys = this.#prefetched
-    const { hashes, numbers } = keys
-    keys.count = Math.min(count, hashes.length)
-    for (let i = 0; i < keys.count; i++) {
-      hashes[i] = hashKey(source, bounds[2 * i]!, bounds[2 * i + 1]!)
-      numbers[i] = i
+    if (diskReads.checksLoaded) batch.clear()
+    else if (isForWrites) batch.prefetchForWrites(source, bounds, count)
+    else {
+      const left = batch.begin(source, bounds, count)
+      if (left === 0 || this.#prefetchCredit <= 0 || this.residency.isEvicting) return
+      this.#prefetchCredit -= left
+      batch.findInTables(source, this.#skipsOldestFilter, reads.arePlain)
     }
-    if (isForWrites) {
-      this.#log.active.prefetch(keys)
-      return
-    }
-    this.#log.prefetch(keys)
-    if (keys.count < 2 || this.#prefetchCredit <= 0 || this.residency.isEvicting) return
-    this.#prefetchCredit -= keys.count
-    this.#tablePrefetch.run(this.#versionSet.version, keys, source, bounds, this.#skipsOldestFilter)
+  }
+
+  readPrefetched(source: Uint8Array, bounds: Int32Array, index: number): FoundValue | 'absent' | 'unknown' {
+    const { batch } = this
+    const lookup = batch.at(bounds, index)
+    if (lookup === undefined) return 'unknown'
+    const inMemory = batch.findInMemtables(lookup, source)
+    const inTables = inMemory ? outcome.found : batch.outcomeOf(lookup)
+    if (inTables === outcome.unknown) return 'unknown'
+    const isFound = inTables === outcome.found
+    this.#countRead(inMemory, isFound)
+    return isFound && this.isVisible(lookup.record, inMemory, Infinity) ? lookup : 'absent'
   }
 
   /**
@@ -220,14 +232,24 @@ export class LsmReads {
    */
   #find(source: Uint8Array, start: number, end: number, sequenceMax: number): RecordView | undefined {
     checkKeyLength(end - start)
-    const hash = hashKey(source, start, end)
-    const inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#foundRecord)
-    const found = inMemory ? this.#foundRecord : this.#findInTables(hash | 0, source, start, end, sequenceMax)
-    if (!inMemory) this.#countTableRead(found !== undefined)
+    const batch = this.batch.hasUnread && reads.arePlain && !diskReads.checksLoaded ? this.batch : undefined
+    let found = batch?.takeNext(source, start, end, sequenceMax)
+    let inMemory = false
+    if (found === undefined) {
+      const hash = hashKey(source, start, end)
+      const position = batch?.seek(hash | 0) ?? -1
+      inMemory = this.#log.find(hash, source, start, end, sequenceMax, this.#foundRecord)
+      if (inMemory) found = this.#foundRecord
+      else if (position >= 0) found = batch!.take(position, source, start, end, sequenceMax)
+      found ??= this.#findInTables(hash | 0, source, start, end, sequenceMax)
+    }
+    this.#countRead(inMemory, found !== undefined)
     return found !== undefined && this.isVisible(found, inMemory, sequenceMax) ? found : undefined
   }
 
-  #countTableRead(isHit: boolean): void {
+  #countRead(inMemory: boolean, isHit: boolean): void {
+    if (inMemory) return void this.memtableReads++
+    this.tableReads++
     if (this.#prefetchCredit < creditMax) this.#prefetchCredit += creditPerRead
     this.#hitScore = isHit ? Math.min(hitScoreMax, this.#hitScore + 1) : Math.max(0, this.#hitScore - missPenalty)
   }
@@ -252,11 +274,6 @@ export class LsmReads {
     sequenceMax: number,
   ): RecordView | undefined {
     const { version } = this.#versionSet
-    const prefetched =
-      reads.arePlain && !diskReads.checksLoaded
-        ? this.#tablePrefetch.take(version, hash, source, start, end, sequenceMax)
-        : undefined
-    if (prefetched !== undefined) return prefetched
     try {
       const skips = reads.arePlain && this.#skipsOldestFilter
       return version.find(hash, source, start, end, sequenceMax, this.#foundRecord, skips)

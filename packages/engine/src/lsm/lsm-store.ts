@@ -9,6 +9,7 @@ import {
   checkValueLength,
 } from '../arguments.js'
 import type { PinnedRecords } from '../async-reads.js'
+import { type BatchReads, batchReads } from '../batch-reads.js'
 import { compareBytes } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { closedError } from '../closed-error.js'
@@ -32,7 +33,7 @@ import { abortable } from '../long-operations.js'
 import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { withPlainReads } from '../plain-reads.js'
-import { prefetchAt } from '../prefetch-keys.js'
+import { prefetchPlainAt } from '../prefetch-keys.js'
 import { type QueryStepRange, type QueryStepResult, type QueryStepSink, runQueryStep } from '../query-step.js'
 import { nextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
@@ -65,6 +66,7 @@ import { Reclaimer } from './garbage/reclaimer.js'
 import { SkippedKeys } from './garbage/skipped-keys.js'
 import { buildTables } from './ingest/build-tables.js'
 import { ingestLevel } from './ingest/ingest-policy.js'
+import { LookupMemory, type LookupMemoryOptions } from './lookup/lookup-memory.js'
 import { LsmBackground } from './lsm-background.js'
 import { lsmChanges } from './lsm-changes.js'
 import type { BuildJob, OutputFile, VerifyJob, WrittenTable } from './lsm-jobs.js'
@@ -89,7 +91,7 @@ import { Warmup } from './warmup.js'
 
 const loadRepair = lazyImport(() => import('./repair/repair-run.js'))
 
-export interface LsmOptions extends LogStoreOptions, TableOpenerOptions {
+export interface LsmOptions extends LogStoreOptions, TableOpenerOptions, LookupMemoryOptions {
   memtableBytes: number
   memtableBytesMax: number
   changesBytes: number
@@ -125,6 +127,8 @@ export const lsmDefaults = {
   cacheBytes: 64 << 20,
   mappedBytes: 1 << 30,
   warmupBytes: 0,
+  tableMemoryBytes: 0,
+  hotReadsMin: 4096,
   tables: { blockBytes: 4096, bloomBitsPerKey: 10, compression: 'lz4' },
   tableBytes: 32 << 20,
   policy: defaultPolicy,
@@ -166,6 +170,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   readonly #sizes: LsmSizes
   protected readonly sizer: StoreSizer
   readonly #reads: LsmReads
+  readonly #lookupMemory: LookupMemory
   #queryStep: LsmQueryStep | undefined
   readonly #censuses: Partial<Record<CensusScope, LsmCensus>> = {}
   readonly healing: LsmHealing
@@ -238,6 +243,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       beforeRetry: () => this.rotateForSpace(),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
+    this.#lookupMemory = new LookupMemory(this.#versionSet, directory, this.runners.warmer, options)
     this.#reads = new LsmReads(
       this.log,
       this.#versionSet,
@@ -245,6 +251,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       this.clock,
       skipped,
       this.asyncReads.evictions,
+      this.#lookupMemory,
       () => this.background.schedule(),
     )
     this.loader = new LsmLoader(
@@ -319,7 +326,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       onEvent: options.onEvent,
     })
     this.catalog.open()
-    this.#stopEvictionTimer = storage.everySecond(() => this.loader.sampleEvictions())
+    this.#stopEvictionTimer = storage.everySecond(() => {
+      this.loader.sampleEvictions()
+      const isEvicting = this.#reads.residency.isEvicting || this.asyncReads.evictions.isEvicting
+      if (this.#lookupMemory.fit(isEvicting)) this.#reads.batch.release()
+    })
   }
 
   get bareCatalog(): Store['bareCatalog'] {
@@ -427,6 +438,10 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     if (!this.isClosed) this.#reads.prefetch(source, bounds, count, isForWrites)
   }
 
+  get [batchReads](): BatchReads | undefined {
+    return this.isClosed || this.onRead !== undefined ? undefined : this.#reads
+  }
+
   get #openReads(): LsmReads {
     if (this.isClosed) throw closedError()
     return this.#reads
@@ -445,7 +460,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   async getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<(Uint8Array | undefined)[]> {
     const reads = this.#openReads
     return this.readMany(keys, options, (key, i) => {
-      prefetchAt(reads, keys, i)
+      prefetchPlainAt(reads, keys, i)
       return reads.getSync(key, options)
     })
   }
@@ -841,10 +856,19 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   stats(): StoreStats {
     const baseStats = lsmStats(this.log, this.#versionSet, this.background, this.throttle, this.#sizes.policy)
+    const { indexBytes, cacheBytes, rowBytes } = this.#lookupMemory
+    const { memtableReads, tableReads, batch } = this.#reads
     return {
       ...baseStats,
+      memoryBytes: baseStats.memoryBytes + indexBytes + cacheBytes,
       details: {
         ...baseStats.details,
+        'lsm.reads.memtables': memtableReads,
+        'lsm.reads.tables': tableReads,
+        'lsm.hashIndex.bytes': indexBytes,
+        'lsm.rowCache.bytes': rowBytes,
+        'lsm.rowCache.hits': batch.cacheHits,
+        'lsm.rowCache.misses': batch.cacheMisses,
         'lsm.loads': this.loader.loads.count,
         'lsm.garbageCompactions': this.reclaimer.count,
         'lsm.skippedKeys': this.#reads.skipped.count,
@@ -886,6 +910,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   protected override closeFiles(): void {
     this.#reads.close()
+    this.#lookupMemory.close()
     this.loader.isClosed = true
     this.#stopEvictionTimer()
     for (const memtable of [...this.log.sealed, this.log.active]) memtable.release()

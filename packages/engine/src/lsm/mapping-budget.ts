@@ -20,6 +20,7 @@ export class MappingBudget {
   readonly #mapped = new Map<number, number>()
   readonly #sizes = { tableBytes: 0, unmappedBytes: 0 }
   #bytes = 0
+  #lookupBytes = 0
 
   constructor(bytesMax: number, group: object = {}) {
     this.#bytesMax = bytesMax
@@ -45,6 +46,17 @@ export class MappingBudget {
     for (const other of this.#group)
       if (other !== this) share -= Math.min(other.#sizes[need], limitBytes / this.#group.size)
     return Math.floor(share)
+  }
+
+  /**
+   * Records the size of this store's hash indexes and row cache. Returns what remains of `limitBytes`, or of the mapping
+   * budget if that is smaller, after those and the tables of all stores in the group.
+   */
+  spareBytes(limitBytes: number, lookupBytes: number): number {
+    this.#lookupBytes = lookupBytes
+    let spare = Math.min(limitBytes, this.#bytesMax)
+    for (const each of this.#group) spare -= each.#sizes.tableBytes + each.#lookupBytes
+    return spare
   }
 
   /** Whether a store of `storeBytes` can be mapped entirely. */

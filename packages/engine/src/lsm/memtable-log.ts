@@ -9,11 +9,11 @@ import { SegmentLog } from '../log/segment-log.js'
 import { readRecord } from '../log/segment-record.js'
 import type { Memtable } from './memtable/memtable.js'
 import { PooledCells } from './memtable/memtable-index.js'
+import type { PrefetchedKeys } from './memtable/prefetched-keys.js'
 import { recordsPerSort } from './memtable/run-set.js'
 import type { EmptyRanges } from './merge/empty-ranges.js'
 import { RangeTombstones } from './range/range-tombstones.js'
 import type { SnapshotSequences } from './snapshot-sequences.js'
-import type { PrefetchedKeys } from './table-prefetch.js'
 
 /**
  * Memtables are sorted only when scans need it. If two scans are at most this many writes apart, another scan is
@@ -285,12 +285,24 @@ export class MemtableLog extends SegmentLog<Memtable> {
     sequenceMax: number,
     target: RecordFields,
   ): boolean {
-    if (!this.active.isEmpty && this.active.find(hash, source, start, end, sequenceMax, target)) return true
-    const { sealed } = this
+    return this.holderOf(hash, source, start, end, sequenceMax, target) !== undefined
+  }
+
+  /** Like `find`, but returns the memtable that holds the record. */
+  holderOf(
+    hash: number,
+    source: Uint8Array,
+    start: number,
+    end: number,
+    sequenceMax: number,
+    target: RecordFields,
+  ): Memtable | undefined {
+    const { active, sealed } = this
+    if (!active.isEmpty && active.find(hash, source, start, end, sequenceMax, target)) return active
     for (let i = sealed.length - 1; i >= 0; i--) {
-      if (sealed[i]!.find(hash, source, start, end, sequenceMax, target)) return true
+      if (sealed[i]!.find(hash, source, start, end, sequenceMax, target)) return sealed[i]
     }
-    return false
+    return undefined
   }
 
   /**
@@ -298,7 +310,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
    * remain in `keys`.
    */
   prefetch(keys: PrefetchedKeys): void {
-    this.active.prefetch(keys)
+    if (!this.active.isEmpty) this.active.prefetch(keys)
     const { sealed } = this
     for (let i = sealed.length - 1; i >= 0 && keys.count > 0; i--) sealed[i]!.prefetch(keys)
   }

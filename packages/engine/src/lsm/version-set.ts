@@ -129,6 +129,11 @@ export class VersionSet {
     return this.bytes > 0 && this.#mapping.isHalfUsed
   }
 
+  /** See `MappingBudget.spareBytes`. */
+  spareBytes(limitBytes: number, lookupBytes: number): number {
+    return this.#mapping.spareBytes(limitBytes, lookupBytes)
+  }
+
   /**
    * Whether the tables fit into this store's share of `limitBytes`. That limit is divided among all stores in the same
    * `OpenOptions.memoryGroup`.

@@ -77,6 +77,7 @@ class AllFields {
   emitsOwnEvents: unknown
   usesPages: unknown
   joinsGroup: unknown
+  joinsRun: unknown
   blocking: unknown
   keyFlags: unknown
   categories: unknown
@@ -119,6 +120,7 @@ const variantOf = (command: ServerCommand, variant: Variant): ServerCommand & Va
   Object.assign(new AllFields(), command, variant, {
     ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, blocking: undefined, firstKey: 0, lastKey: 0 },
     joinsGroup: undefined,
+    joinsRun: undefined,
     flagNames: variant.flags!.split(' '),
   })
 

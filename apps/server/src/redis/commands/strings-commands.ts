@@ -499,6 +499,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Get the value of a key',
+    joinsRun: true,
     runOnKeys: get,
   },
   {
@@ -515,6 +516,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
       hasOption(args, 'get') ? keyPermission.read | keyPermission.write : keyPermission.write,
     overwrites: (args) => args.count === 3 || accessOfSet(args) === 'overwrite',
     keepsExpiry: (args) => hasOption(args, 'keepttl'),
+    joinsRun: true,
     runOnKeys: set,
   },
   {
@@ -539,6 +541,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Set the value of a key and its time to live in seconds',
     access: 'overwrite',
+    joinsRun: true,
     runOnKeys: setWithExpiry('setex', 'seconds'),
   },
   {
@@ -551,6 +554,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Set the value of a key and its time to live in milliseconds',
     access: 'overwrite',
+    joinsRun: true,
     runOnKeys: setWithExpiry('psetex', 'milliseconds'),
   },
   {

@@ -28,8 +28,6 @@ export function runInDatabase(
     waiters.signalKeysAsReady(command, args, database)
   if (database === 0 && traffic?.isWatched === true && traffic.shouldSample()) sampleKey(node, command, args)
   const listed = keyListLength(command, args)
-  if (listed > 1)
-    prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
   const before = reads.arePlain
   // A read may skip checksums that were verified before, but only if its data is never written to the store again. That
   // rules out scripts, which may write what they read. It also rules out commands whose writes are coalesced
@@ -37,6 +35,8 @@ export function runInDatabase(
   reads.arePlain =
     command.isPlainRead && !node.scripts.isRunning && !(command.joinsGroup === true && context.collections.group.isOpen)
   try {
+    if (listed > 1)
+      prefetchArguments(inDatabase(context.store, database), args, command.firstKey, command.firstKey + listed)
     if (database === 0 && !node.notifications.isOn && !mayReadEmptyKey(command, args))
       command.runOnKeys!(context, args, out)
     else runInView(node, command, context, database, args, out)
@@ -175,13 +175,19 @@ export function runKeyless(
 }
 
 /**
- * Records the run time of one execution of a command. resp/reply-meter.ts records errors, client latency and the slow
- * log, once per reply.
+ * Records the run time of `calls` executions of a command together. resp/reply-meter.ts records errors, client latency
+ * and the slow log, once per reply.
  */
-export function addRunTime(node: CommandHost, command: Command, started: number, now = node.monotonic()): void {
+export function addRunTime(
+  node: CommandHost,
+  command: Command,
+  started: number,
+  now = node.monotonic(),
+  calls = 1,
+): void {
   node.lastMonotonicMs = now
   const microseconds = ((now - started) * 1000) | 0
-  node.statistics.add(command.number, microseconds)
+  node.statistics.add(command.number, (microseconds / calls) | 0, calls)
   const { latency } = node
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'

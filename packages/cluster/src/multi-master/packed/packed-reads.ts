@@ -1,4 +1,4 @@
-import { reads as engineReads } from '@caskade/engine/internal'
+import { reads as engineReads, withPlainReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
@@ -152,11 +152,13 @@ export class PackedReads {
   #prefetch(from: number): number {
     const { store, self } = this.#deps
     let i = from
+    let arePlain = true
     for (let hasCapacity = true; hasCapacity && i < this.#pending.length; i++) {
-      const { route, partition, key } = this.#pending[i]!
+      const { route, partition, key, read } = this.#pending[i]!
+      arePlain &&= read.isPlain === true
       if (bitOf(route, self) !== 0) hasCapacity = store.announce!(partition, key, 0, key.length)
     }
-    store.prefetch!()
+    withPlainReads(arePlain, () => store.prefetch!())
     return i
   }
 

@@ -1,5 +1,5 @@
 import { ownedCopy } from '@caskade/engine'
-import { reads as engineReads } from '@caskade/engine/internal'
+import { reads as engineReads, withPlainReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { type BlockEntry, type BlockException, readEntry } from '../../wire/block-messages.js'
@@ -86,7 +86,8 @@ export class PackedReplica {
       needsRecords ||= needsRecord
       if (needsRecord || isForWrites) hasCapacity = store.announce(entry.partition, entry.key, 0, entry.key.length)
     }
-    store.prefetch!(!needsRecords)
+    // Most reads offer a head, with which their record is only compared: see `#read`.
+    withPlainReads(!isForWrites && entries[from]!.record !== undefined, () => store.prefetch!(!needsRecords))
     return i
   }
 

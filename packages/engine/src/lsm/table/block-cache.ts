@@ -37,6 +37,10 @@ export class BlockCache {
   bytesMax: number
   /** Called for each corrupt block that is found in a table that uses this cache. */
   onDamage: ((error: Error) => void) | undefined
+  /** Counts how often blocks of the tables that use this cache have stopped counting as verified. */
+  distrusts = 0
+  /** Called when `distrusts` has grown. Copies of records that were made without checking them must then be dropped. */
+  onDistrust: (() => void) | undefined
   /**
    * Maps each file number to an array with the cache cell of each block. Cells are numbered from 1, and 0 means not
    * cached.

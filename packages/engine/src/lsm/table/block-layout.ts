@@ -273,6 +273,11 @@ export function recordWithFingerprint({ bytes, view, start }: BlockRef, hash: nu
   return entry < count ? offsetAt(bytes, fingerprints + count, bytes[start + 2]!, entry) : 0
 }
 
+/** Returns the block-relative offset of the first record. */
+export function firstRecordOf({ bytes, start }: BlockRef): number {
+  return blockHeaderBytes + (bytes[start]! | (bytes[start + 1]! << 8)) * (1 + bytes[start + 2]!)
+}
+
 export function putVarint(bytes: Uint8Array, at: number, value: number): number {
   while (value >= 2 ** 31) {
     bytes[at++] = (value % 128) | 0x80

@@ -13,6 +13,7 @@ import { checkBlock } from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockRef, FileWindow } from './block-memory.js'
 import { PartChecksum } from './checksum.js'
+import type { HashIndex } from './hash-index.js'
 import { covers, type FileRange, firstReadaheadBytes, Readahead, readaheadBytes } from './readahead.js'
 import { checksumBytes, headerBytes, partBlock } from './table-format.js'
 
@@ -83,6 +84,8 @@ export class BlockScratch {
  * corrupt.
  */
 export class TableBlocks {
+  /** The table's hash index, if it has one. Any suspected corruption drops it. */
+  hashIndex: HashIndex | undefined
   readonly #file: ReadFile
   readonly #fileNumber: number
   readonly #entries: Uint32Array
@@ -391,10 +394,18 @@ export class TableBlocks {
 
   /** Clears all verified flags, so that each block is verified again on its next read. */
   distrust(): void {
-    this.#isWarming = false
+    this.#suspect()
     this.#file.setLoaded?.(false)
     for (let block = 0; block < this.#count; block++) clearFlag(this.#entries, block, verifiedFlag)
     this.#unverifiedCount = this.#count
+  }
+
+  /** Drops everything that relies on an earlier verification of the table. */
+  #suspect(): void {
+    this.#isWarming = false
+    this.hashIndex = undefined
+    this.#cache.distrusts++
+    this.#cache.onDistrust?.()
   }
 
   #readInPlace(block: number, mapping: Uint8Array, blockRef: BlockRef, isPlain: boolean): void {
@@ -513,7 +524,7 @@ export class TableBlocks {
   }
 
   damaged(block: number, reason: string): CorruptionError {
-    this.#isWarming = false
+    this.#suspect()
     // Mark the corrupt block as unverified. Otherwise lookups for clients, which trust an earlier verification, would
     // keep reading it without checking its checksum.
     if (hasFlag(this.#entries, block, verifiedFlag)) this.#unverifiedCount++

@@ -13,6 +13,7 @@ import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint
 import type { BlockLoads } from './block-loads.js'
 import { type BlockRef, newBlockRef, touchLines } from './block-memory.js'
 import { FilterChecksums, filterMayContain } from './bloom-filter.js'
+import type { HashIndex } from './hash-index.js'
 import { type AccessPattern, TableBlocks } from './table-blocks.js'
 import { type DamageGuard, type TableContents, TableCursor } from './table-cursor.js'
 import { indexColumns, readSections, type TableSections } from './table-sections.js'
@@ -29,8 +30,10 @@ const scratchRecord = new RecordView()
  * or a reused buffer, and must not be used after `close`.
  */
 export class TableReader {
+  readonly fileNumber: number
+  /** Batched reads without a hash index, which `LookupMemory` counts. */
+  unindexedReads = 0
   readonly #file: ReadFile
-  readonly #fileNumber: number
   #sections: TableSections
   #filter: Uint8Array
   /**
@@ -88,7 +91,7 @@ export class TableReader {
   ) {
     this.#file = file
     this.#sequenceShift = sequenceShift
-    this.#fileNumber = fileNumber
+    this.fileNumber = fileNumber
     const sections = readSections(file, fileNumber)
     this.#sections = sections
     this.#filter = sections.filter
@@ -146,6 +149,14 @@ export class TableReader {
 
   get index(): BlockIndex {
     return this.#index
+  }
+
+  get hashIndex(): HashIndex | undefined {
+    return this.#blocks.hashIndex
+  }
+
+  set hashIndex(index: HashIndex | undefined) {
+    this.#blocks.hashIndex = index
   }
 
   /**
@@ -298,10 +309,20 @@ export class TableReader {
     return -1
   }
 
+  /** Decodes the record at `offset` in a verified block, and returns what `findInBlock` would for a match. */
+  recordAt({ bytes, start }: BlockRef, offset: number, target: RecordFields): number {
+    const baseSequence = getUint48(bytes, start + 4) + this.#sequenceShift
+    return decodeRecord(bytes, start + offset, baseSequence, this.#baseStamp, target)
+  }
+
   /** Decompresses the value of `target`, a record of the given block. Returns false if the value is malformed. */
   decompress({ view }: BlockRef, target: RecordFields, size: number): boolean {
+    return this.decoder.decompressRecord(target, view, size)
+  }
+
+  get decoder(): ValueDecoder {
     this.#decoder ??= new ValueDecoder(this.#sections.dictionary)
-    return this.#decoder.decompressRecord(target, view, size)
+    return this.#decoder
   }
 
   /** Creates a cursor over the table. Cursors bypass the block cache. */
@@ -367,10 +388,10 @@ export class TableReader {
    * `CorruptionError`.
    */
   verify(): { records: number; bytes: number } {
-    return verifyTable(this.#file, this.#fileNumber, this.#index, this.#blocks)
+    return verifyTable(this.#file, this.fileNumber, this.#index, this.#blocks)
   }
 
-  /** Memory used, in bytes, excluding the mapping and the block cache. */
+  /** Memory used, in bytes, excluding the mapping, the hash index and the block cache. */
   get memoryBytes(): number {
     const { dictionary, filter } = this.#sections
     const copied = dictionary.length + this.#index.sectionBytes + (this.#filterChecksums?.byteLength ?? filter.length)
@@ -380,6 +401,7 @@ export class TableReader {
   /** Closes the file. Its blocks stay cached until they are evicted or `BlockCache.drop` is called. */
   close(): void {
     this.#closed = true
+    this.hashIndex = undefined
     this.#file.close()
   }
 

@@ -2,9 +2,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { openStore, type Store } from '../index.js'
-import { borrowPlain } from '../plain-reads.js'
-import { TablePrefetch } from './table-prefetch.js'
+import { openStore, type Store } from '../../index.js'
+import { borrowPlain } from '../../plain-reads.js'
+import { BatchLookup } from './batch-lookup.js'
 
 const count = 32
 const keyBytes = 6
@@ -49,7 +49,7 @@ test.each(Object.keys(changes))('reads after a prefetch and %s give what other r
   // Read every key once first, so that the prefetch is not skipped. It uses only blocks that are already verified, and
   // runs only if recent reads have used the tables (`#prefetchCredit`).
   got()
-  const take = vi.spyOn(TablePrefetch.prototype, 'take')
+  const take = vi.spyOn(BatchLookup.prototype, 'take')
   onTestFinished(() => take.mockRestore())
   store.prefetch(source, bounds, count)
   await changes[name]!(store, source)

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { hashKey } from '../bytes/key-hash.js'
-import { borrowPlain } from '../plain-reads.js'
-import { prefetchAt } from '../prefetch-keys.js'
-import type { Snapshot } from '../store.js'
-import { rounds, SeededRandom } from '../testing/index.js'
-import { InlineStoreDisk } from '../testing/inline-store.js'
-import { lsmDefaults } from './lsm-store.js'
-import { TablePrefetch } from './table-prefetch.js'
+import { hashKey } from '../../bytes/key-hash.js'
+import { borrowPlain } from '../../plain-reads.js'
+import { prefetchAt } from '../../prefetch-keys.js'
+import type { Snapshot } from '../../store.js'
+import { rounds, SeededRandom } from '../../testing/index.js'
+import { InlineStoreDisk } from '../../testing/inline-store.js'
+import { lsmDefaults } from '../lsm-store.js'
+import { BatchLookup } from './batch-lookup.js'
 
 type Model = Map<string, { value: string; expiresAt: number }>
 
@@ -31,7 +31,7 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     tables: { ...lsmDefaults.tables, blockBytes: random.pick([64, 256]), bloomBitsPerKey: random.pick([2, 10, 10]) },
     mappedBytes: isMixed ? 50 << 10 : Infinity,
   })
-  const take = vi.spyOn(TablePrefetch.prototype, 'take')
+  const take = vi.spyOn(BatchLookup.prototype, 'take')
   onTestFinished(() => take.mockRestore())
   const model: Model = new Map()
   const snapshots: { snapshot: Snapshot; model: Model }[] = []

@@ -1,0 +1,174 @@
+import type { Now } from '@caskade/cluster'
+import { valueTag } from '@caskade/engine'
+import { type FoundValue, reads } from '@caskade/engine/internal'
+import { keyProblem } from '../keyspace/keys.js'
+import { type Command, hasArity } from '../redis/command.js'
+import type { PartitionReplies } from '../redis/execution/partition-replies.js'
+import { addRunTime } from '../redis/host/body-run.js'
+import type { ReplyWriter } from '../redis/reply-writer.js'
+import type { Session } from '../redis/sessions/session.js'
+import { aclRefusal } from '../redis/sessions/session-acl.js'
+import { runCommand } from '../redis/sessions/session-run.js'
+import type { CommandBatch } from './command-batch.js'
+import { flushBytes } from './connection-output.js'
+import type { ReplyMeter } from './reply-meter.js'
+
+/** Below this threshold, the slow log must time each GET. Above it, adjacent GETs together are rarely slow. */
+const slowLogMicrosecondsMin = 1000
+
+/**
+ * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here,
+ * because a run passes it by.
+ */
+export function watchesSingleCommands(session: Session): boolean {
+  const { node } = session
+  const { threshold } = node.slowLog
+  return (
+    !session.authenticated ||
+    session.transaction !== undefined ||
+    session.tracking !== undefined ||
+    session.subscriber !== undefined ||
+    session.replyMode !== 'on' ||
+    node.config.refusal !== undefined ||
+    node.monitors.isOn ||
+    node.notifications.isOn ||
+    node.waiters.standaloneCount !== 0 ||
+    node.traffic.isWatched ||
+    (threshold >= 0 && threshold < slowLogMicrosecondsMin) ||
+    node.store.loader?.isNeeded === true
+  )
+}
+
+/**
+ * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and adjacent GETs
+ * share one reading of the clock. A GET's value goes from the batch's lookup straight into the reply.
+ *
+ * A SET runs its usual handler. A GET that needs more, such as an error or a long value, ends the run before it has had
+ * any effect, and so does a command that may be refused. `RespConnection` then dispatches it as usual.
+ */
+export class StringRun {
+  readonly #session: Session
+  readonly #batch: CommandBatch
+  readonly #out: ReplyWriter
+  readonly #meter: ReplyMeter
+
+  constructor(session: Session, batch: CommandBatch, out: ReplyWriter, meter: ReplyMeter) {
+    this.#session = session
+    this.#batch = batch
+    this.#out = out
+    this.#meter = meter
+  }
+
+  /** On a standalone node, runs commands of the batch from index `first` on. Returns how many ran. */
+  run(first: number): number {
+    const batch = this.#batch
+    if (watchesSingleCommands(this.#session)) return 0
+    let next = first
+    while (next < batch.count && this.#out.length < flushBytes) {
+      const command = batch.commands[next]
+      if (command?.joinsRun !== true) break
+      const count = command.isWrite ? this.#set(command, next) : this.#gets(command, next, batch.count)
+      if (count === 0) break
+      next += count
+    }
+    if (next > first) this.#meter.answered()
+    return next - first
+  }
+
+  /**
+   * In a cluster, runs up to `countMax` GETs from index `first` on, as long as this node leads their partitions and may
+   * reply at once. Returns how many ran. `now` must have been read after they arrived.
+   */
+  readAtLeader(first: number, countMax: number, replies: PartitionReplies, now: Now): number {
+    const session = this.#session
+    const batch = this.#batch
+    const isBehindOthers =
+      replies.hasReserved || replies.onlyPartition >= 0 || (replies.count > 0 && replies.arePublishes)
+    if (batch.partitions[first]! < 0 || isBehindOthers || session.database !== 0 || watchesSingleCommands(session))
+      return 0
+    const count = this.#gets(batch.commands[first]!, first, Math.min(batch.count, first + countMax), now)
+    for (let i = first; i < first + count; i++) {
+      replies.scripts?.overtake(batch.partitions[i]!)
+      if (replies.count > 0) replies.addImmediate()
+    }
+    return count
+  }
+
+  /** Whether `commandRefusal` would accept the command, given that nothing watches single commands. */
+  #isAccepted(command: Command, index: number): boolean {
+    const session = this.#session
+    const args = this.#batch.args[index]!
+    return (
+      hasArity(command, args.count) &&
+      keyProblem(session.database, args.bytes, args.start(1), args.end(1)) === undefined &&
+      (!session.user.isRestricted || aclRefusal(session, command, args, false) === undefined)
+    )
+  }
+
+  #set(command: Command, index: number): number {
+    if (!this.#isAccepted(command, index)) return 0
+    const session = this.#session
+    const { node } = session
+    const start = this.#out.length
+    const startedMs = node.lastMonotonicMs
+    session.lastCommand = command
+    runCommand(session, command, this.#batch.args[index]!, this.#out)
+    this.#meter.add(this.#batch, index, command, startedMs, node.lastMonotonicMs)
+    this.#meter.checkReply(start)
+    return 1
+  }
+
+  /** Runs the GETs from index `first` up to `end`, and returns how many ran. `now` is set in a cluster. */
+  #gets(get: Command, first: number, end: number, now?: Now): number {
+    const session = this.#session
+    const { node } = session
+    const batch = this.#batch
+    if (batch.database !== session.database) return 0
+    let next = first
+    reads.arePlain = true
+    try {
+      while (next < end && batch.commands[next] === get && this.#isAccepted(get, next) && this.#get(next, now)) next++
+    } catch {
+      // The lookup has found a corrupt record. The command's handler finds it again, and reports it.
+    } finally {
+      reads.arePlain = false
+    }
+    if (next === first) return 0
+    const startedMs = node.lastMonotonicMs
+    session.lastCommand = get
+    if (session.database !== 0) node.databaseUses++
+    addRunTime(node, get, startedMs, node.monotonic(), next - first)
+    this.#meter.addReads(batch, first, next, get, startedMs, node.lastMonotonicMs)
+    return next - first
+  }
+
+  /** Writes the reply to a GET, or returns false. */
+  #get(index: number, now: Now | undefined): boolean {
+    const { store, counters } = this.#session.node
+    const out = this.#out
+    let value = this.#batch.readKey(store, index)
+    if (value === 'unknown' || (value !== 'absent' && (value.tag >= valueTag.hash || !out.hasRoomFor(value))))
+      return false
+    if (now !== undefined) value = this.#admit(index, value, now)
+    if (value === 'unknown') return false
+    if (value === 'absent') {
+      out.null()
+      counters.keyspaceMisses++
+    } else if (out.bulkFound(value)) counters.keyspaceHits++
+    else return false
+    return true
+  }
+
+  /** Returns what the leader of a GET's partition may reply now, given the value in its store. */
+  #admit(index: number, value: FoundValue | 'absent', now: Now): FoundValue | 'absent' | 'unknown' {
+    const { localMember } = this.#session.node
+    const partition = this.#batch.partitions[index]!
+    const args = this.#batch.args[index]!
+    const start = args.start(1)
+    const end = args.end(1)
+    if (partition < 0 || localMember!.buckets?.multiMasterOf(args.bytes, start, end) !== undefined) return 'unknown'
+    const view = localMember!.node.strong!.readNow(partition, args.bytes, start, end, now)
+    if (view === undefined) return 'unknown'
+    return value !== 'absent' && value.expiresAt !== 0 && value.expiresAt <= view.nowMs ? 'absent' : value
+  }
+}
