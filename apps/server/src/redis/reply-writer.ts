@@ -251,10 +251,11 @@ export class ReplyWriter {
     const start = this.length
     this.#header(36, size)
     const { length } = this
-    const isCopied = value.copyTo(this.#view, length)
+    this.length = start
+    if (!value.copyTo(this.#view, length)) return false
     this.#view.setUint16(length + size, 0x0d0a)
-    this.length = isCopied ? length + size + 2 : start
-    return isCopied
+    this.length = length + size + 2
+    return true
   }
 
   /** Writes a bulk string with one non-negative safe integer, or with two joined by a dash, as in a stream id. */

@@ -140,7 +140,7 @@ export class BatchLookup {
       if (sameSlices(bytes, record.keyStart, record.keyEnd, source, lookup.start, lookup.end)) {
         lookup.outcome = outcome.found
         lookup.decompressedSize = 0
-        lookup.blockRef.view = view
+        lookup.view = view
       } else numbers[left++] = cached[i]!
     }
     cache.endBatch(count, count - left)
@@ -152,14 +152,15 @@ export class BatchLookup {
   #admit(cache: RowCache, lookup: KeyLookup): void {
     const { record } = lookup
     if (!lookup.isAdmitted || lookup.outcome !== outcome.found || record.kind !== kindPut) return
-    if (lookup.end - lookup.start + lookup.size > rowBytesMax) return
+    const isInFile = record.valueStart <= record.valueEnd && record.valueEnd <= record.valueBytes.length
+    if (!isInFile || lookup.size < 0 || lookup.end - lookup.start + lookup.size > rowBytesMax) return
     const row = cache.reserve(lookup.hash, record, lookup.size)
     if (row === 0) return
     if (!lookup.copyTo(cache.view, cache.valueStartOf(row))) return
     cache.commit(lookup.hash, row)
     cache.read(row, record)
     lookup.decompressedSize = 0
-    lookup.blockRef.view = cache.view
+    lookup.view = cache.view
   }
 
   /** Whether some keys have not been read yet, and may have a result. */
@@ -220,7 +221,7 @@ export class BatchLookup {
     if (memtable === undefined) return false
     lookup.outcome = outcome.unknown
     lookup.decompressedSize = 0
-    lookup.blockRef.view = memtable.view
+    lookup.view = memtable.view
     return true
   }
 

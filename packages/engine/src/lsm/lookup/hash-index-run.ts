@@ -7,7 +7,7 @@ import { RecordView } from '../../log/record.js'
 import type { HashIndexJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
 import { BlockCache } from '../table/block-cache.js'
-import { decodeRecord, firstRecordOf } from '../table/block-layout.js'
+import { baseSequenceOf, decodeRecord, firstRecordOf } from '../table/block-layout.js'
 import { newBlockRef } from '../table/block-memory.js'
 import { buildHashIndex, type HashIndexData, type IndexedRecords } from '../table/hash-index.js'
 import { BlockScratch } from '../table/table-blocks.js'
@@ -30,6 +30,7 @@ export function runHashIndex(storage: Storage, job: HashIndexJob, stopping?: Int
 function newestRecords(table: TableContents, entries: number, stopping: Int32Array | undefined): IndexedRecords {
   const [hashes, blocks, offsets] = [new Int32Array(entries), new Uint32Array(entries), new Uint32Array(entries)]
   const [blockRef, scratch, record] = [newBlockRef(), new BlockScratch('sequential'), new RecordView()]
+  const blockBases = new Float64Array(2 * table.index.blocks)
   let count = 0
   // The versions of a key are adjacent, newest first, and may continue in the next block.
   let previous: Uint8Array = noBytes
@@ -39,6 +40,8 @@ function newestRecords(table: TableContents, entries: number, stopping: Int32Arr
       throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
     table.blocks.readUncached(block, blockRef, scratch, false)
     const { bytes, start, length } = blockRef
+    blockBases[2 * block] = table.blocks.offsetOf(block)
+    blockBases[2 * block + 1] = baseSequenceOf(bytes, start)
     for (let at = start + firstRecordOf(blockRef); at < start + length; at = record.valueEnd) {
       decodeRecord(bytes, at, 0, 0, record)
       const { keyStart, keyEnd } = record
@@ -57,7 +60,7 @@ function newestRecords(table: TableContents, entries: number, stopping: Int32Arr
     previousStart = 0
     previousEnd = previous.length
   }
-  return count > entries ? tooManyRecords(table) : { count, hashes, blocks, offsets }
+  return count > entries ? tooManyRecords(table) : { count, hashes, blocks, offsets, blockBases }
 }
 
 function tooManyRecords({ blocks }: TableContents): never {

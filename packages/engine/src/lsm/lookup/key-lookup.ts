@@ -26,9 +26,10 @@ export class KeyLookup implements FoundValue {
   /** The key's row in the row cache, or its cell in the table's hash index. */
   position = 0
   readonly search = new GroupSearch()
-  /** The block that holds `record`. For a record outside the tables, only its `view` is set. */
   readonly blockRef = newBlockRef()
   readonly record = new RecordView()
+  /** A view of `record.valueBytes`. */
+  view: DataView = this.blockRef.view
   /** The uncompressed size of a value that is still compressed, or 0. */
   decompressedSize = 0
 
@@ -46,7 +47,7 @@ export class KeyLookup implements FoundValue {
 
   copyTo(target: DataView, at: number): boolean {
     const { valueBytes, valueStart, valueEnd } = this.record
-    const { view } = this.blockRef
+    const { view } = this
     const size = this.decompressedSize
     if (size > 0) return this.table!.decoder.decodeTo(target, at, valueBytes, view, valueStart, valueEnd, size)
     copyWide(view, valueBytes.length, valueStart, valueEnd, target, at)
@@ -58,6 +59,7 @@ export class KeyLookup implements FoundValue {
    * value is malformed.
    */
   decompress(): boolean {
-    return this.decompressedSize === 0 || this.table!.decompress(this.blockRef, this.record, this.decompressedSize)
+    const size = this.decompressedSize
+    return size === 0 || this.table!.decoder.decompressRecord(this.record, this.view, size)
   }
 }

@@ -25,8 +25,9 @@ const rowsShareMax = 1 / 32
 const rowsBytesFor = (tableMemoryBytes: number): number =>
   Math.min(rowsBytesMax, 2 ** Math.floor(Math.log2(tableMemoryBytes * rowsShareMax)))
 
-/** Returns the memory that the hash indexes and the row cache of a store with this many records can take. */
-export const lookupBytesFor = (records: number): number => hashIndexBytes(records) + rowCacheBytes(rowsBytesMax)
+/** Returns the memory that the hash indexes and the row cache of a store with 4 KiB blocks can take. */
+export const lookupBytesFor = (records: number, tableBytes: number): number =>
+  hashIndexBytes(records, Math.ceil(tableBytes / 4096)) + rowCacheBytes(rowsBytesMax)
 
 /**
  * Owns the memory that speeds up an LSM store's batched lookups: the hash indexes of its tables, and its row cache. See
@@ -58,7 +59,7 @@ export class LookupMemory {
   }
 
   get indexBytes(): number {
-    return this.#indexed.reduce((sum, { hashIndex }) => sum + (hashIndex?.cells.byteLength ?? 0), 0)
+    return this.#indexed.reduce((sum, { hashIndex }) => sum + (hashIndex?.byteLength ?? 0), 0)
   }
 
   get cacheBytes(): number {
@@ -103,9 +104,10 @@ export class LookupMemory {
   countRead(table: TableReader): void {
     if (++table.unindexedReads < this.#options.hotReadsMin || this.#isBuilding) return
     const { entries } = table.summary
-    if (table.unindexedReads * recordsPerRead < entries) return
+    // The warm-up may evict the pages that the build has read, and expects no block to count as resident meanwhile.
+    if (table.unindexedReads * recordsPerRead < entries || table.contents.blocks.isWarming) return
     table.unindexedReads = 0
-    if (hashIndexBytes(entries) <= this.#spareBytes()) this.#build(table)
+    if (hashIndexBytes(entries, table.index.blocks) <= this.#spareBytes()) this.#build(table)
   }
 
   #build(table: TableReader): void {
@@ -128,6 +130,7 @@ export class LookupMemory {
       if (data === undefined || cache.distrusts !== distrusts) return
       this.#indexed = this.#indexed.filter(({ hashIndex }) => hashIndex !== undefined)
       this.#indexed.push(table)
+      table.markVerified()
       table.hashIndex = new HashIndex(data)
       this.fit(false)
     })
@@ -142,7 +145,7 @@ export class LookupMemory {
     let spareBytes = isEvicting ? Number.NEGATIVE_INFINITY : this.#spareBytes()
     while (spareBytes < 0 && this.#indexed.length > 0) {
       const table = this.#indexed.pop()!
-      spareBytes += table.hashIndex!.cells.byteLength
+      spareBytes += table.hashIndex!.byteLength
       table.hashIndex = undefined
     }
     const dropsCache = spareBytes < 0 && this.#cache !== undefined

@@ -20,6 +20,7 @@ export class TableLookup {
   /** The numbers of the keys whose table has a hash index, and of those whose table has none. */
   readonly #hashed = new Uint8Array(prefetchedKeysMax)
   readonly #sorted = new Uint8Array(prefetchedKeysMax)
+  readonly #offsets = new Uint32Array(prefetchedKeysMax)
   /** Accumulates the prefetched bytes, so that the compiler cannot eliminate the reads. */
   #touched = 0
 
@@ -93,40 +94,36 @@ export class TableLookup {
       lookup.position = index.firstCell(lookup.hash)
       touched ^= index.cells[lookup.position]!
     }
-    let left = 0
     for (let i = 0; i < count; i++) {
       const lookup = lookups[numbers[i]!]!
-      if (this.#probe(lookup, lookup.position)) numbers[left++] = numbers[i]!
+      lookup.position = lookup.table!.hashIndex!.probe(lookup.hash, lookup.position)
     }
-    for (let i = 0; i < left; i++) {
-      const { table, blockRef, position } = lookups[numbers[i]!]!
-      const { bytes, start, length } = blockRef
-      touched ^= bytes[start]! ^ touchLines(bytes, start + table!.hashIndex!.offsetAt(position), start + length)
+    const offsets = this.#offsets
+    for (let i = 0; i < count; i++) {
+      const { table, position } = lookups[numbers[i]!]!
+      offsets[i] = position < 0 ? 0 : table!.hashIndex!.recordAt(position)
+    }
+    for (let i = 0; i < count; i++) {
+      const bytes = lookups[numbers[i]!]!.table!.mapping!
+      touched ^= bytes[offsets[i]!]! ^ bytes[Math.min(offsets[i]! + 64, bytes.length - 1)]!
     }
     this.#touched ^= touched & 0xff
-    for (let i = 0; i < left; i++) {
-      const lookup = lookups[numbers[i]!]!
-      while (!this.#takeIfSameKey(lookup, source) && this.#probe(lookup, lookup.position + 1));
-    }
+    for (let i = 0; i < count; i++) this.#takeIndexed(lookups[numbers[i]!]!, source)
   }
 
-  /** Moves to the next cell that may be the key's, and to its block. Returns false if the search has ended. */
-  #probe(lookup: KeyLookup, from: number): boolean {
+  /** Compares the key with the records of the cells that may be its own, from `lookup.position` on. */
+  #takeIndexed(lookup: KeyLookup, source: Uint8Array): void {
+    const { record } = lookup
     const table = lookup.table!
     const index = table.hashIndex!
-    lookup.position = index.probe(lookup.hash, from)
-    if (lookup.position >= 0) return table.peek(index.blockAt(lookup.position), lookup.blockRef)
+    for (let cell = lookup.position; cell >= 0; cell = index.probe(lookup.hash, cell + 1)) {
+      lookup.decompressedSize = table.decodeIndexed(index, cell, record)
+      if (!sameSlices(record.keyBytes, record.keyStart, record.keyEnd, source, lookup.start, lookup.end)) continue
+      lookup.outcome = outcome.found
+      lookup.view = table.view!
+      return
+    }
     if (lookup.isOldest) lookup.outcome = outcome.absent
-    return false
-  }
-
-  #takeIfSameKey(lookup: KeyLookup, source: Uint8Array): boolean {
-    const { blockRef, record } = lookup
-    const table = lookup.table!
-    lookup.decompressedSize = table.recordAt(blockRef, table.hashIndex!.offsetAt(lookup.position), record)
-    if (!sameSlices(blockRef.bytes, record.keyStart, record.keyEnd, source, lookup.start, lookup.end)) return false
-    lookup.outcome = outcome.found
-    return true
   }
 
   /** Finds each key's block by the block index. Returns how many keys remain, because their block is verified. */
@@ -176,6 +173,7 @@ export class TableLookup {
       const lookup = lookups[numbers[i]!]!
       const { table, blockRef, hash, start, end, record } = lookup
       lookup.decompressedSize = table!.findInBlock(blockRef, hash, source, start, end, Infinity, record)
+      lookup.view = blockRef.view
       if (lookup.decompressedSize >= 0) lookup.outcome = outcome.found
       else if (lookup.isOldest) lookup.outcome = outcome.absent
     }

@@ -273,6 +273,9 @@ export function recordWithFingerprint({ bytes, view, start }: BlockRef, hash: nu
   return entry < count ? offsetAt(bytes, fingerprints + count, bytes[start + 2]!, entry) : 0
 }
 
+/** Returns the sequence that the records of the block at `start` store their own relative to. */
+export const baseSequenceOf = (bytes: Uint8Array, start: number): number => getUint48(bytes, start + 4)
+
 /** Returns the block-relative offset of the first record. */
 export function firstRecordOf({ bytes, start }: BlockRef): number {
   return blockHeaderBytes + (bytes[start]! | (bytes[start + 1]! << 8)) * (1 + bytes[start + 2]!)

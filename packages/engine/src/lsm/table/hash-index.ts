@@ -5,14 +5,16 @@ const tagBitsMin = 2
 
 const cellCountFor = (records: number): number => Math.ceil(records / loadMax) + 1
 
-/** Memory that the hash index of a table with this many records takes. */
-export const hashIndexBytes = (records: number): number => 4 * cellCountFor(records)
+/** Memory that the hash index of a table takes. */
+export const hashIndexBytes = (records: number, blocks: number): number => 4 * cellCountFor(records) + 16 * blocks
 
 const bitsFor = (max: number): number => 32 - Math.clz32(max)
 
 /** A hash index as plain data, in which a worker thread hands it over. */
 export interface HashIndexData {
   readonly cells: Int32Array
+  /** For each block, its offset in the file and its base sequence. This saves a lookup the block's header. */
+  readonly blockBases: Float64Array
   readonly offsetBits: number
   readonly blockBits: number
 }
@@ -23,19 +25,21 @@ export interface IndexedRecords {
   readonly hashes: Int32Array
   readonly blocks: Uint32Array
   readonly offsets: Uint32Array
+  readonly blockBases: Float64Array
 }
 
 /** Builds a table's hash index. Returns `undefined` if its blocks are too many or too large for 32-bit cells. */
-export function buildHashIndex({ count, hashes, blocks, offsets }: IndexedRecords): HashIndexData | undefined {
+export function buildHashIndex(records: IndexedRecords): HashIndexData | undefined {
+  const { count, hashes, blocks, offsets, blockBases } = records
   let offsetMax = 0
   for (let i = 0; i < count; i++) offsetMax = Math.max(offsetMax, offsets[i]!)
   const offsetBits = bitsFor(offsetMax)
   const blockBits = bitsFor(blocks[count - 1] ?? 0)
   if (offsetBits + blockBits + tagBitsMin > 32) return undefined
-  const cells = new Int32Array(cellCountFor(count))
-  const index = new HashIndex({ cells, offsetBits, blockBits })
+  const data = { cells: new Int32Array(cellCountFor(count)), blockBases, offsetBits, blockBits }
+  const index = new HashIndex(data)
   for (let i = 0; i < count; i++) index.insert(hashes[i]!, blocks[i]!, offsets[i]!)
-  return { cells, offsetBits, blockBits }
+  return data
 }
 
 /**
@@ -48,15 +52,21 @@ export function buildHashIndex({ count, hashes, blocks, offsets }: IndexedRecord
  */
 export class HashIndex {
   readonly cells: Int32Array
+  readonly #blockBases: Float64Array
   readonly #offsetBits: number
   readonly #positionBits: number
   readonly #cellsPerHash: number
 
-  constructor({ cells, offsetBits, blockBits }: HashIndexData) {
+  constructor({ cells, blockBases, offsetBits, blockBits }: HashIndexData) {
+    this.#blockBases = blockBases
     this.cells = cells
     this.#offsetBits = offsetBits
     this.#positionBits = offsetBits + blockBits
     this.#cellsPerHash = cells.length / 2 ** 32
+  }
+
+  get byteLength(): number {
+    return this.cells.byteLength + this.#blockBases.byteLength
   }
 
   /** The cell at which the search for a hash begins. It depends on the high bits, and the tag on the low bits. */
@@ -77,12 +87,17 @@ export class HashIndex {
     }
   }
 
-  blockAt(cell: number): number {
+  #blockAt(cell: number): number {
     return (this.cells[cell]! & ((1 << this.#positionBits) - 1)) >>> this.#offsetBits
   }
 
-  offsetAt(cell: number): number {
-    return this.cells[cell]! & ((1 << this.#offsetBits) - 1)
+  /** The offset of a cell's record in the file. */
+  recordAt(cell: number): number {
+    return this.#blockBases[2 * this.#blockAt(cell)]! + (this.cells[cell]! & ((1 << this.#offsetBits) - 1))
+  }
+
+  baseSequenceAt(cell: number): number {
+    return this.#blockBases[2 * this.#blockAt(cell) + 1]!
   }
 
   insert(hash: number, block: number, offset: number): void {

@@ -84,7 +84,7 @@ export class BlockScratch {
  * corrupt.
  */
 export class TableBlocks {
-  /** The table's hash index, if it has one. Any suspected corruption drops it. */
+  /** The table's hash index. While there is one, all blocks count as verified, so any suspected corruption drops it. */
   hashIndex: HashIndex | undefined
   readonly #file: ReadFile
   readonly #fileNumber: number
@@ -302,6 +302,10 @@ export class TableBlocks {
    */
   get anyCold(): boolean {
     return this.#mapping === undefined || this.#unverifiedCount > this.#count >>> coldShift
+  }
+
+  get isWarming(): boolean {
+    return this.#isWarming
   }
 
   get mapped(): boolean {

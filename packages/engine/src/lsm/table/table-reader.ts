@@ -1,4 +1,4 @@
-import { compareBytes, sameSlices } from '../../bytes/bytes.js'
+import { compareBytes, sameSlices, viewOf } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors.js'
 import type { ReadFile } from '../../io/storage.js'
 import { type RecordFields, RecordView } from '../../log/record.js'
@@ -9,7 +9,14 @@ import type { RangeTombstones } from '../range/range-tombstones.js'
 import type { RecordCursor } from '../record-cursor.js'
 import type { BlockCache } from './block-cache.js'
 import { BlockIndex, type BuiltIndex, buildIndex } from './block-index.js'
-import { blockHeaderBytes, decodeRecord, findFingerprint, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
+import {
+  baseSequenceOf,
+  blockHeaderBytes,
+  decodeRecord,
+  findFingerprint,
+  fingerprintOf,
+  offsetAt,
+} from './block-layout.js'
 import type { BlockLoads } from './block-loads.js'
 import { type BlockRef, newBlockRef, touchLines } from './block-memory.js'
 import { FilterChecksums, filterMayContain } from './bloom-filter.js'
@@ -33,6 +40,9 @@ export class TableReader {
   readonly fileNumber: number
   /** Batched reads without a hash index, which `LookupMemory` counts. */
   unindexedReads = 0
+  /** The file's mapping and a view of it, if it is mapped. */
+  readonly mapping: Uint8Array | undefined
+  readonly view: DataView | undefined
   readonly #file: ReadFile
   #sections: TableSections
   #filter: Uint8Array
@@ -90,6 +100,8 @@ export class TableReader {
     built: BuiltIndex | undefined,
   ) {
     this.#file = file
+    this.mapping = file.mapping
+    this.view = file.mapping && viewOf(file.mapping)
     this.#sequenceShift = sequenceShift
     this.fileNumber = fileNumber
     const sections = readSections(file, fileNumber)
@@ -258,7 +270,8 @@ export class TableReader {
     do {
       this.#blocks.read(block, blockRef, reads.arePlain)
       const size = this.findInBlock(blockRef, hash, source, start, end, sequenceMax, target)
-      if (size > 0 && !this.decompress(blockRef, target, size)) throw this.#blocks.damagedValue(block)
+      if (size > 0 && !this.decoder.decompressRecord(target, blockRef.view, size))
+        throw this.#blocks.damagedValue(block)
       if (size >= 0) return true
       block++
     } while (this.#anyContinues && this.#index.continuesWith(block, source, start, end))
@@ -294,7 +307,7 @@ export class TableReader {
     const offsetBytes = bytes[blockStart + 2]!
     const fingerprints = blockStart + blockHeaderBytes
     const offsets = fingerprints + count
-    const baseSequence = getUint48(bytes, blockStart + 4) + this.#sequenceShift
+    const baseSequence = baseSequenceOf(bytes, blockStart) + this.#sequenceShift
     for (
       let entry = findFingerprint(view, fingerprints, count, 0, fingerprint);
       entry < count;
@@ -309,15 +322,10 @@ export class TableReader {
     return -1
   }
 
-  /** Decodes the record at `offset` in a verified block, and returns what `findInBlock` would for a match. */
-  recordAt({ bytes, start }: BlockRef, offset: number, target: RecordFields): number {
-    const baseSequence = getUint48(bytes, start + 4) + this.#sequenceShift
-    return decodeRecord(bytes, start + offset, baseSequence, this.#baseStamp, target)
-  }
-
-  /** Decompresses the value of `target`, a record of the given block. Returns false if the value is malformed. */
-  decompress({ view }: BlockRef, target: RecordFields, size: number): boolean {
-    return this.decoder.decompressRecord(target, view, size)
+  /** Decodes the record that a cell of the hash index refers to, and returns what `findInBlock` would for a match. */
+  decodeIndexed(index: HashIndex, cell: number, target: RecordFields): number {
+    const baseSequence = index.baseSequenceAt(cell) + this.#sequenceShift
+    return decodeRecord(this.mapping!, index.recordAt(cell), baseSequence, this.#baseStamp, target)
   }
 
   get decoder(): ValueDecoder {
