@@ -7,7 +7,7 @@ export interface FoundValue {
   readonly expiresAt: number
   /**
    * Copies or decompresses the value to `target[at]`, and may overwrite up to 16 bytes (`wideBytes`) after it. Returns
-   * false if the value is malformed, which `Store.borrow` then reports. `borrow` is faster above a few hundred bytes.
+   * false if the value is malformed, which `Store.borrow` then reports.
    */
   copyTo(target: DataView, at: number): boolean
 }
@@ -17,9 +17,15 @@ export interface BatchReads {
   /**
    * Reads key `index` of the prefetched keys, like a plain read with `borrow`. `source` and `bounds` must be what was
    * passed to `prefetch`, unchanged. Returns `absent` if the key has no live record. Returns `unknown` if the caller
-   * must use `borrow`, for example after another `prefetch`. The caller must have set `reads.arePlain`.
+   * must use `borrow`, as after another `prefetch` or for a value above `bytesMax`. The caller must have set
+   * `reads.arePlain`.
    */
-  readPrefetched(source: Uint8Array, bounds: Int32Array, index: number): FoundValue | 'absent' | 'unknown'
+  readPrefetched(
+    source: Uint8Array,
+    bounds: Int32Array,
+    index: number,
+    bytesMax: number,
+  ): FoundValue | 'absent' | 'unknown'
 }
 
 /** Key of the store property behind `batchReadsOf`. A symbol keeps it out of the store's public interface. */

@@ -1,4 +1,5 @@
 import { copyBytes } from './bytes/copy-bytes.js'
+import { diskReads } from './disk-miss.js'
 import { withPlainReads } from './plain-reads.js'
 import type { Store } from './store.js'
 
@@ -13,10 +14,16 @@ const bounds = new Int32Array(2 * keysPerPrefetch)
  * as UTF-8. Very long and invalid keys are skipped, and the read reports any error.
  */
 export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readonly unknown[], index: number): void {
-  if (index % keysPerPrefetch !== 0 || keys.length - index < 2 || store.prefetch === undefined) return
+  if (index % keysPerPrefetch === 0) prefetchFrom(store, keys, index)
+}
+
+/** Prefetches the keys from `index` to the end of their batch. */
+function prefetchFrom(store: Partial<Pick<Store, 'prefetch'>>, keys: readonly unknown[], index: number): void {
+  const batchEnd = Math.min(keys.length, index + keysPerPrefetch - (index % keysPerPrefetch))
+  if (batchEnd - index < 2 || store.prefetch === undefined) return
   let count = 0
   let end = 0
-  for (let i = index; i < Math.min(keys.length, index + keysPerPrefetch); i++) {
+  for (let i = index; i < batchEnd; i++) {
     const key = keys[i]
     bounds[2 * count] = end
     if (typeof key === 'string' && end + 3 * key.length <= bytes.length) end = writeText(key, end)
@@ -28,13 +35,21 @@ export function prefetchAt(store: Partial<Pick<Store, 'prefetch'>>, keys: readon
   store.prefetch(bytes, bounds, count)
 }
 
-/** Like `prefetchAt`, for a loop that enters a plain read for each key. See `borrowPlain`. */
+/** Whether `prefetchPlainAt` has not prefetched the current batch yet. */
+let isDeferred = false
+
+/**
+ * Like `prefetchAt`, for the plain reads of `AsyncReads.many`. After a pause, its first reads check that their pages are
+ * in memory, which rules out a prefetch. The rest of their batch is prefetched once the checks have ended.
+ */
 export function prefetchPlainAt(
-  store: Parameters<typeof prefetchAt>[0],
+  store: Partial<Pick<Store, 'prefetch'>>,
   keys: readonly unknown[],
   index: number,
 ): void {
-  if (index % keysPerPrefetch === 0) withPlainReads(true, () => prefetchAt(store, keys, index))
+  if (index % keysPerPrefetch !== 0 && !isDeferred) return
+  isDeferred = diskReads.checksLoaded
+  if (!isDeferred) withPlainReads(true, () => prefetchFrom(store, keys, index))
 }
 
 /** Prefetches one batch of keys, prepending `prefix` to each. */

@@ -468,7 +468,7 @@ export interface Store extends AsyncDisposable {
   /**
    * Looks up `count` keys together, so that their CPU cache misses overlap. Reading them next, in order, is faster.
    * `bounds` holds each key's start and end offset in `source`. Set `isForWrites` if the keys will only be written. It
-   * has no other effect, and never throws.
+   * changes no result, and never throws. Like a read, it ends the validity of a borrowed record.
    */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites?: boolean): void
 

@@ -4,6 +4,7 @@ import { batchReadsOf, type FoundValue, keysPerPrefetch, reads } from '@caskade/
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { type Command, hasArity } from './command.js'
 import { overwrites } from './command-request.js'
+import { foundBytesMax } from './reply-writer.js'
 
 /*
  * Key prefetching for Redis commands. The store looks up several keys faster if it knows them in advance: see
@@ -118,7 +119,16 @@ export class PipelinePrefetch {
   /** Reads the key for which `add` has returned `position`. `args` are its command's. See `BatchReads`. */
   valueAt(store: CommandStore, args: CommandArguments, position: number): FoundValue | 'absent' | 'unknown' {
     const source = this.#database === 0 ? args.bytes : this.#prefixed
-    return batchReadsOf(store)?.readPrefetched(source, this.#read.bounds, position) ?? 'unknown'
+    const before = reads.arePlain
+    reads.arePlain = true
+    try {
+      return batchReadsOf(store)?.readPrefetched(source, this.#read.bounds, position, foundBytesMax) ?? 'unknown'
+    } catch {
+      // A memtable record is corrupt. The command's handler finds that again, and reports it.
+      return 'unknown'
+    } finally {
+      reads.arePlain = before
+    }
   }
 }
 

@@ -204,7 +204,7 @@ export interface KeyCommandFields {
    * commands.
    */
   joinsGroup?: boolean
-  /** Set for GET and the forms of SET, which run together in a pipeline. See resp/string-run.ts. */
+  /** Set for GET, SET, SETEX and PSETEX, which run together in a pipeline. See resp/string-run.ts. */
   joinsRun?: boolean
   /** Set for blocking commands. Their `runOnKeys` never waits, and replies null if there is no data. */
   blocking?: BlockingSpec

@@ -13,7 +13,7 @@ const bufferBytes = 128 * 1024
 const wideBytesMax = 256
 
 /** Longest value that is decompressed straight into the reply. The store decodes longer ones faster by itself. */
-const foundBytesMax = 512
+export const foundBytesMax = 512
 
 /** Longest text that is copied in a loop. `Buffer.write` is faster for longer texts. */
 const loopedTextMax = 32
@@ -240,12 +240,12 @@ export class ReplyWriter {
     this.length = length + size + 2
   }
 
-  /** Whether `bulkFound` can write this value. It must be short, and the buffer must not have to grow. */
-  hasRoomFor({ size }: FoundValue): boolean {
-    return size <= foundBytesMax && this.length + 2 * foundBytesMax <= this.bytes.length
+  /** Whether `bulkFound` can write a value of up to `foundBytesMax` without growing the buffer. */
+  get hasRoomForFound(): boolean {
+    return this.length + 2 * foundBytesMax <= this.bytes.length
   }
 
-  /** Decompresses a value into a bulk string, after `hasRoomFor`. Writes nothing and returns false if it is malformed. */
+  /** Decompresses a value into a bulk string, if `hasRoomForFound`. Writes nothing and returns false if it is malformed. */
   bulkFound(value: FoundValue): boolean {
     const { size } = value
     const start = this.length

@@ -1,6 +1,6 @@
 import type { Now } from '@caskade/cluster'
 import { valueTag } from '@caskade/engine'
-import { type FoundValue, reads } from '@caskade/engine/internal'
+import type { FoundValue } from '@caskade/engine/internal'
 import { keyProblem } from '../keyspace/keys.js'
 import { type Command, hasArity } from '../redis/command.js'
 import type { PartitionReplies } from '../redis/execution/partition-replies.js'
@@ -13,7 +13,7 @@ import type { CommandBatch } from './command-batch.js'
 import { flushBytes } from './connection-output.js'
 import type { ReplyMeter } from './reply-meter.js'
 
-/** Below this threshold, the slow log must time each GET. Above it, adjacent GETs together are rarely slow. */
+/** With a slow log threshold below this, each GET is timed singly. Adjacent GETs together rarely take so long. */
 const slowLogMicrosecondsMin = 1000
 
 /**
@@ -43,8 +43,8 @@ export function watchesSingleCommands(session: Session): boolean {
  * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and adjacent GETs
  * share one reading of the clock. A GET's value goes from the batch's lookup straight into the reply.
  *
- * A SET runs its usual handler. A GET that needs more, such as an error or a long value, ends the run before it has had
- * any effect, and so does a command that may be refused. `RespConnection` then dispatches it as usual.
+ * A SET runs its usual handler. A GET that needs more, such as an error or a long value, ends the run without a
+ * reply, and so does a command that may be refused. `RespConnection` then dispatches it as usual.
  */
 export class StringRun {
   readonly #session: Session
@@ -125,14 +125,7 @@ export class StringRun {
     const batch = this.#batch
     if (batch.database !== session.database) return 0
     let next = first
-    reads.arePlain = true
-    try {
-      while (next < end && batch.commands[next] === get && this.#isAccepted(get, next) && this.#get(next, now)) next++
-    } catch {
-      // The lookup has found a corrupt record. The command's handler finds it again, and reports it.
-    } finally {
-      reads.arePlain = false
-    }
+    while (next < end && batch.commands[next] === get && this.#isAccepted(get, next) && this.#get(next, now)) next++
     if (next === first) return 0
     const startedMs = node.lastMonotonicMs
     session.lastCommand = get
@@ -146,9 +139,8 @@ export class StringRun {
   #get(index: number, now: Now | undefined): boolean {
     const { store, counters } = this.#session.node
     const out = this.#out
-    let value = this.#batch.readKey(store, index)
-    if (value === 'unknown' || (value !== 'absent' && (value.tag >= valueTag.hash || !out.hasRoomFor(value))))
-      return false
+    let value = out.hasRoomForFound ? this.#batch.readKey(store, index) : 'unknown'
+    if (value === 'unknown' || (value !== 'absent' && value.tag >= valueTag.hash)) return false
     if (now !== undefined) value = this.#admit(index, value, now)
     if (value === 'unknown') return false
     if (value === 'absent') {

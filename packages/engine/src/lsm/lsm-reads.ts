@@ -138,7 +138,7 @@ export class LsmReads implements BatchReads {
     return this.#find(key, 0, key.length, sequence)
   }
 
-  /** Looks up to 64 keys for the reads that follow. See `Store.prefetch`. */
+  /** Looks up at most 64 keys for the reads that follow. See `Store.prefetch`. */
   prefetch(source: Uint8Array, bounds: Int32Array, count: number, isForWrites = false): void {
     const { batch } = this
     // A prefetch would wait for any evicted page that it touches.
@@ -152,14 +152,19 @@ export class LsmReads implements BatchReads {
     }
   }
 
-  readPrefetched(source: Uint8Array, bounds: Int32Array, index: number): FoundValue | 'absent' | 'unknown' {
+  readPrefetched(
+    source: Uint8Array,
+    bounds: Int32Array,
+    index: number,
+    bytesMax: number,
+  ): FoundValue | 'absent' | 'unknown' {
     const { batch } = this
     const lookup = batch.at(bounds, index)
     if (lookup === undefined) return 'unknown'
     const inMemory = batch.findInMemtables(lookup, source)
     const inTables = inMemory ? outcome.found : batch.outcomeOf(lookup)
-    if (inTables === outcome.unknown) return 'unknown'
     const isFound = inTables === outcome.found
+    if (inTables === outcome.unknown || (isFound && lookup.size > bytesMax)) return 'unknown'
     this.#countRead(inMemory, isFound)
     return isFound && this.isVisible(lookup.record, inMemory, Infinity) ? lookup : 'absent'
   }

@@ -329,7 +329,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.#stopEvictionTimer = storage.everySecond(() => {
       this.loader.sampleEvictions()
       const isEvicting = this.#reads.residency.isEvicting || this.asyncReads.evictions.isEvicting
-      if (this.#lookupMemory.fit(isEvicting)) this.#reads.batch.release()
+      this.#lookupMemory.fit(isEvicting)
     })
   }
 

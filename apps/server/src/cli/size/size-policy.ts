@@ -2,7 +2,7 @@
 // docs/operations/sizing.md gives the formulas, and the source of each figure.
 import { defaultNodeConfig, takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
-import { memoryForTables } from '@caskade/engine/internal'
+import { lookupBytesFor, memoryForTables } from '@caskade/engine/internal'
 import { measured } from './size-figures.js'
 
 /**
@@ -201,13 +201,14 @@ export const rateOfNode = (...load: Parameters<typeof cpuUsPerOp>): number =>
   (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) / cpuUsPerOp(...load)
 
 /**
- * Returns the memory that a node needs to map all its SSTables, even with a full level 0. Each level-0 table is as
- * large as a memtable.
+ * Returns the memory that a node needs to map all its SSTables, even with a full level 0, and for their hash
+ * indexes and the row cache. Each level-0 table is as large as a memtable.
  */
-export function memoryOfNode(nodeDataBytes: number): number {
+export function memoryOfNode(nodeDataBytes: number, recordBytes = simulatedRecordBytes): number {
   const sortedBytes = tablesFactor * nodeDataBytes
   const memtableBytes = Math.max(64 << 20, memtableBytesMaxFor(memoryForTables(sortedBytes)))
-  return memoryForTables(sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes))
+  const tableBytes = sortedBytes + level0Tables * Math.min(memtableBytes, nodeDataBytes)
+  return memoryForTables(tableBytes + lookupBytesFor(tableBytes / recordBytes, tableBytes))
 }
 
 /** Returns the disk space that a node needs at its peak, without a backlog. */
@@ -221,11 +222,13 @@ export const failuresOf = ({ replicas }: Workload): number => replicas >> 1
 
 const recordOverheadOf = ({ kind }: Workload): number => (kind === 'multi-master' ? causalityBytes : 0)
 
+const storedRecordBytesOf = (workload: Workload): number =>
+  workload.recordBytes + storedBytes + recordOverheadOf(workload)
+
 function dataBytesOf(workload: Workload, machines: number): number {
-  const { keys, recordBytes, replicas } = workload
+  const { keys, replicas } = workload
   return Math.ceil(
-    (keys * (recordBytes + storedBytes + recordOverheadOf(workload)) * replicas) /
-      Math.max(replicas, machines - failuresOf(workload)),
+    (keys * storedRecordBytesOf(workload) * replicas) / Math.max(replicas, machines - failuresOf(workload)),
   )
 }
 
@@ -292,7 +295,7 @@ function coresOf(workload: Workload, machines: number, coresMax: number): number
 }
 
 const memoryOfMachine = (workload: Workload, machines: number, cores: number): number =>
-  Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores))
+  Math.round(cores * memoryOfNode(dataBytesOf(workload, machines) / cores, storedRecordBytesOf(workload)))
 
 /** Returns the resources that each machine needs, including the capacity to take over from failed machines. */
 export function machineRequirements(workload: Workload, machines: number): MachineRequirements {

@@ -187,7 +187,7 @@ export function addRunTime(
 ): void {
   node.lastMonotonicMs = now
   const microseconds = ((now - started) * 1000) | 0
-  node.statistics.add(command.number, (microseconds / calls) | 0, calls)
+  node.statistics.add(command.number, microseconds / calls, calls)
   const { latency } = node
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'

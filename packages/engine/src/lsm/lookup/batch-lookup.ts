@@ -36,7 +36,7 @@ export class BatchLookup {
   #next = 0
   /** The store's sequence at the lookup. It is -1 inside an atomic batch, whose rollback would reuse the sequence. */
   #sequence = -1
-  /** The version that was searched. It is not retained, because results are used only while it is the current one. */
+  /** The version that was searched. It needs no `retain`, because results are used only while it is current. */
   #version: Version | undefined
   #distrusts = 0
   /** Accumulates the prefetched bytes, so that the compiler cannot eliminate the reads. */
@@ -46,6 +46,10 @@ export class BatchLookup {
     this.#log = log
     this.#versionSet = versionSet
     this.#memory = memory
+    memory.onCacheDropped = () => {
+      this.clear()
+      this.#lookups.length = 0
+    }
   }
 
   /** Prefetches the active memtable's hash index for keys that will be written. Earlier results are kept. */
@@ -68,12 +72,6 @@ export class BatchLookup {
   clear(): void {
     this.#count = 0
     this.#bounds = undefined
-  }
-
-  /** Discards the results, and their references to the row cache. */
-  release(): void {
-    this.clear()
-    this.#lookups.length = 0
   }
 
   /** Begins a batch, and prefetches its records in the memtables. Returns the number of keys that are in none. */
@@ -107,7 +105,7 @@ export class BatchLookup {
     const cache = memory?.cacheFor(version, count)
     const usesCache = cache?.beginBatch(count) === true
     const left = usesCache ? this.#findInCache(cache, source) : count
-    if (memory !== undefined) this.cacheMisses += left
+    if (cache !== undefined) this.cacheMisses += left
     if (left === 0) return
     this.#tables.find(version, source, numbers, left, skipsOldestFilter, memory)
     if (usesCache) for (let i = 0; i < left; i++) this.#admit(cache, this.#lookups[numbers[i]!]!)
@@ -152,8 +150,7 @@ export class BatchLookup {
   #admit(cache: RowCache, lookup: KeyLookup): void {
     const { record } = lookup
     if (!lookup.isAdmitted || lookup.outcome !== outcome.found || record.kind !== kindPut) return
-    const isInFile = record.valueStart <= record.valueEnd && record.valueEnd <= record.valueBytes.length
-    if (!isInFile || lookup.size < 0 || lookup.end - lookup.start + lookup.size > rowBytesMax) return
+    if (lookup.end - lookup.start + lookup.size > rowBytesMax) return
     const row = cache.reserve(lookup.hash, record, lookup.size)
     if (row === 0) return
     if (!lookup.copyTo(cache.view, cache.valueStartOf(row))) return

@@ -23,7 +23,7 @@ export class KeyLookup implements FoundValue {
   isOldest = false
   /** Whether the row cache should get the record. */
   isAdmitted = false
-  /** The key's row in the row cache, or its cell in the table's hash index. */
+  /** Where the current stage has found the key: a row of the cache, a cell of a hash index, or an offset in a block. */
   position = 0
   readonly search = new GroupSearch()
   readonly blockRef = newBlockRef()
@@ -49,6 +49,8 @@ export class KeyLookup implements FoundValue {
     const { valueBytes, valueStart, valueEnd } = this.record
     const { view } = this
     const size = this.decompressedSize
+    // A mapped record's lengths may have been corrupted since its block was verified.
+    if (valueEnd < valueStart || valueEnd > valueBytes.length || size < 0) return false
     if (size > 0) return this.table!.decoder.decodeTo(target, at, valueBytes, view, valueStart, valueEnd, size)
     copyWide(view, valueBytes.length, valueStart, valueEnd, target, at)
     return true

@@ -11,7 +11,7 @@ import { RowCache, rowCacheBytes } from './row-cache.js'
 export interface LookupMemoryOptions {
   /** See `OpenOptions.tableMemoryBytes`. */
   readonly tableMemoryBytes: number
-  /** Minimum number of batched reads of a table before it gets a hash index, and of all tables before the row cache. */
+  /** A table gets no hash index before this many batched reads. The row cache waits for as many reads of any table. */
   readonly hotReadsMin: number
 }
 
@@ -22,8 +22,8 @@ const rowsBytesMin = 4 << 10
 /** The row cache's rows take at most this share of `tableMemoryBytes`. */
 const rowsShareMax = 1 / 32
 
-const rowsBytesFor = (tableMemoryBytes: number): number =>
-  Math.min(rowsBytesMax, 2 ** Math.floor(Math.log2(tableMemoryBytes * rowsShareMax)))
+/** Rows are uncompressed and have a longer header, so they may take this many times the size of the tables. */
+const rowBytesPerTableByte = 4
 
 /** Returns the memory that the hash indexes and the row cache of a store with 4 KiB blocks can take. */
 export const lookupBytesFor = (records: number, tableBytes: number): number =>
@@ -37,6 +37,8 @@ export const lookupBytesFor = (records: number, tableBytes: number): number =>
  * thread builds one index at a time. When memory is short, the indexes are dropped first.
  */
 export class LookupMemory {
+  /** Called when `fit` has dropped the row cache, whose memory other references would keep. */
+  onCacheDropped: (() => void) | undefined
   readonly #versionSet: VersionSet
   readonly #directory: string
   readonly #runner: JobRunner
@@ -47,7 +49,9 @@ export class LookupMemory {
   #cache: RowCache | undefined
   /** The version whose records are in the cache. */
   #cachedVersion: Version | undefined
+  #cacheBytes = 0
   #readsUntilCache: number
+  #isEvicting = false
 
   constructor(versionSet: VersionSet, directory: string, runner: JobRunner, options: LookupMemoryOptions) {
     this.#versionSet = versionSet
@@ -63,7 +67,7 @@ export class LookupMemory {
   }
 
   get cacheBytes(): number {
-    return this.#cache === undefined ? 0 : this.#cacheBytesMax
+    return this.#cacheBytes
   }
 
   /** Bytes of the current rows in the row cache. */
@@ -71,33 +75,37 @@ export class LookupMemory {
     return this.#cachedVersion === this.#versionSet.version ? (this.#cache?.usedBytes ?? 0) : 0
   }
 
-  get #cacheBytesMax(): number {
-    return rowCacheBytes(rowsBytesFor(this.#options.tableMemoryBytes))
-  }
-
   /** Reports this store's use to its memory group, and returns what the group has left, which may be negative. */
   #spareBytes(): number {
-    return this.#versionSet.spareBytes(this.#options.tableMemoryBytes, this.indexBytes + this.cacheBytes)
+    const spareBytes = this.#versionSet.spareBytes(this.#options.tableMemoryBytes, this.indexBytes + this.cacheBytes)
+    return this.#isEvicting ? Number.NEGATIVE_INFINITY : spareBytes
   }
 
   /** Returns the row cache for `count` reads of the tables of `version`, or `undefined` if there is none. */
   cacheFor(version: Version, count: number): RowCache | undefined {
-    if (this.#cache === undefined) {
-      this.#readsUntilCache -= count
-      if (this.#readsUntilCache > 0) return undefined
-      this.#createCache()
-    }
+    this.#readsUntilCache -= count
+    if (this.#readsUntilCache <= 0) this.#growCache(version)
     if (version !== this.#cachedVersion) this.#cache?.clear()
     this.#cachedVersion = version
     return this.#cache
   }
 
-  #createCache(): void {
-    this.#readsUntilCache = this.#options.hotReadsMin
-    const rowsBytes = rowsBytesFor(this.#options.tableMemoryBytes)
-    if (rowsBytes < rowsBytesMin || this.#spareBytes() + this.indexBytes < this.#cacheBytesMax) return
+  /** Creates the row cache, or replaces it with a larger one, if the mapped tables call for that and memory allows it. */
+  #growCache({ levels }: Version): void {
+    const { hotReadsMin, tableMemoryBytes } = this.#options
+    this.#readsUntilCache = hotReadsMin
+    const mappedBytes = levels.reduce((sum, { bytes, unmappedBytes }) => sum + bytes - unmappedBytes, 0)
+    const rowsBytes = Math.min(
+      rowsBytesMax,
+      2 ** Math.floor(Math.log2(tableMemoryBytes * rowsShareMax)),
+      2 ** Math.ceil(Math.log2(Math.max(rowsBytesMin, rowBytesPerTableByte * mappedBytes))),
+    )
+    const addedBytes = rowCacheBytes(rowsBytes) - this.#cacheBytes
+    if (mappedBytes === 0 || rowsBytes < rowsBytesMin || addedBytes <= 0) return
+    if (addedBytes > this.#spareBytes() + this.indexBytes) return
     this.#cache = new RowCache(rowsBytes)
-    this.fit(false)
+    this.#cacheBytes += addedBytes
+    this.#dropIndexes()
   }
 
   /** Counts a batched read of a mapped table that has no hash index. */
@@ -128,34 +136,43 @@ export class LookupMemory {
       if (error instanceof CorruptionError || (error === undefined && data === undefined))
         table.unindexedReads = Number.NEGATIVE_INFINITY
       if (data === undefined || cache.distrusts !== distrusts) return
-      this.#indexed = this.#indexed.filter(({ hashIndex }) => hashIndex !== undefined)
-      this.#indexed.push(table)
+      this.#indexed = [...this.#indexed.filter((each) => each !== table), table]
       table.markVerified()
       table.hashIndex = new HashIndex(data)
-      this.fit(false)
+      this.#dropIndexes()
     })
   }
 
   /**
    * Frees memory until the tables fit again. Call it once per second. If the system evicts table pages (`isEvicting`),
-   * it has less memory than the limit says, so everything is freed. Returns whether the row cache was dropped.
+   * it has less memory than the limit says, so everything is freed, and nothing is created until the next call.
    */
-  fit(isEvicting: boolean): boolean {
+  fit(isEvicting: boolean): void {
+    this.#isEvicting = isEvicting
+    if (this.#dropIndexes() < 0 && this.#cache !== undefined) this.#dropCache()
+  }
+
+  /** Drops the newest indexes while memory is short. Returns the spare bytes afterwards. */
+  #dropIndexes(): number {
     this.#indexed = this.#indexed.filter(({ hashIndex }) => hashIndex !== undefined)
-    let spareBytes = isEvicting ? Number.NEGATIVE_INFINITY : this.#spareBytes()
+    let spareBytes = this.#spareBytes()
     while (spareBytes < 0 && this.#indexed.length > 0) {
       const table = this.#indexed.pop()!
       spareBytes += table.hashIndex!.byteLength
       table.hashIndex = undefined
     }
-    const dropsCache = spareBytes < 0 && this.#cache !== undefined
-    if (dropsCache) this.#cache = undefined
+    return this.#spareBytes()
+  }
+
+  #dropCache(): void {
+    this.#cache = undefined
+    this.#cacheBytes = 0
     this.#spareBytes()
-    return dropsCache
+    this.onCacheDropped?.()
   }
 
   close(): void {
-    this.#cache = undefined
     this.#indexed = []
+    this.#dropCache()
   }
 }

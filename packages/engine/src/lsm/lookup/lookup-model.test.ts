@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { batchReadsOf } from '../../batch-reads.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { borrowPlain } from '../../plain-reads.js'
-import { prefetchAt } from '../../prefetch-keys.js'
+import { borrowPlain, withPlainReads } from '../../plain-reads.js'
+import { prefetchAt, prefetchPlainAt } from '../../prefetch-keys.js'
 import type { Snapshot } from '../../store.js'
 import { rounds, SeededRandom } from '../../testing/index.js'
 import { InlineStoreDisk } from '../../testing/inline-store.js'
@@ -30,6 +31,8 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     policy: { level0Tables: 2, baseBytes: 8 << 10, growth: 1 },
     tables: { ...lsmDefaults.tables, blockBytes: random.pick([64, 256]), bloomBitsPerKey: random.pick([2, 10, 10]) },
     mappedBytes: isMixed ? 50 << 10 : Infinity,
+    tableMemoryBytes: 2 << 20,
+    hotReadsMin: 4,
   })
   const take = vi.spyOn(BatchLookup.prototype, 'take')
   onTestFinished(() => take.mockRestore())
@@ -39,7 +42,7 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
   const put = (i: number) => {
     const value = `${writes++} `.repeat(random.between(1, 30))
     const expiresAt = random.chance(0.1) ? now + random.between(1, 300) : 0
-    store.putSync(Buffer.from(nameOf(i)), Buffer.from(value), { expiresAt })
+    store.putSync(Buffer.from(nameOf(i)), Buffer.from(value), { expiresAt, tag: i % 3, writtenAt: i % 2 ? now : 0 })
     model.set(nameOf(i), { value, expiresAt })
   }
   const change = (i: number) => {
@@ -57,22 +60,45 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
   for (let i = 0; i < keyCount; i++) put(i)
   await store.flush()
   let runsMax = 0
+  let indexBytesMax = 0
+  let knownReads = 0
   for (let step = 0; step < 80; step++) {
     for (let i = random.between(0, 40); i > 0; i--) change(random.between(0, keyCount))
     if (random.chance(0.15)) snapshots.push({ snapshot: store.snapshot(), model: new Map(model) })
     if (snapshots.length > 2) snapshots.shift()!.snapshot.close()
     // The share of absent keys decides whether lookups skip the oldest table's Bloom filter.
     const absentShare = random.pick([0, 0, 0.1, 0.8])
-    const numbers = Array.from({ length: random.between(2, 80) }, () => random.between(0, keyCount))
+    const numbers = Array.from({ length: random.between(2, 80) }, () => random.between(0, random.pick([20, keyCount])))
     const keys = numbers.map((i) => Buffer.from(nameOf(i) + (random.chance(absentShare) ? '?' : '')))
 
+    const prefetch = random.pick([prefetchAt, prefetchPlainAt, prefetchPlainAt])
     for (const [i, key] of keys.entries()) {
-      prefetchAt(store, keys, i)
+      prefetch(store, keys, i)
       if (random.chance(0.1)) change(random.pick(numbers))
       if (random.chance(0.01)) await store.flush()
       if (random.chance(0.05)) now += 5
       const record = borrowPlain(store, key, 0, key.length)
       assert.equal(textOf(record?.bytes.subarray(record.valueStart, record.valueEnd)), expected(model, key))
+      const fieldsOf = (found: typeof record) => found && [found.sequence, found.expiresAt, found.tag, found.stamp]
+      assert.deepEqual(fieldsOf(record), fieldsOf(store.borrow(key, 0, key.length)))
+    }
+    const source = Buffer.concat(keys)
+    const bounds = new Int32Array(2 * keys.length)
+    for (const [i, { length }] of keys.entries()) {
+      const start = bounds[2 * i - 1] ?? 0
+      bounds.set([start, start + length], 2 * i)
+    }
+    withPlainReads(true, () => store.prefetch(source, bounds, keys.length))
+    for (const [i, key] of keys.entries()) {
+      if (random.chance(0.1)) change(random.pick(numbers))
+      if (random.chance(0.01)) await store.flush()
+      if (random.chance(0.05)) now += 5
+      const value = withPlainReads(true, () => batchReadsOf(store)!.readPrefetched(source, bounds, i, 100))
+      if (value === 'unknown') continue
+      knownReads++
+      const copy = Buffer.alloc(7 + 100 + 16)
+      if (value !== 'absent') assert(value.copyTo(new DataView(copy.buffer, copy.byteOffset), 7))
+      assert.equal(value === 'absent' ? undefined : textOf(copy.subarray(7, 7 + value.size)), expected(model, key))
     }
     for (const view of [{ snapshot: undefined, model }, ...snapshots]) {
       const options = view.snapshot && { snapshot: view.snapshot }
@@ -84,9 +110,13 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
       }
     }
     const { details } = store.stats()
+    indexBytesMax = Math.max(indexBytesMax, details['lsm.hashIndex.bytes']!)
     runsMax = Math.max(runsMax, [1, 2, 3, 4, 5].filter((level) => details[`lsm.level${level}.tables`]! > 0).length)
   }
   expect(runsMax).toBeGreaterThan(1)
+  expect(knownReads).toBeGreaterThan(500)
+  expect(indexBytesMax).toBeGreaterThan(0)
+  if (!isMixed) expect(store.stats().details['lsm.rowCache.hits']).toBeGreaterThan(100)
   expect(take.mock.results.filter(({ value }) => value).length).toBeGreaterThan(200)
   expect(store.stats().details['lsm.cache.misses']! > 0).toBe(isMixed)
 })
@@ -94,9 +124,16 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
 test('a key does not get the prefetched record of another key with the same hash', async () => {
   const [stored, absent] = ['key76424', 'key215300'].map((name) => Buffer.from(name)) as [Buffer, Buffer]
   expect(hashKey(stored, 0, stored.length)).toBe(hashKey(absent, 0, absent.length))
-  await using store = await new InlineStoreDisk({ mapped: true }).open()
+  await using store = await new InlineStoreDisk({ mapped: true }).open({ tableMemoryBytes: 1 << 20, hotReadsMin: 1 })
   store.putSync(stored, Buffer.from('value'))
   await store.flush()
   store.getSync(stored)
-  expect((await store.getMany([absent, stored, stored])).map(textOf)).toEqual([undefined, 'value', 'value'])
+  const keys = [absent, stored, stored]
+  const read = (key: Buffer, i: number) => {
+    prefetchPlainAt(store, keys, i)
+    return textOf(store.getSync(key))
+  }
+  for (let round = 0; round < 4; round++)
+    expect(await Promise.all(keys.map(read))).toEqual([undefined, 'value', 'value'])
+  expect(store.stats().details['lsm.rowCache.hits']).toBeGreaterThan(0)
 })

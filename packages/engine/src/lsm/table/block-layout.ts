@@ -273,7 +273,7 @@ export function recordWithFingerprint({ bytes, view, start }: BlockRef, hash: nu
   return entry < count ? offsetAt(bytes, fingerprints + count, bytes[start + 2]!, entry) : 0
 }
 
-/** Returns the sequence that the records of the block at `start` store their own relative to. */
+/** Returns the base sequence of the block at `start`. Its records store theirs as differences from it. */
 export const baseSequenceOf = (bytes: Uint8Array, start: number): number => getUint48(bytes, start + 4)
 
 /** Returns the block-relative offset of the first record. */
