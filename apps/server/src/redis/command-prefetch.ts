@@ -123,9 +123,6 @@ export class PipelinePrefetch {
     reads.arePlain = true
     try {
       return batchReadsOf(store)?.readPrefetched(source, this.#read.bounds, position, foundBytesMax) ?? 'unknown'
-    } catch {
-      // A memtable record is corrupt. The command's handler finds that again, and reports it.
-      return 'unknown'
     } finally {
       reads.arePlain = before
     }

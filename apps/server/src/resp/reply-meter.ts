@@ -145,25 +145,6 @@ export class ReplyMeter {
   }
 
   /**
-   * Like `add`, for the calls of one read command from index `first` up to `end`, which ran together without an error.
-   * If they were slow, the slow log gets the first, with the time of all.
-   */
-  addReads(
-    batch: CommandBatch,
-    first: number,
-    end: number,
-    command: Command,
-    startedMs: number,
-    endedMs: number,
-  ): void {
-    this.add(batch, first, command, startedMs, endedMs)
-    if (this.#repeatable === command.number) {
-      this.#rows[rowLength * (this.#count - 1) + repeatCountAt]! += end - first - 1
-      this.#node.counters.commands += end - first - 1
-    } else for (let i = first + 1; i < end; i++) this.#append(batch, i, command.number, endedMs, -1)
-  }
-
-  /**
    * Fast path for recording a command that was neither slow nor an error. If it repeats the previous read command, such
    * as GET after GET, this only increments that command's repeat count and returns true.
    */

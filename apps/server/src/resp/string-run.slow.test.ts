@@ -48,11 +48,18 @@ function randomPipelines(random: SeededRandom) {
     })
 }
 
+async function respNodeOf(client: Awaited<ReturnType<typeof redisClient>>) {
+  using stats = vi.spyOn(RespConnection.prototype, 'stats')
+  await client.last('CLIENT INFO')
+  return (stats.mock.contexts[0] as RespConnection).session.node
+}
+
 /** Starts a node that looks up and dispatches each command by itself. */
 async function referenceNode() {
   const { node } = await testNode()
   node.store.prefetch = () => {}
-  await (await redisClient(node)).last('CONFIG SET slowlog-log-slower-than 0')
+  const { traffic } = await respNodeOf(await redisClient(node))
+  traffic.isWatched = true
   return node
 }
 
@@ -180,7 +187,7 @@ test('a run is counted command by command', async () => {
   expect(metrics).toMatch(/^caskade_resp_command_duration_seconds_count\{command="get"\} 4$/m)
 })
 
-test('the slow log names a slow SET in a run, and the first of slow GETs', async () => {
+test('the slow log names the slow SET and the slow GET of a run', async () => {
   const { node, client, other } = await standalone()
   const clock = await simulateRespClock(other.raw)
   const { putFrom } = node.store
@@ -194,7 +201,9 @@ test('the slow log names a slow SET in a run, and the first of slow GETs', async
   })
   await other.last('SLOWLOG RESET')
   await client.all('GET a', 'SET x 1', 'SET y 1', 'SET z 1', 'GET b', 'GET absent')
-  expect(await other.last('SLOWLOG GET')).toMatch(/^\*2 .* :(?:20000|19999) \*2 GET b .* :(?:30000|29999) \*3 SET y 1 /)
+  expect(await other.last('SLOWLOG GET')).toMatch(
+    /^\*2 .* :(?:20000|19999) \*2 GET absent .* :(?:30000|29999) \*3 SET y 1 /,
+  )
 })
 
 type Clients = Awaited<ReturnType<typeof standalone>>
@@ -244,9 +253,7 @@ const features: Record<string, (clients: Clients) => Promise<unknown>> = {
     expect(await other.last('SLOWLOG GET')).toMatch(/GET b .*GET a /)
   },
   async 'the live view of the admin page'({ client }) {
-    const stats = vi.spyOn(RespConnection.prototype, 'stats')
-    await client.last('CLIENT INFO')
-    const { traffic } = (stats.mock.contexts[0] as RespConnection).session.node
+    const { traffic } = await respNodeOf(client)
     traffic.isWatched = true
     const sampled = vi.spyOn(traffic, 'shouldSample')
     await client.all('GET a', 'GET b')

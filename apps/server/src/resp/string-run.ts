@@ -13,16 +13,12 @@ import type { CommandBatch } from './command-batch.js'
 import { flushBytes } from './connection-output.js'
 import type { ReplyMeter } from './reply-meter.js'
 
-/** With a slow log threshold below this, each GET is timed singly. Adjacent GETs together rarely take so long. */
-const slowLogMicrosecondsMin = 1000
-
 /**
  * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here,
  * because a run passes it by.
  */
 export function watchesSingleCommands(session: Session): boolean {
   const { node } = session
-  const { threshold } = node.slowLog
   return (
     !session.authenticated ||
     session.transaction !== undefined ||
@@ -34,14 +30,13 @@ export function watchesSingleCommands(session: Session): boolean {
     node.notifications.isOn ||
     node.waiters.standaloneCount !== 0 ||
     node.traffic.isWatched ||
-    (threshold >= 0 && threshold < slowLogMicrosecondsMin) ||
     node.store.loader?.isNeeded === true
   )
 }
 
 /**
- * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and adjacent GETs
- * share one reading of the clock. A GET's value goes from the batch's lookup straight into the reply.
+ * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and a GET's value
+ * goes from the batch's lookup straight into the reply. Each command is still timed, so that the slow log names it.
  *
  * A SET runs its usual handler. A GET that needs more, such as an error or a long value, ends the run without a
  * reply, and so does a command that may be refused. `RespConnection` then dispatches it as usual.
@@ -125,13 +120,24 @@ export class StringRun {
     const batch = this.#batch
     if (batch.database !== session.database) return 0
     let next = first
-    while (next < end && batch.commands[next] === get && this.#isAccepted(get, next) && this.#get(next, now)) next++
+    for (; next < end && batch.commands[next] === get && this.#isAccepted(get, next); next++) {
+      const start = this.#out.length
+      try {
+        if (!this.#get(next, now)) break
+      } catch {
+        // The command's handler meets the same failure, such as a corrupt record, and reports it.
+        this.#out.length = start
+        break
+      }
+      const startedMs = node.lastMonotonicMs
+      addRunTime(node, get, startedMs)
+      const endedMs = node.lastMonotonicMs
+      if (node.slowLog.isSlow(endedMs - startedMs) || !this.#meter.tryRepeat(get))
+        this.#meter.add(batch, next, get, startedMs, endedMs)
+    }
     if (next === first) return 0
-    const startedMs = node.lastMonotonicMs
     session.lastCommand = get
     if (session.database !== 0) node.databaseUses++
-    addRunTime(node, get, startedMs, node.monotonic(), next - first)
-    this.#meter.addReads(batch, first, next, get, startedMs, node.lastMonotonicMs)
     return next - first
   }
 

@@ -175,19 +175,13 @@ export function runKeyless(
 }
 
 /**
- * Records the run time of `calls` executions of a command together. resp/reply-meter.ts records errors, client latency
- * and the slow log, once per reply.
+ * Records the run time of one execution of a command. resp/reply-meter.ts records errors, client latency and the slow
+ * log, once per reply.
  */
-export function addRunTime(
-  node: CommandHost,
-  command: Command,
-  started: number,
-  now = node.monotonic(),
-  calls = 1,
-): void {
+export function addRunTime(node: CommandHost, command: Command, started: number, now = node.monotonic()): void {
   node.lastMonotonicMs = now
   const microseconds = ((now - started) * 1000) | 0
-  node.statistics.add(command.number, microseconds / calls, calls)
+  node.statistics.add(command.number, microseconds)
   const { latency } = node
   if (latency.threshold !== 0 && microseconds >= latency.threshold * 1000) {
     const event = command.isFast ? 'fast-command' : 'command'

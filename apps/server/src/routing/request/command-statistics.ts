@@ -21,7 +21,7 @@ export class CommandStatistics {
 
   add(command: number, microseconds: number, calls = 1): void {
     this.calls[command]! += calls
-    this.microseconds[command]! += Math.round(calls * microseconds)
+    this.microseconds[command]! += calls * microseconds
     this.#histograms[command * buckets + 31 - Math.clz32(microseconds | 1)]! += calls
   }
 
