@@ -2,6 +2,7 @@
 // and `<!-- end -->`.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { tableReadsHeading } from '../runner/table-reads.js'
 import { describeRun, type Results, type Row, readResults, root } from './results.js'
 import { sizeFiguresPath, withSizeFigures } from './size-figures.js'
 import { details, rates, type Table, tables } from './tables.js'
@@ -77,9 +78,11 @@ function figuresOf(name: string, list: Table[], results: Results): string {
     .flatMap(([, result]) => {
       const command = result.command.replace(/ --(save|json|against [\da-f]{8})\b/g, '').replace(/ --$/, '')
       const found = list.flatMap((table) => tableOf(table, result.lines, name))
+      // A run without peers may fill no table, or only the one that says where its reads came from.
+      const hasFigures = found.some(([head]) => !head!.includes(tableReadsHeading))
       return [
         `\`${command}\` (${describeRun(result)}):`,
-        ...joined(found.length > 0 ? found : tableOf(rates, result.lines, name)),
+        ...joined(hasFigures ? found : [...tableOf(rates, result.lines, name), ...found]),
       ]
     })
   return parts.join('\n\n') || `Run \`npm run -s bench -- ${name}\`.`

@@ -1,3 +1,5 @@
+import { tableReadsHeading } from '../runner/table-reads.js'
+
 /**
  * The heading of each column, by the field that it shows. A table has the rows that have all its fields, and whose
  * "BENCH SUBJECT" matches `only`. In a comparison, `own` and `peer` are the two rows that it compares. `1/FIELD` is the
@@ -30,6 +32,8 @@ const overAllKeys: Table = {
 }
 const costs: Table = { bench: 'workload', subject: 'setting', cpuUs: 'CPU time', bestPeer: 'baseline', ratio: 'ratio' }
 const rate: Table = { bench: 'workload', opsPerSec: 'per second' }
+/** A table of its own, because the rows of peers and of older results lack the field. */
+const tableReads: Table = { bench: 'workload', tableReadPercent: tableReadsHeading }
 /** For a run without any peer. */
 export const rates: Table = { subject: 'subject', ...rate }
 
@@ -42,6 +46,7 @@ export const tables: Record<string, Table[]> = {
     ofStore('maxUs', 'cost', /^reopen/),
     ofStore('diskBytes', 'cost', /^disk/),
     ofStore('rssBytes', 'cost', /^memory/),
+    { only: /^(get-present|mix-70-30) /, subject: 'store', ...tableReads },
   ],
   workloads: [ofStore('cpuUsPerOp', 'workload', /^short-/), ofStore('opsPerSec', 'workload', /^put-sync/)],
   cold: [
@@ -110,6 +115,7 @@ export const tables: Record<string, Table[]> = {
     { ...versus('opsPerSec', 'requests per second', /./), 'own.p99Us': 'p99: Caskade', 'peer.p99Us': 'p99: peer' },
     versus('p50Us', 'measure', /start /),
     versus('rssBytes', 'measure', /idle/),
+    tableReads,
   ],
   'redis-collections': [
     { only: /geometric-mean/, bench: 'workload', subject: 'server', bestPeer: 'baseline', ratio: 'ratio' },
@@ -151,6 +157,7 @@ export const tables: Record<string, Table[]> = {
       baseline: 'baseline',
       cpuTimes: 'times its CPU time',
     },
+    { servers: 'servers', requests: 'requests', tableReadPercent: tableReadsHeading },
   ],
   cluster: [
     {
@@ -164,8 +171,12 @@ export const tables: Record<string, Table[]> = {
       cpuRatio: 'ratio by CPU time',
     },
     { only: /-any/, bench: 'workload', cpuTimes: 'times the CPU time at the leaders' },
+    tableReads,
   ],
-  'cluster-buckets': [{ only: /^(?!.*-hot)/, bench: 'workload', cpuTimes: 'times the CPU time of a strong bucket' }],
+  'cluster-buckets': [
+    { only: /^(?!.*-hot)/, bench: 'workload', cpuTimes: 'times the CPU time of a strong bucket' },
+    { only: /^(?!.*-hot)/, ...tableReads },
+  ],
   'cluster-conditions': [
     {
       bench: 'workload',
@@ -174,12 +185,16 @@ export const tables: Record<string, Table[]> = {
       conditionalUs: 'conditional write',
       cpuTimes: 'times their sum',
     },
+    tableReads,
   ],
   'cluster-counters': [
     { bench: 'workload', opsPerSec: 'per second', cpuUsPerOp: 'CPU time' },
     { bench: 'workload', bestPeer: 'compared with', ratio: 'times the rate', cpuTimes: 'times the CPU time' },
   ],
-  'cluster-replicas': [{ bench: 'cluster', cpuTimes: 'times the CPU time of a standalone node' }],
+  'cluster-replicas': [
+    { bench: 'cluster', cpuTimes: 'times the CPU time of a standalone node' },
+    { bench: 'cluster', tableReadPercent: tableReadsHeading },
+  ],
   capacity: [
     { only: /member-p/, subject: 'server', ...rate, mainUsPerOp: 'main thread', cpuUsPerOp: 'all threads' },
     {
@@ -188,6 +203,7 @@ export const tables: Record<string, Table[]> = {
       opsPerSec: 'per second with p99 below 10 ms',
       share: 'share of the highest rate',
     },
+    { only: /alone|member|below-10-ms/, subject: 'server', ...tableReads },
   ],
   steady: [
     { ...rate, keys: 'keys', mainUsPerOp: 'main thread' },
@@ -235,6 +251,7 @@ export const tables: Record<string, Table[]> = {
     { keys: 'keys', tookSeconds: 'ingest', cpuSeconds: 'CPU time', anonymousBytes: 'memory', diskBytes: 'disk' },
     { subject: 'start', readySeconds: 'until the first reply', cpuSeconds: 'CPU time' },
     { subject: 'load', opsPerSec: 'per second', cpuUsPerOp: 'CPU time', p99Ms: 'p99 of a pipeline' },
+    { subject: 'load', tableReadPercent: tableReadsHeading },
     { subject: 'under load', tookUs: 'takes', shownKeys: 'estimated keys' },
     {
       anonymousBytes: 'memory of the server',
