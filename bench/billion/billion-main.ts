@@ -8,9 +8,11 @@ import {
   diskBytes,
   median,
   option,
+  readCountsAt,
   rounded,
   runPhase,
   startBench,
+  tableReadsBetween,
   temporaryDirectory,
   timed,
 } from '../runner/index.js'
@@ -75,11 +77,14 @@ async function watch(server: ServerProcess, forSeconds: number): Promise<void> {
 
 async function measureLoad(server: ServerProcess, subject: string, reads: number): Promise<void> {
   progress(subject)
+  const url = `http://127.0.0.1:${server.httpPort}`
+  const readsBefore = reads > 0 ? await readCountsAt(url) : undefined
   const [cpuUs, startMs] = [cpuUsOf(`/proc/${server.pid}`), performance.now()]
   const { n, p99Ms } = await load.run(server.respPort, reads, () => watch(server, seconds))
   const opsPerSec = Math.round((1000 * n) / (performance.now() - startMs))
   const cpuUsPerOp = rounded((cpuUsOf(`/proc/${server.pid}`) - cpuUs) / n)
-  report({ bench: 'billion-load', subject, opsPerSec, cpuUsPerOp, p99Ms: rounded(p99Ms) })
+  const tableReads = tableReadsBetween(readsBefore, readsBefore && (await readCountsAt(url)))
+  report({ bench: 'billion-load', subject, opsPerSec, cpuUsPerOp, p99Ms: rounded(p99Ms), ...tableReads })
 }
 
 /** An estimate also counts the overwrites that are not compacted yet. */

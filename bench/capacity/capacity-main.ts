@@ -6,7 +6,7 @@ import { NodeProcess, programOf } from '../cluster/caskade-cluster.js'
 import { cpuUsOfRound, type Round, withThreadsSpread } from '../cluster/rounds.js'
 import { keysMax } from '../cluster/scale-records.js'
 import { SteadyRun } from '../cluster/steady-run.js'
-import { inTurns, median, medianRatio, option, rounded, startBench } from '../runner/index.js'
+import { inTurns, median, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
 import {
   atFullSpeed,
   highestShare,
@@ -95,6 +95,7 @@ function reportRounds(
     mainUsPerOp: rounded(median(rounds.map(mainUsOf))),
     cpuUsPerOp: rounded(median(withThreadsSpread(rounds, threadsUsPerWrite).map(cpuUsOfRound))),
     ...more,
+    ...medianBy(rounds, mainUsOf).tableReads,
   })
 }
 

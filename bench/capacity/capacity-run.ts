@@ -81,6 +81,7 @@ export function measureLatency(subject: Subject, { perSecond, seconds, traces }:
         seconds: rounded(round.n / round.opsPerSec, 1),
         slowPercent: percentOf(slow),
         mainUsPerOp: rounded(round.mainUs),
+        ...round.tableReads,
       },
       causes: tailCauses(requests, delays).map(({ cause, requests, places }) => ({
         cause,

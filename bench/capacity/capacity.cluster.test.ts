@@ -9,6 +9,9 @@ test.skipIf(isRedisMissing)(
     const capacity = await run('capacity', `capacity ${sizes}`)
     expect(capacity.page).toMatch(/main thread.*\| redis \|.*below 10 ms.*resident.*frames.*stolen/s)
     expect(capacity.lines.flatMap(({ peers }) => peers ?? [])).toEqual([2, 2])
+    for (const row of capacity.lines.filter((row) => 'mainUsPerOp' in row))
+      expect('tableReadPercent' in row, `${row.bench} ${row.subject}`).toBe(row.subject !== 'redis')
+    expect(capacity.page).toContain('| server | workload | % of reads from tables |')
     expect(Object.keys(sizeFiguresOf({ capacity }))).toHaveLength(7)
   },
   400_000,

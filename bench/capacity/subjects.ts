@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { NodeConfig } from '@caskade/server'
 import { nodeFlags, Program } from '@caskade/server/processes'
-import { NodeProcess, usageOfNodes } from '../cluster/caskade-cluster.js'
+import { NodeProcess, readCountsOfNodes, usageOfNodes } from '../cluster/caskade-cluster.js'
 import { RespClient } from '../cluster/cluster-load.js'
 import type { FirstTopology } from '../cluster/fixed-cluster.js'
 import { allKeys, fill, type MeasuredCluster, usageOf } from '../cluster/measured-cluster.js'
@@ -55,6 +55,7 @@ export async function startStandalone({ name, program, config, keys, store, flag
     anywhere: [],
     connect: (port, load) => new RespClient(port, load),
     usage: async () => usageOfNodes([await node.ask()]),
+    readCounts: () => readCountsOfNodes([node]),
     [Symbol.asyncDispose]: () => node.stop().then(directory[Symbol.dispose]),
   }
 }

@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { NodeConfig } from '@caskade/server'
 import { caskadePath, nodeFlags, Program } from '@caskade/server/processes'
-import { sum, temporaryDirectory } from '../runner/index.js'
+import { type ReadCounts, readCountsOf, sum, temporaryDirectory } from '../runner/index.js'
 import { RespClient } from './cluster-load.js'
 import { HttpClient, replacingApi } from './http-load.js'
 import { allKeys, fill, leadersAt, type MeasuredCluster, type Usage } from './measured-cluster.js'
@@ -114,6 +114,11 @@ export const usageOfNodes = (found: readonly NodeStats[]): Usage => ({
   frames: sum(found.map(({ framesSent }) => framesSent)),
 })
 
+export async function readCountsOfNodes(nodes: readonly NodeProcess[]): Promise<ReadCounts> {
+  const found = await Promise.all(nodes.map((node) => node.order({ bothStores: true })))
+  return readCountsOf(...found.map(({ details }) => details))
+}
+
 /** The cluster with only one key, and the usage of only its leader. `anywhere` has the other nodes. */
 export function withHotKey(cluster: CaskadeCluster): CaskadeCluster {
   const { port, keys: led } = cluster.leaders[0]!
@@ -173,6 +178,7 @@ export async function startCaskadeCluster(
       return paths.map((each) => JSON.parse(readFileSync(each, 'utf8')))
     },
     usage: async () => usageOfNodes(await stats()),
+    readCounts: () => readCountsOfNodes(processes),
     [Symbol.asyncDispose]: async () => void (await Promise.all(processes.map((node) => node.stop()))),
   }
 }

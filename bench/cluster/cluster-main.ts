@@ -79,6 +79,7 @@ function reportRound({ bench, subject }: Trial, round: Round): void {
     rssBytes: round.rssBytes,
     // With three replicas, each write goes to two more nodes.
     ...(round.frames > 0 && !options.replicas && { recordsPerFrame: rounded((2 * round.writes) / round.frames) }),
+    ...round.tableReads,
   })
 }
 
@@ -277,15 +278,15 @@ if (options.conditions) {
         shape: { pipeline, connections, isAnywhere, ...each },
       }))
       const found = await runTrials(trials, rounds, seconds)
-      const [readUs, writeUs, conditionalUs] = trials.map((trial) =>
-        cpuUsOfRound(medianBy(found.get(trial)!, cpuUsOfRound)),
-      )
+      const medians = trials.map((trial) => medianBy(found.get(trial)!, cpuUsOfRound))
+      const [readUs, writeUs, conditionalUs] = medians.map(cpuUsOfRound)
       const times = { readUs: rounded(readUs!), writeUs: rounded(writeUs!), conditionalUs: rounded(conditionalUs!) }
       report({
         bench: `cluster-multi-master-${suffix}`,
         subject: 'caskade',
         ...times,
         cpuTimes: rounded(conditionalUs! / (readUs! + writeUs!)),
+        ...medians[0]!.tableReads,
       })
       if (options.split) await reportSplit(trials[2]!, found.get(trials[2]!)![0]!)
     }

@@ -1,7 +1,7 @@
 import { slotCount, slotOfKey } from '@caskade/engine'
 import { RespClient } from '@caskade/loadgen/testing'
 import type { MeasuredServer } from '../redis/measured-server.js'
-import { sum } from '../runner/index.js'
+import { type ReadCounts, sum } from '../runner/index.js'
 import { closedLoop, keyOf, type Load, type LoadClient } from './cluster-load.js'
 
 /** A port for clients, and the numbers of the keys that they use there. */
@@ -31,6 +31,8 @@ export interface MeasuredCluster extends AsyncDisposable {
   readonly anywhere: readonly Target[]
   connect(port: number, load: Load): LoadClient
   usage(): Promise<Usage>
+  /** Of all nodes. Only Caskade has it. */
+  readCounts?(): Promise<ReadCounts>
 }
 
 export const usageOf = async (servers: readonly MeasuredServer[]): Promise<Usage> => ({

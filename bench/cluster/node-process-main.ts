@@ -62,6 +62,8 @@ export interface Order {
   /** Makes a founder a member of this cluster, whose leaders never change. */
   begin?: FirstTopology
   close?: boolean
+  /** The reply's `details` also cover a member's second store, which holds the multi-master buckets. */
+  bothStores?: boolean
 }
 
 let session: Session | undefined
@@ -80,7 +82,7 @@ async function toggleProfile(path: string): Promise<void> {
   }
 }
 
-function stats(): NodeStats {
+function stats(bothStores = false): NodeStats {
   const topology = node.partitions?.node.topology
   const { user, system } = process.cpuUsage()
   const { sequence, details, diskBytes } = node.store.stats()
@@ -107,7 +109,8 @@ function stats(): NodeStats {
     founder: topology === undefined ? node.partitions?.node.founder : undefined,
     leaders: topology?.rows.map((configs) => configs.at(-1)!.leader) ?? [],
     sequence,
-    details,
+    // Older releases have no `files.stats`.
+    details: (bothStores && node.partitions?.node.files?.stats?.().details) || details,
     diskBytes,
     compactions: details['lsm.compactions']!,
   }
@@ -125,7 +128,7 @@ async function removeMember(member: number): Promise<void> {
   if (result.status !== 'ok') throw new Error(result.message)
 }
 
-process.on('message', async ({ profile, fill, write, remove, flush, findDamage, begin, close }: Order) => {
+process.on('message', async ({ profile, fill, write, remove, flush, findDamage, begin, close, bothStores }: Order) => {
   if (close) await node.close().then(() => process.exit())
   if (begin !== undefined) await fixLeaders(program!).then(() => node.partitions!.node.founder.begin(...begin))
   if (flush) await node.store.flush()
@@ -134,7 +137,7 @@ process.on('message', async ({ profile, fill, write, remove, flush, findDamage, 
   if (write !== undefined) await (await import('./direct-writes.js')).writeDirectly(node.store, write)
   if (remove !== undefined) await removeMember(remove)
   if (profile !== undefined) await toggleProfile(profile)
-  process.send!(stats())
+  process.send!(stats(bothStores))
 })
 process.on('disconnect', () => process.exit())
 process.send!({

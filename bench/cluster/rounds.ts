@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { inTurns, rounded, sum } from '../runner/index.js'
+import { inTurns, rounded, sum, type TableReads, tableReadsBetween } from '../runner/index.js'
 import { chooseFrom, closedLoop, type Distribution, type Load, type LoadClient, openLoop } from './cluster-load.js'
 import { type MachineUse, watchMachine } from './machine-use.js'
 import type { MeasuredCluster } from './measured-cluster.js'
@@ -86,6 +86,8 @@ export interface Round {
   readonly threadsUs: number
   readonly rssBytes: number
   readonly frames: number
+  /** Empty for a load without reads, whatever the nodes read for their own purposes. */
+  readonly tableReads: TableReads
 }
 
 export async function runRound(
@@ -93,6 +95,7 @@ export async function runRound(
   shape: LoadShape,
   during: () => Promise<unknown>,
 ): Promise<Round> {
+  const readsBefore = shape.reads === 0 ? undefined : await cluster.readCounts?.()
   const before = await cluster.usage()
   const machineUse = watchMachine()
   const startMs = performance.now()
@@ -100,6 +103,7 @@ export async function runRound(
   const elapsedMs = performance.now() - startMs
   const machine = machineUse()
   const after = await cluster.usage()
+  const readsAfter = readsBefore && (await cluster.readCounts?.())
   const n = sum(clients.map(({ done }) => done))
   const latencies = Float64Array.from(clients.flatMap((client) => client.latencies)).sort()
   const lateness = Float64Array.from(clients.flatMap((client) => client.lateness)).sort()
@@ -118,6 +122,7 @@ export async function runRound(
     threadsUs: Math.max(0, (after.cpuUs - before.cpuUs) / n - mainUs),
     rssBytes: after.rssBytes,
     frames: (after.frames ?? 0) - (before.frames ?? 0),
+    tableReads: tableReadsBetween(readsBefore, readsAfter),
   }
 }
 

@@ -118,6 +118,7 @@ for (const { name, servers, requests } of rows) {
     cpuUsPerOp: rounded(cpuUsOfRound(round)),
     serverCores: rounded((cpuUsOfRound(round) * round.opsPerSec) / 1e6),
     senderCores: round.machine.senderCores,
+    ...round.tableReads,
   })
 }
 

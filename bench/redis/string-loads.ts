@@ -1,5 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { medianBy, medianRatio, rounded } from '../runner/index.js'
+import {
+  medianBy,
+  medianRatio,
+  type ReadCounts,
+  readCountsAt,
+  rounded,
+  type TableReads,
+  tableReadsBetween,
+} from '../runner/index.js'
 import type { BenchmarkResult } from './benchmark-csv.js'
 import { type MeasuredServer, startCaskade, startRedis } from './measured-server.js'
 import { type Runs, redisBenchmark, requestsPerSecond } from './redis-benchmark.js'
@@ -23,7 +31,7 @@ const plainTests = [
 ]
 const scriptTests = [{ name: 'eval', args: ['EVAL', rateLimiter, '1', 'limit:__rand_int__', '1', '60'], share: 0.25 }]
 
-interface Measurement extends BenchmarkResult {
+interface Measurement extends BenchmarkResult, TableReads {
   bench: string
   subject: Subject
   n: number
@@ -40,6 +48,15 @@ async function benchmark(server: MeasuredServer, args: string[], depth: number, 
   const result = await redisBenchmark(server.port, args, { depth, n, range: randomKeys })
   server.program.child.kill('SIGSTOP')
   return result
+}
+
+/** Wakes the stopped server for the request. Redis has no such counters. */
+async function readCounts(server: MeasuredServer & { url?: string }): Promise<ReadCounts | undefined> {
+  if (server.url === undefined) return undefined
+  server.program.child.kill('SIGCONT')
+  const counts = await readCountsAt(server.url)
+  server.program.child.kill('SIGSTOP')
+  return counts
 }
 
 /**
@@ -64,11 +81,14 @@ async function measure(order: readonly Subject[], { pipelines, seconds }: Runs):
       for (const { name, args, share } of tests)
         for (const { subject, server } of servers) {
           const n = Math.round(requestsPerSecond(depth) * seconds * share)
+          const readsBefore = name === 'get' ? await readCounts(server) : undefined
           const cpuBefore = server.cpuUs()
           const result = await benchmark(server, args, depth, n)
           const cpuUsPerOp = Number(((server.cpuUs() - cpuBefore) / n).toFixed(2))
           const bench = `redis-${name}-p${depth}`
-          measurements.push({ bench, subject, n, ...result, cpuUsPerOp, rssBytes: server.rssBytes() })
+          const rssBytes = server.rssBytes()
+          const tableReads = tableReadsBetween(readsBefore, readsBefore && (await readCounts(server)))
+          measurements.push({ bench, subject, n, ...result, cpuUsPerOp, rssBytes, ...tableReads })
         }
   }
   for (const { server } of servers) await server[Symbol.asyncDispose]()

@@ -22,6 +22,7 @@ test('bench:cluster gives its figures to the page', async () => {
     `cluster --rows leaders --alone --keys 1000 --compactions 0 --warm-up 0 ${load}`,
   )
   expect(page).toMatch(/main threads.*strong, pipeline 16 /s)
+  expect(page).toMatch(/per second.*% of reads from tables \|\n[-| ]+\n\| strong, pipeline 16 \| \d+ \|/s)
 })
 
 test('bench:cluster compares the kinds of bucket for `caskade size`', async () => {
@@ -31,6 +32,9 @@ test('bench:cluster compares the kinds of bucket for `caskade size`', async () =
   )
   const hot = { bench: 'cluster-multi-master-p16-hot', bestPeer: 'cluster-strong-p16-uniform' }
   expect(requests.lines).toContainEqual(expect.objectContaining({ ...hot, cpuTimes: expect.any(Number) }))
+  expect(requests.lines).toContainEqual(
+    expect.objectContaining({ bench: 'cluster-multi-master-p16', tableReadPercent: expect.any(Number) }),
+  )
   expect(bucketFiguresOf({ 'cluster-buckets': requests })).toEqual({ bucketPipeline16Times: expect.any(Number) })
 })
 
@@ -70,6 +74,12 @@ test('bench:workloads compares both stores with a peer', async () => {
   expect(page).toMatch(/short-scan .*short-scan-compacted.*files/s)
 })
 
+test('bench:peers states the share of reads from tables for the LSM store only', async () => {
+  const { lines, page } = await run('../peers/dist', 'peers --keys 1000 --stores caskade-lsm,caskade-bitcask')
+  expect(page).toContain('| caskade-lsm | get-present | 100 |\n| caskade-lsm | mix-70-30 | 0 |')
+  expect(lines.filter((row) => 'tableReadPercent' in row && row.subject !== 'caskade-lsm')).toEqual([])
+})
+
 test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
   const sizes = '--flush-writes 10000 --reopen-keys 1000 --rounds 1'
   const { page } = await run(
@@ -96,6 +106,18 @@ test.skipIf(isRedisMissing)(
       expect(ratios).toHaveLength(15)
       expect(ratios.pop()).toBeCloseTo(ratios.reduce((a, b) => a * b) ** (1 / 14), 1)
     }
+  },
+  400_000,
+)
+
+test.skipIf(isRedisMissing)(
+  'bench:redis states the share of reads from tables for GET',
+  async () => {
+    const { lines, page } = await run('redis', 'redis --seconds 0.01 --repetitions 1 --pipelines 16')
+    expect(lines.filter((row) => 'tableReadPercent' in row)).toMatchObject([
+      { bench: 'redis-get-p16', subject: 'caskade' },
+    ])
+    expect(page).toContain('| workload | % of reads from tables |')
   },
   400_000,
 )

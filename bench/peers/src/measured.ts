@@ -1,5 +1,7 @@
+import { tableReadsBetween } from '@caskade/bench'
 import type { Measurement } from './measurement.js'
 import { OperationTimer } from './operation-timer.js'
+import type { PeerStore } from './peer-store.js'
 
 export type Stats = Omit<Measurement, 'subject'>
 
@@ -24,6 +26,13 @@ export async function measured(
     cpuUsPerOp: Number(((user + system) / n).toFixed(3)),
     rssBytes: process.memoryUsage.rss(),
   }
+}
+
+/** As `measured`, for a workload with point reads. Adds their share from tables if the store counts them. */
+export async function measuredReads(store: PeerStore, ...workload: Parameters<typeof measured>): Promise<Stats> {
+  const before = store.readCounts?.()
+  const stats = await measured(...workload)
+  return { ...stats, ...tableReadsBetween(before, store.readCounts?.()) }
 }
 
 /** For operations that run many at a time: a single one has no latency. */

@@ -15,6 +15,7 @@ export interface Measurement {
    */
   anonymousBytes?: number
   diskBytes?: number
+  tableReadPercent?: number
 }
 
 export interface Comparison {

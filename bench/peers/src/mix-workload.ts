@@ -1,5 +1,5 @@
 import { uniformNumbers } from './key-numbers.js'
-import { measured, type Stats, withoutLatencies } from './measured.js'
+import { measured, measuredReads, type Stats, withoutLatencies } from './measured.js'
 import type { PeerStore } from './peer-store.js'
 import type { Records } from './records.js'
 
@@ -24,7 +24,7 @@ export async function mix(store: PeerStore, records: Records): Promise<Stats> {
 type Get = (key: Uint8Array) => Uint8Array | undefined
 
 function mixOneByOne(store: PeerStore, get: Get, records: Records, n: number, number: () => number): Promise<Stats> {
-  return measured('mix-70-30', n, async (timer) => {
+  return measuredReads(store, 'mix-70-30', n, async (timer) => {
     let writes: Promise<unknown>[] = []
     for (let i = 0; i < n; i++) {
       const due = timer.due()

@@ -1,3 +1,5 @@
+import type { ReadCounts } from '@caskade/bench'
+
 /**
  * The interface through which the benchmarks use a store. If a store lacks an operation, its method is absent: the
  * workload uses another one (`getMany` instead of a synchronous get) or is left out. Puts return, or resolve, when they
@@ -19,6 +21,8 @@ export interface PeerStore {
   scanBorrowed?(limit: number): number
   /** Reads up to `count` records in order, from `key` on. Returns their number. */
   scanFrom?(key: Uint8Array, count: number): Promise<number> | number
+  /** Only Caskade has it. */
+  readCounts?(): ReadCounts
   /** Compacts the files as far as the store can. */
   compact(): Promise<void>
   close(): Promise<void>

@@ -1,5 +1,5 @@
 import { uniformNumbers, zipfianNumbers } from './key-numbers.js'
-import { measured, type Stats, withoutLatencies } from './measured.js'
+import { measured, measuredReads, type Stats, withoutLatencies } from './measured.js'
 import type { PeerStore } from './peer-store.js'
 import type { Records } from './records.js'
 
@@ -14,10 +14,10 @@ function requireFound(bench: string, found: number, expected: number): void {
   if (found !== expected) throw new Error(`${bench}: ${found} of ${expected} found`)
 }
 
-async function readOneByOne(bench: string, n: number, read: () => boolean): Promise<Stats> {
+async function readOneByOne(bench: string, n: number, store: PeerStore, read: () => boolean): Promise<Stats> {
   for (let i = 0; i < warmUpReads; i++) read()
   let found = 0
-  const stats = await measured(bench, n, async (timer) => {
+  const stats = await measuredReads(store, bench, n, async (timer) => {
     for (let i = 0; i < n; i++) {
       if (timer.due()) {
         const begun = timer.begin()
@@ -40,7 +40,7 @@ async function readMany(
   const count = Math.ceil(n / manyKeys) * manyKeys
   for (let i = 0; i < warmUpReads; i += manyKeys) await store.getMany!(Array.from({ length: manyKeys }, key))
   let found = 0
-  const stats = await measured(bench, count, async () => {
+  const stats = await measuredReads(store, bench, count, async () => {
     for (let i = 0; i < count; i += manyKeys) {
       const values = await store.getMany!(Array.from({ length: manyKeys }, key))
       for (const value of values) if (value !== undefined && value !== null && value.length === valueBytes) found++
@@ -76,10 +76,11 @@ export async function* reads(store: PeerStore, records: Records): AsyncGenerator
   const absent = () => records.absentKey(number())
   const { get, getBorrowed } = store
   if (get !== undefined) {
-    yield readOneByOne('get-present', n, () => get(present())?.length === valueBytes)
-    if (getBorrowed !== undefined) yield readOneByOne('get-borrowed', n, () => getBorrowed(present()) === valueBytes)
-    yield readOneByOne('get-zipf', n, () => get(skewed())?.length === valueBytes)
-    yield readOneByOne('get-absent', n, () => get(absent()) !== undefined)
+    yield readOneByOne('get-present', n, store, () => get(present())?.length === valueBytes)
+    if (getBorrowed !== undefined)
+      yield readOneByOne('get-borrowed', n, store, () => getBorrowed(present()) === valueBytes)
+    yield readOneByOne('get-zipf', n, store, () => get(skewed())?.length === valueBytes)
+    yield readOneByOne('get-absent', n, store, () => get(absent()) !== undefined)
   } else {
     yield readMany('get-present', n, store, present, valueBytes)
     yield readMany('get-zipf', n, store, skewed, valueBytes)

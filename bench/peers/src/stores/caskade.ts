@@ -1,3 +1,4 @@
+import { readCountsOf } from '@caskade/bench'
 import { type OpenOptions, openStore } from '@caskade/engine'
 import type { DurablePeerStore, Peer, PeerStore } from '../peer-store.js'
 
@@ -52,6 +53,7 @@ async function openCaskade(directory: string, options: OpenOptions): Promise<Pee
         return count
       },
     }),
+    readCounts: () => readCountsOf(store.stats().details),
     async compact() {
       await store.flush()
       await store.compactRange()
