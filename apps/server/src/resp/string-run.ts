@@ -120,6 +120,7 @@ export class StringRun {
     const batch = this.#batch
     if (batch.database !== session.database) return 0
     let next = first
+    let quickCount = 0
     for (; next < end && batch.commands[next] === get && this.#isAccepted(get, next); next++) {
       const start = this.#out.length
       try {
@@ -130,12 +131,16 @@ export class StringRun {
         break
       }
       const startedMs = node.lastMonotonicMs
-      addRunTime(node, get, startedMs)
-      const endedMs = node.lastMonotonicMs
+      const endedMs = node.monotonic()
+      node.lastMonotonicMs = endedMs
+      // Run times are recorded in whole microseconds, so the GETs below one can be counted together.
+      if (endedMs - startedMs < 0.001) quickCount++
+      else addRunTime(node, get, startedMs, endedMs)
       if (node.slowLog.isSlow(endedMs - startedMs) || !this.#meter.tryRepeat(get))
         this.#meter.add(batch, next, get, startedMs, endedMs)
     }
     if (next === first) return 0
+    node.statistics.add(get.number, 0, quickCount)
     session.lastCommand = get
     if (session.database !== 0) node.databaseUses++
     return next - first

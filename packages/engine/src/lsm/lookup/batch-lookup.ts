@@ -130,17 +130,18 @@ export class BatchLookup {
       else numbers[left++] = number
     }
     for (let i = 0; i < rows; i++) touched ^= touchLines(bytes, lookups[cached[i]!]!.position, bytes.length - 1)
-    this.#touched ^= touched & 0xff
     for (let i = 0; i < rows; i++) {
       const lookup = lookups[cached[i]!]!
       const { record } = lookup
       cache.read(lookup.position, record)
+      touched ^= bytes[record.valueEnd]!
       if (sameSlices(bytes, record.keyStart, record.keyEnd, source, lookup.start, lookup.end)) {
         lookup.outcome = outcome.found
         lookup.decompressedSize = 0
         lookup.view = view
       } else numbers[left++] = cached[i]!
     }
+    this.#touched ^= touched & 0xff
     cache.endBatch(count, count - left)
     this.cacheHits += count - left
     return left
