@@ -165,6 +165,7 @@ export class LsmReads implements BatchReads {
     const inTables = inMemory ? outcome.found : batch.outcomeOf(lookup)
     const isFound = inTables === outcome.found
     if (inTables === outcome.unknown || (isFound && lookup.size > bytesMax)) return 'unknown'
+    batch.advance()
     this.#countRead(inMemory, isFound)
     return isFound && this.isVisible(lookup.record, inMemory, Infinity) ? lookup : 'absent'
   }

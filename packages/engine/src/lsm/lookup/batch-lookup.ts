@@ -11,6 +11,9 @@ import type { LookupMemory } from './lookup-memory.js'
 import { type RowCache, rowBytesMax } from './row-cache.js'
 import { TableLookup } from './table-lookup.js'
 
+/** After this many reads of other keys, a batch's unread keys are given up, so that single reads stop comparing them. */
+const otherReadsMax = 256
+
 /**
  * Looks up a batch of keys once, in the memtables, the row cache and the tables, and keeps the results for the plain
  * reads that follow. `LsmReads` owns it. See docs/engine/lsm.md#batched-lookups.
@@ -34,6 +37,7 @@ export class BatchLookup {
   #count = 0
   /** The position of the key that is probably read next. */
   #next = 0
+  #otherReads = 0
   /** The store's sequence at the lookup. It is -1 inside an atomic batch, whose rollback would reuse the sequence. */
   #sequence = -1
   /** The version that was searched. It needs no `retain`, because results are used only while it is current. */
@@ -101,6 +105,7 @@ export class BatchLookup {
     this.#version = version
     this.#distrusts = blockCache.distrusts
     this.#next = 0
+    this.#otherReads = 0
     const memory = arePlain && version.bytes > 0 ? this.#memory : undefined
     const cache = memory?.cacheFor(version, count)
     const usesCache = cache?.beginBatch(count) === true
@@ -189,6 +194,7 @@ export class BatchLookup {
       this.#next = at + 1
       return at
     }
+    if (++this.#otherReads >= otherReadsMax) this.#next = this.#count
     return -1
   }
 
@@ -210,6 +216,11 @@ export class BatchLookup {
     if (bounds !== this.#bounds || at >= this.#count) return undefined
     this.#next = at
     return this.#lookups[at]
+  }
+
+  /** Records that the key which `at` has returned is read. */
+  advance(): void {
+    this.#next++
   }
 
   /** Points a lookup at its key's record in a memtable, and returns whether there is one. */

@@ -1,15 +1,22 @@
 import { expect, test, vi } from 'vitest'
+import { batchReadsOf } from '../../batch-reads.js'
 import { diskReads } from '../../disk-miss.js'
 import { CaskadeError } from '../../errors.js'
 import { EvictionSampler } from '../../eviction-sampler.js'
+import { withPlainReads } from '../../plain-reads.js'
 import { prefetchAt, prefetchPlainAt } from '../../prefetch-keys.js'
 import type { ReadOptions } from '../../store.js'
 import { inlineRunners } from '../../testing/inline-jobs.js'
 import { openInline, storeDirectory } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
+import type { HashIndexJob } from '../lsm-jobs.js'
 import { type LsmOptions, lsmDefaults } from '../lsm-store.js'
+import { Memtable } from '../memtable/memtable.js'
 import { ResidencyPolicy } from '../residency-policy.js'
 import { hashIndexBytes } from '../table/hash-index.js'
+import { BatchLookup } from './batch-lookup.js'
+import { runHashIndex } from './hash-index-run.js'
+import { KeyLookup } from './key-lookup.js'
 import { lookupBytesFor } from './lookup-memory.js'
 
 const keysOf = (prefix: string, length = 640) => Array.from({ length }, (_, i) => Buffer.from(`${prefix}${10_000 + i}`))
@@ -219,6 +226,69 @@ test.each([ResidencyPolicy, EvictionSampler])('evictions that %o sees drop both'
   using _ = vi.spyOn(policy.prototype, 'isEvicting', 'get').mockReturnValue(true)
   of.storage.passSecond()
   of.heat()
+  expect(of.has()).toEqual({ index: false, rows: false })
+})
+
+test('a result is given by its position only for the current batch, and each key is searched once', async () => {
+  await using of = await oneTable({ tableMemoryBytes: 0 })
+  of.store.putSync(keys[0]!, Buffer.from('new'))
+  const source = Buffer.concat([keys[0]!, keys[1]!, Buffer.from('key99999'), keys[2]!])
+  const bounds = Int32Array.of(0, 8, 8, 16, 16, 24, 24, 32)
+  const sizeAt = (index: number, batch = bounds) => {
+    const value = withPlainReads(true, () => batchReadsOf(of.store)!.readPrefetched(source, batch, index, 100))
+    return typeof value === 'string' ? value : value.size
+  }
+  of.read(keys.slice(1))
+  of.store.prefetch(source, bounds, 4)
+  of.store.prefetch(source, bounds, 3)
+  expect([sizeAt(0), sizeAt(1), sizeAt(2), sizeAt(3)]).toEqual([3, 100, 'absent', 'unknown'])
+  expect(sizeAt(1, bounds.slice())).toBe('unknown')
+  using searches = vi.spyOn(Memtable.prototype, 'find')
+  of.read(keys.slice(1, 33))
+  expect(searches).not.toHaveBeenCalled()
+})
+
+test('single reads stop comparing their keys with a batch that was read or abandoned', async () => {
+  await using of = await oneTable({ tableMemoryBytes: 0 })
+  of.read()
+  using compared = vi.spyOn(BatchLookup.prototype, 'takeNext')
+  const bounds = Int32Array.of(0, 8)
+  of.store.prefetch(keys[0]!, bounds, 1)
+  withPlainReads(true, () => batchReadsOf(of.store)!.readPrefetched(keys[0]!, bounds, 0, 100))
+  of.store.getSync(keys[1]!)
+  expect(compared).not.toHaveBeenCalled()
+  of.store.prefetch(keys[0]!, bounds, 1)
+  for (const key of keys.slice(1)) of.store.getSync(key)
+  expect(compared).toHaveBeenCalledTimes(256)
+})
+
+test.each([
+  ['beyond its file', 10, 200, 0],
+  ['of a negative length', 10, 9, 0],
+  ['of a negative decompressed length', 10, 20, -1],
+])('a value %s is not copied', (_, valueStart, valueEnd, decompressedSize) => {
+  const lookup = Object.assign(new KeyLookup(), { decompressedSize, view: new DataView(new ArrayBuffer(100)) })
+  Object.assign(lookup.record, { valueBytes: new Uint8Array(100), valueStart, valueEnd })
+  expect(lookup.copyTo(new DataView(new ArrayBuffer(300)), 0)).toBe(false)
+})
+
+test('a build stops when the store closes, and gives no index for another table of the same name', async () => {
+  await using of = await oneTable()
+  of.heat()
+  const job = of.jobs.mock.calls[0]![0] as HashIndexJob
+  expect(runHashIndex(of.storage, job, Int32Array.of(0))).toBeDefined()
+  expect(() => runHashIndex(of.storage, job, Int32Array.of(1))).toThrow('the store is closing')
+  expect(runHashIndex(of.storage, { ...job, digest: job.digest + 1 })).toBeUndefined()
+})
+
+test('a store with an index but no cache drops the index of a corrupt table once', async () => {
+  await using of = await oneTable({ tableMemoryBytes: 100_000 })
+  of.heat()
+  expect(of.has()).toEqual({ index: true, rows: false })
+  of.damage(keys[600]!)
+  expect(() => of.store.getEntry(keys[600]!)).toThrow('checksum')
+  await of.add(keysOf('more'))
+  of.storage.passSecond()
   expect(of.has()).toEqual({ index: false, rows: false })
 })
 

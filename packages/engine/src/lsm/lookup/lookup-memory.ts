@@ -37,7 +37,7 @@ export const lookupBytesFor = (records: number, tableBytes: number): number =>
  * thread builds one index at a time. When memory is short, the indexes are dropped first.
  */
 export class LookupMemory {
-  /** Called when `fit` has dropped the row cache, whose memory other references would keep. */
+  /** Called when `fit` or `close` has dropped the row cache, whose memory other references would keep. */
   onCacheDropped: (() => void) | undefined
   readonly #versionSet: VersionSet
   readonly #directory: string
