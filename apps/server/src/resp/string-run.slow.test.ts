@@ -4,6 +4,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { createTestCluster } from '../test-cluster/index.js'
+import { bucketClient } from '../testing/bucket-client.js'
 import { redisClient } from '../testing/redis-client.js'
 import { simulateRespClock } from '../testing/simulated-resp-clock.js'
 import { testNode } from '../testing/test-node.js'
@@ -128,6 +129,35 @@ test.each(seeds)('random pipelines get the same replies from leaders, seed %i', 
   const direct = vi.spyOn(ReplyWriter.prototype, 'bulkFound')
   await compareWithReference(cluster.leaderOf('a').server, seed)
   expect(direct.mock.calls.length).toBeGreaterThan(300)
+})
+
+test('a leader runs the GETs that it may answer, by its own time, and leaves the keys of others', async () => {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
+  onTestFinished(() => cluster.close())
+  const { server } = cluster.leaderOf('a')
+  expect((await bucketClient({ server }).create('lww:')).status).toBe(200)
+  await cluster.ready()
+  const other = ['b', 'c', 'd', 'e', 'f', 'g', 'h'].find((key) => cluster.leaderOf(key).server !== server)!
+  await (await redisClient(server)).all('SET a 1', 'SET {a}brief 2 EX 1000', 'SET lww:{a} 3', `SET ${other} 4`)
+  const client = await redisClient(server)
+  const runs = vi.spyOn(StringRun.prototype, 'readAtLeader')
+  const prefetch = vi.spyOn(server.store, 'prefetch')
+  const gets = ['GET a', 'GET {a}absent', 'GET {a}brief', 'GET lww:{a}', `GET ${other}`]
+  // A new connection does not know yet that it uses a bucket.
+  expect(await client.all(...gets)).toEqual(['1', '$-1', '2', '3', '4'])
+  const strong = server.partitions!.node.strong!
+  const readNow = strong.readNow.bind(strong)
+  vi.spyOn(strong, 'readNow').mockImplementation((...args) => {
+    const view = readNow(...args)
+    return view && Object.assign(view, { nowMs: view.nowMs + 1_000_000 })
+  })
+  // Retry, because the leader's leases may expire briefly on a busy machine.
+  await vi.waitFor(async () => {
+    runs.mockClear()
+    prefetch.mockClear()
+    expect(await client.all(...gets)).toEqual(['1', '$-1', '$-1', '3', '4'])
+    expect([runs.mock.results[0]!.value, prefetch.mock.calls[0]![2]]).toEqual([3, 3])
+  }, 30_000)
 })
 
 async function standalone() {

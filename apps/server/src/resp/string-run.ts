@@ -15,9 +15,9 @@ import type { ReplyMeter } from './reply-meter.js'
 
 /**
  * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here,
- * because a run passes it by.
+ * because a run would bypass it.
  */
-export function watchesSingleCommands(session: Session): boolean {
+function watchesSingleCommands(session: Session): boolean {
   const { node } = session
   return (
     !session.authenticated ||

@@ -248,6 +248,26 @@ test('a result is given by its position only for the current batch, and each key
   expect(searches).not.toHaveBeenCalled()
 })
 
+test.each([tableMemoryBytes, 0])(
+  'with %i bytes for tables, the batch decides every key of one table',
+  async (bytes) => {
+    await using of = await oneTable({ tableMemoryBytes: bytes, tables: { ...lsmDefaults.tables, blockBytes: 64 } })
+    of.read(keys)
+    of.build()
+    const wanted = keys
+      .filter((_, i) => i % 10 === 0)
+      .map((key, i) => (i % 8 ? key : Buffer.from(`${key}`.replace('y', 'z'))))
+    const [source, bounds] = [Buffer.concat(wanted), Int32Array.from({ length: 128 }, (_, i) => 8 * ((i + 1) >> 1))]
+    const outcomes = withPlainReads(true, () => {
+      of.store.prefetch(source, bounds, 64)
+      return wanted.map((_, i) => batchReadsOf(of.store)!.readPrefetched(source, bounds, i, 100))
+    })
+    expect(outcomes.map((each) => (typeof each === 'string' ? each : each.size))).toEqual(
+      wanted.map((_, i) => (i % 8 ? 100 : 'absent')),
+    )
+  },
+)
+
 test('single reads stop comparing their keys with a batch that was read or abandoned', async () => {
   await using of = await oneTable({ tableMemoryBytes: 0 })
   of.read()
