@@ -145,6 +145,9 @@ test('a leader runs the GETs that it may answer, by its own time, and leaves the
   const gets = ['GET a', 'GET {a}absent', 'GET {a}brief', 'GET lww:{a}', `GET ${other}`]
   // A new connection does not know yet that it uses a bucket.
   expect(await client.all(...gets)).toEqual(['1', '$-1', '2', '3', '4'])
+  // A transaction in flight holds back the reads after it.
+  await client.last('SET a 0')
+  expect(await client.all(`MSET a 1 ${other} 4`, 'GET a', 'GET a')).toEqual(['+OK', '1', '1'])
   const strong = server.partitions!.node.strong!
   const readNow = strong.readNow.bind(strong)
   vi.spyOn(strong, 'readNow').mockImplementation((...args) => {
