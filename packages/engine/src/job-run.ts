@@ -2,11 +2,11 @@ import type { BitcaskJob } from './bitcask/bitcask-jobs.js'
 import { runFinalize, runVerifyData } from './bitcask/finalize-run.js'
 import { runMerge } from './bitcask/merge-run.js'
 import { withEncryption } from './encryption/encrypted-storage.js'
-import { CaskadeError } from './errors.js'
 import { exposingInvariants } from './invariant-guard.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
 import { packError } from './jobs/job-error.js'
+import { throwIfStopping } from './jobs/job-runner.js'
 import type { JobResponse, PostedJob } from './jobs/worker-pool.js'
 import type { KeyRing } from './key-ring.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
@@ -67,7 +67,7 @@ function dispatch(storage: Storage, job: StoreJob, stopping: Int32Array | undefi
 /** Runs a job that was posted to a thread of the pool. */
 export function runPostedJob({ job, mmap, keys, stopping }: PostedJob): JobResponse {
   try {
-    if (Atomics.load(stopping, 0) !== 0) throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
+    throwIfStopping(stopping)
     const storage = withEncryption(openNodeStorage({ mmap }), keys as KeyRing | undefined)
     return { result: runJob(storage, job as StoreJob, stopping) }
   } catch (error) {

@@ -77,9 +77,7 @@ export class StringRun {
   readAtLeader(first: number, countMax: number, replies: PartitionReplies, now: Now): number {
     const session = this.#session
     const batch = this.#batch
-    const isBehindOthers =
-      replies.hasReserved || replies.onlyPartition >= 0 || (replies.count > 0 && replies.arePublishes)
-    if (batch.partitions[first]! < 0 || isBehindOthers || session.database !== 0 || watchesSingleCommands(session))
+    if (batch.partitions[first]! < 0 || replies.blocksRuns || session.database !== 0 || watchesSingleCommands(session))
       return 0
     const count = this.#gets(batch.commands[first]!, first, Math.min(batch.count, first + countMax), now)
     for (let i = first; i < first + count; i++) {

@@ -1,4 +1,4 @@
-import type { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors.js'
 
 /**
  * A unit of background work as plain data, which is posted to a worker thread or run inline. `R` is its result type,
@@ -27,6 +27,12 @@ export interface JobRunner {
   wait(timeoutMs: number): void
   /** Fails all running and queued jobs. The next open deletes any files that they were writing. */
   stop(): Promise<void>
+}
+
+/** Aborts a job if its runner's flag in shared memory says that the store is closing. */
+export function throwIfStopping(stopping: Int32Array | undefined): void {
+  if (stopping !== undefined && Atomics.load(stopping, 0) !== 0)
+    throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
 }
 
 export function resultOf<R>(runner: JobRunner, job: Job<R>): Promise<R> {

@@ -1,5 +1,5 @@
-import { CaskadeError } from '../errors.js'
 import type { Storage } from '../io/storage.js'
+import { throwIfStopping } from '../jobs/job-runner.js'
 import { KernelBuffer, withKernel } from '../kernel/kernel.js'
 import { checkInKernel } from './kernel/table-run.js'
 import type { WarmupJob } from './lsm-jobs.js'
@@ -35,8 +35,7 @@ function load(
   let loadedTo = 0
   const loadTo = (end: number): void => {
     for (;;) {
-      if (stopping !== undefined && Atomics.load(stopping, 0) !== 0)
-        throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
+      throwIfStopping(stopping)
       if (loader === undefined || loadedTo >= Math.min(end, pages!.length)) return
       loadedTo = loader.loadNext()
     }

@@ -148,6 +148,11 @@ export class PartitionReplies implements Asker {
     return this.#reserved.size > 0
   }
 
+  /** Whether commands in flight keep later ones from running together: transactions, some scripts, or PUBLISH. */
+  get blocksRuns(): boolean {
+    return this.hasReserved || this.onlyPartition >= 0 || (this.count > 0 && this.arePublishes)
+  }
+
   /**
    * Returns whether a transaction on `keys` may start now, and if so registers those keys as in use. A transaction can
    * overtake other commands, or be overtaken. To keep the pipeline's order, it may start only if all of the

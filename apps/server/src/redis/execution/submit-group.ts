@@ -46,9 +46,7 @@ export function submitGroup(
   now: Now,
 ): PipelineGroup | undefined {
   const { node } = session
-  const isBehindOthers =
-    replies.hasReserved || replies.onlyPartition >= 0 || (replies.count > 0 && replies.arePublishes)
-  if (countMax < 2 || isBehindOthers || !PipelineGroup.mayBegin(session, pipeline, first)) return undefined
+  if (countMax < 2 || replies.blocksRuns || !PipelineGroup.mayBegin(session, pipeline, first)) return undefined
   const partition = partitionOf(session, pipeline.args[first]!)
   if (partition < 0 || partitionOf(session, pipeline.args[first + 1]!) !== partition) return undefined
   const partitions = node.partitions!

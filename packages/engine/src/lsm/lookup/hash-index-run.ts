@@ -1,8 +1,8 @@
 import { sameSlices } from '../../bytes/bytes.js'
 import { keptCopy, noBytes } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { CaskadeError } from '../../errors.js'
 import type { Storage } from '../../io/storage.js'
+import { throwIfStopping } from '../../jobs/job-runner.js'
 import { RecordView } from '../../log/record.js'
 import type { HashIndexJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
@@ -36,8 +36,7 @@ function newestRecords(table: TableContents, entries: number, stopping: Int32Arr
   let previous: Uint8Array = noBytes
   let [previousStart, previousEnd] = [0, 0]
   for (let block = 0; block < table.index.blocks; block++) {
-    if (stopping !== undefined && Atomics.load(stopping, 0) !== 0)
-      throw new CaskadeError('CASKADE_ABORTED', 'the store is closing')
+    throwIfStopping(stopping)
     table.blocks.readUncached(block, blockRef, scratch, false)
     const { bytes, start, length } = blockRef
     blockBases[2 * block] = table.blocks.offsetOf(block)
