@@ -57,12 +57,16 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     return record?.expiresAt && record.expiresAt <= now ? undefined : record?.value
   }
 
-  for (let i = 0; i < keyCount; i++) put(i)
-  await store.flush()
+  const putThird = async (third: number) => {
+    for (let i = third; i < keyCount; i += 3) put(i)
+    await store.flush()
+  }
   let runsMax = 0
   let indexBytesMax = 0
   let knownReads = 0
   for (let step = 0; step < 80; step++) {
+    // The store grows in stages, so that its tables get hash indexes before they exceed `mappedBytes`.
+    if (step <= 10 && step % 5 === 0) await putThird(step / 5)
     for (let i = random.between(0, 40); i > 0; i--) change(random.between(0, keyCount))
     if (random.chance(0.15)) snapshots.push({ snapshot: store.snapshot(), model: new Map(model) })
     if (snapshots.length > 2) snapshots.shift()!.snapshot.close()
