@@ -842,7 +842,7 @@ export class RespConnection implements SessionLink {
     session.closed = true
     session.waiter?.wake()
     this.#output.release()
-    this.#replies?.clear()
+    this.#replies?.close()
     this.#node.clientBytes -= session.pendingBytes
     session.pendingBytes = 0
     this.#dropReceived()

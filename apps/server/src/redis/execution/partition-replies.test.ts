@@ -1,3 +1,4 @@
+import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { ReplyWriter } from '../reply-writer.js'
 import { defaultLimits } from '../resp-limits.js'
@@ -108,8 +109,31 @@ test('if a write has run for some of its keys only, its reply does not say that 
 test('answers after the end of the connection are ignored', () => {
   const { node, replies, respond, complete } = start()
   const slot = replies.add(10, false)
-  replies.clear()
+  replies.close()
   respond(slot, '+OK\r\n')
   expect(complete()).toBe(0)
   expect(node.clientBytes).toBe(0)
+})
+
+test('a second outcome for a reply slot breaks an invariant, and does not complete the other slots', () => {
+  const { replies, respond, written, complete } = start()
+  const [first, second] = [replies.add(0, false), replies.add(0, false)]
+  respond(first, '')
+  expect(() => respond(first, '+again\r\n')).toThrow('reply slot 0 gets exactly one outcome')
+  expect(() => replies.answeredIn(first, { bytes: Buffer.from('+again\r\n'), start: 0, end: 8 })).toThrow('slot 0')
+  expect(() => respond(2, '+unknown\r\n')).toThrow('reply slot 2 gets exactly one outcome')
+  expect(complete()).toBe(0)
+  respond(second, '+OK\r\n')
+  expect(written()).toBe('+OK\r\n')
+  expect(() => respond(second, '+late\r\n')).toThrow('reply slot 1 gets exactly one outcome')
+  expect(takeBrokenInvariants()).toHaveLength(4)
+})
+
+test('writeAll() breaks an invariant and sends nothing while a reply is pending', () => {
+  const { out, replies, respond, written } = start()
+  respond(replies.add(0, false), '+OK\r\n')
+  replies.add(0, false)
+  expect(written).toThrow('replies are sent only when none is pending, but 1 are')
+  expect(takeBrokenInvariants()).toHaveLength(1)
+  expect(out.length).toBe(0)
 })

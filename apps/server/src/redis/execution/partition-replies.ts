@@ -1,4 +1,5 @@
 import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
+import { invariant } from '@caskade/engine/internal'
 import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import { tooLongMessage } from '../../routing/request/partition-error.js'
 import type { Merge } from '../command.js'
@@ -93,6 +94,7 @@ export class PartitionReplies implements Asker {
    */
   readonly #reserved = new Set<string>()
   #pendingCount = 0
+  #isClosed = false
   /**
    * This connection's most recent command on each multi-master key, by the key's hash. The next command on the same key
    * starts only after that command has ended.
@@ -230,8 +232,6 @@ export class PartitionReplies implements Asker {
   }
 
   answered(slot: number, outcome: CommandOutcome, reply: Uint8Array): void {
-    // The connection was closed meanwhile.
-    if (this.#pendingCount === 0) return
     this.hasFailed ||= outcome === 'unavailable' || outcome === 'uncertain'
     const bytes = outcome === 'ok' ? reply : Buffer.from(failureReplies[outcome], 'latin1')
     this.#setReply(slot, bytes, 0, bytes.length)
@@ -239,10 +239,13 @@ export class PartitionReplies implements Asker {
 
   /** Like `answered`, but the reply is a range of a larger buffer. Must not be used for the parts of a `split`. */
   answeredIn(slot: number, { bytes, start, end }: EncodedCommand): void {
-    if (this.#pendingCount > 0) this.#setReply(slot, start === end ? empty : bytes, start, end)
+    this.#setReply(slot, start === end ? empty : bytes, start, end)
   }
 
   #setReply(slot: number, bytes: Uint8Array, start: number, end: number): void {
+    if (this.#isClosed) return
+    // A second outcome would complete the buffer early, and shift the replies against their commands.
+    invariant(this.#replies[slot] === pendingReply, 'reply slot %s gets exactly one outcome', slot)
     this.#replies[slot] = bytes
     this.#bounds[4 * slot + 2] = start
     this.#bounds[4 * slot + 3] = end
@@ -273,6 +276,7 @@ export class PartitionReplies implements Asker {
   writeAll(written: () => void, errors?: { failedAt(slot: number, bytes: Uint8Array, start: number): void }): void {
     const out = this.#out
     const replies = this.#replies
+    invariant(this.areComplete, 'replies are sent only when none is pending, but %s are', this.#pendingCount)
     // Stop counting the replies towards this buffer's memory, because they now count towards the connection's output
     // buffer.
     this.#releaseBytes()
@@ -300,14 +304,20 @@ export class PartitionReplies implements Asker {
       written()
     }
     this.#writeHeld(heldAt, this.#held?.length ?? 0)
-    this.clear()
+    this.#clear()
   }
 
   #writeHeld(start: number, end: number): void {
     if (start < end) this.#out.rawSlice(this.#held!.buffer, start, end)
   }
 
-  clear(): void {
+  /** Drops all replies, also those that arrive later. Call it when the connection has closed. */
+  close(): void {
+    this.#isClosed = true
+    this.#clear()
+  }
+
+  #clear(): void {
     for (let slot = 0; slot < this.nextSlot; slot++) this.#replies[slot] = empty
     if (this.nextSlot > retainedSlotsMax) this.#replies.length = this.#bounds.length = 0
     this.nextSlot = 0
