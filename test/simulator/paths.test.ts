@@ -8,7 +8,7 @@ import { simulationRun } from './simulation-run.js'
 const drawn = drawPlan({ seed: 1, nodes: 3, strong: false, faults: [] })
 
 test.each<[Plan['unpackedNodes'], string[]]>([
-  [undefined, ['packed', 'general', 'readsLeft', 'entryLoads', 'blindWrites', 'secondMints']],
+  [undefined, ['packed', 'general', 'readsLeft', 'entryLoads', 'blindWrites', 'writesLeft', 'secondMints']],
   ['all', ['general', 'secondMints']],
 ])('with unpackedNodes %s, a run has no violation and counts %j', async (unpackedNodes, names) => {
   const plan = { ...missingWrites(drawn), unpackedNodes }

@@ -1,6 +1,13 @@
 import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/checking'
 import { check } from '@caskade/cluster/checking'
-import { defaultStrongConfig, desiredReplicas, lww, movesWanted, type Topology } from '@caskade/cluster/testing'
+import {
+  defaultStrongConfig,
+  desiredReplicas,
+  lww,
+  movesWanted,
+  type Topology,
+  wrongTrees,
+} from '@caskade/cluster/testing'
 import { type InvariantError, onBrokenInvariant } from '@caskade/engine/internal'
 import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { partitionOf, partitions } from './clusters/caskade-cluster.js'
@@ -251,7 +258,18 @@ class SimulationRun {
     const copies = this.#copies()
     // Every key can still be overwritten, even if a wrong clock has given it a stamp in the future.
     const overwrites = await this.#phase('overwrite')
+    world.failures.push(...this.#wrongTrees())
     return this.#result(nemesis, { probes: [...probes, ...overwrites], finalReads, copies })
+  }
+
+  #wrongTrees(): string[] {
+    return this.#world.nodes.flatMap(({ index, process, store }) =>
+      process?.node === undefined
+        ? []
+        : wrongTrees(process.node.repair.trees, store!, process.topology!).map(
+            (partition) => `node ${index}: the hash tree of partition ${partition} differs from its records`,
+          ),
+    )
   }
 
   #startClients(planned: readonly PlannedOperation[]): Client[] {

@@ -65,9 +65,9 @@ export const bucketIndexBugs = [
   },
   {
     title: 'an indexed key is written blindly',
-    file: 'local-replica.js',
-    text: '&& !this.indexes.concerns(entry.key)',
-    instead: '',
+    file: 'blind-writes.js',
+    text: 'local.indexes.concerns(entries.key(i))',
+    instead: 'false',
     seed: 5,
   },
   {

@@ -49,7 +49,14 @@ const bugs = [
   {
     title: 'an unverified replica answers on the packed path',
     file: 'packed-replica.js',
-    text: 'this.#replica.isUnverified(entry)',
+    text: 'this.#replica.isUnverified(entry.partition, bucketOfKey(entry.key))',
+    also: [
+      {
+        file: 'packed-replica.js',
+        text: 'this.#replica.isUnverified(partition, bucketOfKeyAt(source, keyStart))',
+        instead: 'false',
+      },
+    ],
     seeds: seedsWith(false, 'slow'),
     violation: ' misses | reappeared',
   },

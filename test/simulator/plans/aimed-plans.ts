@@ -2,7 +2,7 @@ import type { multiMasterBugs } from '@caskade/cluster/testing'
 import { unnoticedOldCopy } from '../faults/rollback.js'
 import { withAlteredBuckets } from './altering-policy.js'
 import { rottingBesideLostNode, uncovering, writingIsolated } from './damage-plans.js'
-import { missingWrites, readingUnsynced } from './path-plans.js'
+import { fillingReplica, missingWrites, readingUnsynced } from './path-plans.js'
 import type { Plan, PlannedOperation } from './plan.js'
 import { growingAfterWrongClocks, rollingBack } from './rollback-plans.js'
 import { drawPlan } from './swarm-policy.js'
@@ -287,6 +287,18 @@ export const bugCases: BugCase[] = [
   { bug: 'unsynced-local-record-counted', seed: 1, nodes: 3, faults: [], aim: readingUnsynced },
   { bug: 'siblings-not-replaced-again', seed: 1, nodes: 3, faults: [], aim: missingWrites },
   { bug: 'differing-leaf-trusted', seed: 1, nodes: 3, faults: [], aim: missingWrites },
+  { bug: 'root-not-computed-again', seed: 1, nodes: 3, faults: ['partition-full'] },
+  { bug: 'run-counts-unsynced-write', seed: 1, nodes: 3, faults: ['crash-on-ack'], always: true, aim: slowDisks },
+  { bug: 'run-ignores-exceptions', seed: 1, nodes: 3, faults: [], aim: missingWrites },
+  { bug: 'failed-batch-changes-leaves', seed: 1, nodes: 3, faults: [], aim: fillingReplica },
+  {
+    bug: 'blind-batch-answered-before-sync',
+    seed: 1,
+    nodes: 3,
+    faults: ['crash-on-ack'],
+    always: true,
+    aim: slowDisks,
+  },
   { bug: 'refetch-waits-for-dead-owner', seed: 1, nodes: 4, faults: [], aim: rottingBesideLostNode },
 ]
 

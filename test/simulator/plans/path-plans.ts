@@ -78,6 +78,19 @@ export const missingWrites = (plan: Plan): Plan =>
     ],
   )
 
+/** Node 2 cannot store the second writes, whose leaves it has. */
+export const fillingReplica = (plan: Plan): Plan =>
+  scripted(
+    plan,
+    [
+      [1100, 1, 'put'],
+      [1500, 1, 'put'],
+      [2500, 1, 'put'],
+      [4000, 0, 'get'],
+    ],
+    [{ kind: 'disk-full', atMs: 2000, durationMs: 1000, details: { node: 2 } }],
+  )
+
 /** Node 0 reads writes that it has not synced, and that node 2 lacks. It loses them, and then reads with node 2. */
 export const readingUnsynced = (plan: Plan): Plan =>
   scripted(

@@ -12,6 +12,8 @@ export class PathCounter {
     entryLoads: 0,
     /** Records that replicas have stored without a lookup, because their hash tree leaves were the sender's. */
     blindWrites: 0,
+    /** Writes that have left their run because of a replica's reply. */
+    writesLeft: 0,
     /** Writes with `replacesAll` that were minted again. */
     secondMints: 0,
   }
@@ -26,6 +28,7 @@ export class PathCounter {
     const before = this.#before.get(node)
     if (before === undefined) {
       this.#countDuring(node.packedReads, 'onReply', 'readsLeft', () => paths.general)
+      this.#countDuring(minter.packed, 'onReply', 'writesLeft', () => minter.table.pending.size)
       this.#countDuring(node.packedReplica, 'onBlock', 'entryLoads', () => disk.loads ?? 0)
       this.#countDuring(node.local, 'putBlindly', 'blindWrites', () => store!.ticket)
     }
@@ -51,7 +54,7 @@ export class PathCounter {
     target[name] = (...args) => {
       const before = measure()
       const result = method.apply(target, args)
-      this.counts[count] += measure() - before
+      this.counts[count] += Math.max(0, measure() - before)
       return result
     }
   }

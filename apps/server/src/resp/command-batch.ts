@@ -1,6 +1,8 @@
 import type { CommandStore } from '@caskade/cluster'
 import type { FoundValue } from '@caskade/engine/internal'
+import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { CommandArguments } from '../keyspace/command-arguments.js'
+import { keyHash } from '../keyspace/keys.js'
 import type { Command } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
@@ -29,6 +31,10 @@ export class CommandBatch implements Pipeline {
   database = 0
   /** In a cluster, the partition of each command's first key if `prepare` has found that this node leads it, or -1. */
   readonly partitions = new Int32Array(batchMax)
+  /** In a cluster, the multi-master bucket of each command's first key, if `prepare` has found one. */
+  readonly buckets: (MultiMasterBucket | undefined)[] = Array.from({ length: batchMax }, () => undefined)
+  /** The `keyHash` of each key that has an entry in `buckets`. */
+  readonly keyHashes = new Int32Array(batchMax)
   /** The position of each command's first key in the store's lookup, or -1. */
   readonly #positions = new Int8Array(batchMax)
   readonly #prefetch = new PipelinePrefetch()
@@ -80,9 +86,12 @@ export class CommandBatch implements Pipeline {
       this.commands[i] = command
       this.partitions[i] = -1
       this.#positions[i] = -1
-      if (this.count === 1 || !hasFirstKey(command, args)) continue
+      this.buckets[i] = undefined
+      if ((this.count === 1 && buckets === undefined) || !hasFirstKey(command, args)) continue
       const key = command.firstKey
-      if (buckets?.multiMasterOf(args.bytes, args.start(key), args.end(key)) !== undefined) continue
+      this.buckets[i] = buckets?.multiMasterOf(args.bytes, args.start(key), args.end(key))
+      if (this.buckets[i] !== undefined) this.keyHashes[i] = keyHash(args.bytes, args.start(key), args.end(key))
+      if (this.count === 1 || this.buckets[i] !== undefined) continue
       const partition = strong === undefined ? -1 : localMember!.partitionOf(args.bytes, args.start(key), args.end(key))
       const isLedElsewhere = strong?.isLeader(partition) === false
       if (!isLedElsewhere) this.partitions[i] = partition
@@ -90,6 +99,14 @@ export class CommandBatch implements Pipeline {
         this.#positions[i] = this.#prefetch.add(store, command, args, database)
     }
     this.#prefetch.run(store, strong === undefined)
+  }
+
+  /** Whether a later command may have the same multi-master key as command `index`. */
+  repeatsKey(index: number): boolean {
+    const hashes = this.keyHashes
+    for (let i = index + 1; i < this.count; i++)
+      if (hashes[i] === hashes[index] && this.buckets[i] !== undefined) return true
+    return false
   }
 
   /** Reads the first key of command `index` from the lookup that `prepare` has made. See `BatchReads`. */

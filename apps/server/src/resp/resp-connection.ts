@@ -549,7 +549,10 @@ export class RespConnection implements SessionLink {
     const slot = replies.nextSlot
     const start = this.#out.length
     const startedMs = node.lastMonotonicMs
-    if (!submitCommand(this.session, command, args, replies, this.#out, now)) return false
+    const isSubmitted =
+      this.#strings.submitToBucket(index, replies) ||
+      submitCommand(this.session, command, args, replies, this.#out, now)
+    if (!isSubmitted) return false
     this.session.tracking?.afterCommand(command)
     const hasSlot = replies.nextSlot > slot
     this.#meter.add(batch, index, command!, startedMs, node.lastMonotonicMs, hasSlot ? slot : -1)

@@ -1,9 +1,11 @@
 import type { Now } from '@caskade/cluster'
+import { multiMasterKeyBytesMax } from '@caskade/cluster/internal'
 import { valueTag } from '@caskade/engine'
 import type { FoundValue } from '@caskade/engine/internal'
 import { keyProblem } from '../keyspace/keys.js'
 import { type Command, hasArity } from '../redis/command.js'
 import type { PartitionReplies } from '../redis/execution/partition-replies.js'
+import { submitString } from '../redis/execution/quorum-strings.js'
 import { addRunTime } from '../redis/host/body-run.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import type { Session } from '../redis/sessions/session.js'
@@ -29,10 +31,11 @@ function watchesSingleCommands(session: Session): boolean {
     node.monitors.isOn ||
     node.notifications.isOn ||
     node.waiters.standaloneCount !== 0 ||
-    node.traffic.isWatched ||
-    node.store.loader?.isNeeded === true
+    node.traffic.isWatched
   )
 }
+
+const mayWaitForDisk = ({ node }: Session): boolean => node.store.loader?.isNeeded === true
 
 /**
  * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and a GET's value
@@ -57,7 +60,7 @@ export class StringRun {
   /** On a standalone node, runs commands of the batch from index `first` on. Returns how many ran. */
   run(first: number): number {
     const batch = this.#batch
-    if (watchesSingleCommands(this.#session)) return 0
+    if (watchesSingleCommands(this.#session) || mayWaitForDisk(this.#session)) return 0
     let next = first
     while (next < batch.count && this.#out.length < flushBytes) {
       const command = batch.commands[next]
@@ -77,14 +80,31 @@ export class StringRun {
   readAtLeader(first: number, countMax: number, replies: PartitionReplies, now: Now): number {
     const session = this.#session
     const batch = this.#batch
-    if (batch.partitions[first]! < 0 || replies.blocksRuns || session.database !== 0 || watchesSingleCommands(session))
-      return 0
+    if (batch.partitions[first]! < 0 || replies.blocksRuns || session.database !== 0) return 0
+    if (watchesSingleCommands(session) || mayWaitForDisk(session)) return 0
     const count = this.#gets(batch.commands[first]!, first, Math.min(batch.count, first + countMax), now)
     for (let i = first; i < first + count; i++) {
       replies.scripts?.overtake(batch.partitions[i]!)
       if (replies.count > 0) replies.addImmediate()
     }
     return count
+  }
+
+  /**
+   * In a cluster, submits command `index` if it is a GET or SET on a multi-master key. Returns false if it must be
+   * submitted as usual. That includes the commands on a repeated key, which `QuorumRun` orders and combines.
+   */
+  submitToBucket(index: number, replies: PartitionReplies): boolean {
+    const session = this.#session
+    const batch = this.#batch
+    const bucket = batch.buckets[index]
+    const command = batch.commands[index]
+    if (bucket === undefined || command?.joinsRun !== true || replies.blocksRuns || session.database !== 0) return false
+    if (watchesSingleCommands(session) || !this.#isAccepted(command, index)) return false
+    const args = batch.args[index]!
+    const hash = batch.keyHashes[index]!
+    if (args.length(1) > multiMasterKeyBytesMax || replies.lastByKey?.has(hash) || batch.repeatsKey(index)) return false
+    return submitString(session, command, args, bucket, hash, replies, this.#out)
   }
 
   /** Whether `commandRefusal` would accept the command, given that nothing watches single commands. */

@@ -231,7 +231,7 @@ export class FrameReceiver {
     for (const { record } of reply.exceptions) if (record !== undefined) checkRecord(record)
     this.#deps.peers.of(from)?.onReply(now.monotonicMs)
     if (reply.requester === requesterKind.reads) this.#receivers.packedReads.onReply(from, reply, now)
-    else if (reply.requester === requesterKind.minter) this.#receivers.minter.onBlockReply(from, reply, now)
+    else if (reply.requester === requesterKind.minter) this.#receivers.minter.packed.onReply(from, reply, now)
   }
 
   #onReply(from: MemberNumber, reply: Reply, now: Now): void {

@@ -291,7 +291,7 @@ export class MultiMasterNode {
       peer.isUnresponsive = true
       this.gets.onDisconnected(peer.member, now)
       this.packedReads.onDisconnected(peer.member, inWholeMs(now))
-      this.minter.onDisconnected(peer.member, now)
+      this.minter.onDisconnected(peer.member, inWholeMs(now))
     }
     this.forwarder.onDisconnected(peer, mayHaveArrived, inWholeMs(now))
   }
@@ -314,7 +314,7 @@ export class MultiMasterNode {
     if (now.monotonicMs >= this.#deps.loads.wakeAtMs) this.#deps.loads.onTimer(now)
     if (now.monotonicMs >= this.packedReads.wakeAtMs) this.packedReads.onTimer(now)
     if (now.monotonicMs >= this.gets.table.wakeAtMs) this.gets.onTimer(now)
-    if (now.monotonicMs >= this.minter.table.wakeAtMs) this.minter.onTimer(now)
+    if (now.monotonicMs >= this.minter.wakeAtMs) this.minter.onTimer(now)
     if (now.monotonicMs >= this.forwarder.table.wakeAtMs) this.forwarder.onTimer(now)
     this.hintReplay.onTimer(now)
     this.repair.onTimer(now)
@@ -328,7 +328,7 @@ export class MultiMasterNode {
     }
     this.onDurable(now)
     this.packedReads.flush(now)
-    this.minter.blocks.flush(now.monotonicMs)
+    this.minter.packed.flush(now)
     this.outbox.mark(this.#store.ticket)
     this.outbox.flush(this.#store.durableTicket, this.#deps.sink)
   }
@@ -339,7 +339,7 @@ export class MultiMasterNode {
       this.#deps.loads.wakeAtMs,
       this.packedReads.wakeAtMs,
       this.gets.table.wakeAtMs,
-      this.minter.table.wakeAtMs,
+      this.minter.wakeAtMs,
       this.forwarder.table.wakeAtMs,
       this.hintReplay.wakeAtMs,
       this.repair.wakeAtMs,

@@ -7,6 +7,7 @@ import {
   entriesPartition,
   type KeyedRecord,
   type NamedBytes,
+  type RecordBatch,
   type RecordLoad,
   type RecordVisitor,
   type ReplicaStore,
@@ -188,6 +189,12 @@ export class EngineReplicaStore implements ReplicaStore {
       throw error
     }
     this.#lsn++
+  }
+
+  putAll({ source, count, partitions, keyStarts, keyEnds, records }: RecordBatch): void {
+    this.atomic(() => {
+      for (let i = 0; i < count; i++) this.put(partitions[i]!, source.subarray(keyStarts[i], keyEnds[i]), records[i]!)
+    })
   }
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {

@@ -36,6 +36,8 @@ export interface ReplicaStore {
   prefetch?(isForWrites?: boolean): void
   /** Writes a record, copying both key and record. Keys have 0 to `replicaKeyBytesMax` bytes. */
   put(partition: number, key: Uint8Array, record: Uint8Array): void
+  /** Writes the records like `put`, in their order, as one batch (see `atomic`). */
+  putAll(batch: RecordBatch): void
   /** Writes a record like `put`, but may use the reserved disk space. Only for deletions (see `isDeletion`). */
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void
   /**
@@ -113,6 +115,16 @@ export interface ReplicaStore {
    * its last process kept no witness, or has fsynced each write but may have run on after this disk was copied.
    */
   readonly forgotWrites: boolean | undefined
+}
+
+/** Records whose keys are ranges of `source`. Only the first `count` elements of each array belong to the batch. */
+export interface RecordBatch {
+  readonly source: Uint8Array
+  readonly count: number
+  readonly partitions: Int32Array
+  readonly keyStarts: Int32Array
+  readonly keyEnds: Int32Array
+  readonly records: readonly Uint8Array[]
 }
 
 export interface RecordLoad {

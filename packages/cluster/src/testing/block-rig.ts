@@ -2,7 +2,14 @@ import { headBytesOf } from '../multi-master/record/read-record.js'
 import { replyStatus } from '../multi-master/replication/reply-status.js'
 import type { MultiMasterNode } from '../node/multi-master-node.js'
 import type { ClientRequest } from '../port/client-request.js'
-import { readBlockReply, readEntry, writeBlockReply, writeEntry } from '../wire/block-messages.js'
+import {
+  BlockEntries,
+  type BlockEntry,
+  EntryHead,
+  readBlockReply,
+  writeBlockReply,
+  writeEntry,
+} from '../wire/block-messages.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 import { beginMessage, endMessage, frameHeaderBytes, sealFrame, writeFrameHeader } from '../wire/frame-format.js'
@@ -18,6 +25,8 @@ import { recordOf, recordText } from './test-records.js'
 export interface Entry {
   readonly key: string | Uint8Array
   readonly record?: string | undefined
+  /** See `EntryHead.leaf`. */
+  readonly leaf?: readonly number[]
   readonly replacesAll?: boolean
   readonly isRewrite?: boolean
   readonly replicaEpoch?: number
@@ -30,13 +39,31 @@ export type Exception = readonly [index: number, status: StatusName, record?: st
 export function blockOf(type: number, entries: readonly Entry[]): Uint8Array {
   const writer = new ByteWriter()
   writer.u32(7)
-  for (const { key, record, replacesAll = false, isRewrite, replicaEpoch = 1, partition = 0 } of entries) {
+  for (const {
+    key,
+    record,
+    leaf,
+    replacesAll = false,
+    isRewrite = false,
+    replicaEpoch = 1,
+    partition = 0,
+  } of entries) {
     const bytes = record === undefined ? undefined : recordOf(record)
     const length = bytes === undefined ? 0 : type === messageType.readBlock ? headBytesOf(bytes) : bytes.length
     const stored = typeof key === 'string' ? keyOf(key) : key
-    writeEntry(writer, { replicaEpoch, partition, key: stored, isRewrite }, bytes, length, replacesAll)
+    const head = Object.assign(new EntryHead(), { replicaEpoch, partition, key: stored, isRewrite, replacesAll })
+    head.hasLeaf = leaf !== undefined
+    head.leaf.set(leaf ?? [])
+    writeEntry(writer, head, bytes, length)
   }
   return writer.copy()
+}
+
+/** Decodes the entries at which the reader stands. */
+export function entriesOf(reader: ByteReader, requester: number): BlockEntry[] {
+  const entries = new BlockEntries()
+  entries.read(reader)
+  return Array.from({ length: entries.count }, (_, i) => entries.decode(i, requester))
 }
 
 export function replyOf(block: RequestRef, exceptions: readonly Exception[]): Uint8Array {
@@ -172,10 +199,8 @@ export class BlockRig {
     const requester = isRead ? requesterKind.reads : requesterKind.minter
     this.blocks.set(to, { requester, id: reader.u32() })
     const words = [isRead ? 'read' : 'write']
-    while (reader.remaining > 0) {
-      const { key, record, replacesAll } = readEntry(reader, requester, words.length - 1)
+    for (const { key, record, replacesAll } of entriesOf(reader, requester))
       words.push(`${nameOf(key)}${isRead && record ? '?' : ''}${replacesAll ? '!' : ''}`)
-    }
     return words.join(' ')
   }
 }

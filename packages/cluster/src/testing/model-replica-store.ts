@@ -4,6 +4,7 @@ import {
   entriesPartition,
   type KeyedRecord,
   type NamedBytes,
+  type RecordBatch,
   type RecordLoad,
   type RecordVisitor,
   type ReplicaStore,
@@ -175,6 +176,12 @@ export class ModelReplicaStore implements ReplicaStore {
   removeBlindly(partition: number, key: Uint8Array): void {
     this.#checkWritable()
     this.#set(++this.#lsn, partition, nameOf(key), undefined)
+  }
+
+  putAll({ source, count, partitions, keyStarts, keyEnds, records }: RecordBatch): void {
+    this.atomic(() => {
+      for (let i = 0; i < count; i++) this.put(partitions[i]!, source.subarray(keyStarts[i], keyEnds[i]), records[i]!)
+    })
   }
 
   atomic(apply: () => void): void {

@@ -7,7 +7,7 @@ const packedReads = inFile('packed-reads.js')
 
 /** Deliberate bugs in multi-master buckets and the consensus register. The simulator must find each. */
 export const multiMasterBugs = {
-  'ack-before-write': local('this.#unsynced.lsnOf(partition, key)', '0'),
+  'ack-before-write': local('this.#unsynced.lsnOf(partition, leaf)', '0'),
   'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),
   'epoch-unchecked': inFile('replica.js')(
     'if (message.replicaEpoch > route.replicaEpoch)',
@@ -65,12 +65,20 @@ export const multiMasterBugs = {
   'old-copy-unnoticed': inFile('generation-exchange.js')('message.seen.generation > peer.generation', 'false'),
   'read-keeps-purged-value': inFile('get-coordinator.js')('if (request.isDisputed)', 'if (false)'),
   'block-answered-before-sync': inFile('messenger.js')('blockReplyBytes(reply), lsn)', 'blockReplyBytes(reply), 0)'),
-  'differing-replica-counted': packedReads('!agrees ||', ''),
-  'unsynced-local-record-counted': packedReads('request.localLsn > this.#deps.store.durableTicket', 'false'),
+  'differing-replica-counted': packedReads('const first = records[i];', 'const first = unseen;'),
+  'unsynced-local-record-counted': packedReads('else if (lsn <= store.durableTicket)', 'else if (true)'),
   'siblings-not-replaced-again': minter(
     'request.laterRecord !== undefined &&',
     '!request.write.replacesAll && request.laterRecord &&',
   ),
-  'differing-leaf-trusted': local('leaves[at] === leaf.high && leaves[at + 1] === leaf.low', 'true'),
+  'differing-leaf-trusted': inFile('packed-replica.js')(
+    'leaves.hashes[at] === sent[4 * i] && leaves.hashes[at + 1] === sent[4 * i + 1]',
+    'true',
+  ),
+  'root-not-computed-again': inFile('hash-tree.js')('isChanged[this.#partition] === 1', 'this.#root[0] === 0'),
+  'run-counts-unsynced-write': inFile('packed-writes.js')('run.lsn <= store.durableTicket', 'true'),
+  'run-ignores-exceptions': inFile('packed-writes.js')('if (exception === undefined)', 'if (true)'),
+  'failed-batch-changes-leaves': inFile('blind-writes.js')('if (status !== replyStatus.ok)', 'if (false)'),
+  'blind-batch-answered-before-sync': inFile('packed-replica.js')('answer.lsn = this.#deps.store.ticket', 'void 0'),
   'whole-partition-scanned': inFile('pull-source.js')('level === 0 ? undefined : index', 'undefined'),
 }

@@ -1,6 +1,13 @@
 import { expect, test } from 'vitest'
 import { writeOf } from '../testing/replica-rig.js'
-import { blockReplyBytes, readBlockReply, readEntry, writeBlockReply, writeEntry } from './block-messages.js'
+import {
+  BlockEntries,
+  blockReplyBytes,
+  EntryHead,
+  readBlockReply,
+  writeBlockReply,
+  writeEntry,
+} from './block-messages.js'
 import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 import { messageType } from './message-type.js'
@@ -12,8 +19,10 @@ import {
 } from './replication-messages.js'
 
 const record = Uint8Array.of(0xc1, 1, 2)
-const entry = { requester: 1, id: 9, replicaEpoch: 3, partition: 4, key: Uint8Array.of(0, 1, 0x6b), replacesAll: false }
-const withLeaf = { ...entry, leaf: { high: -2, low: 5, nextHigh: 6, nextLow: -7 } }
+const key = Uint8Array.of(0, 1, 0x6b)
+const entry = { requester: 1, id: 0, replicaEpoch: 3, partition: 4, key, replacesAll: false, isRewrite: false }
+const leaf = Int32Array.of(-2, 5, 6, -7)
+const head = (more?: object) => Object.assign(new EntryHead(), entry, more)
 const exceptions = [
   { index: 0, status: 15, record: undefined },
   { index: 258, status: 0, record },
@@ -21,27 +30,32 @@ const exceptions = [
 const reply = { requester: 1, id: 0x01020304, exceptions }
 const replicated = { hintFor: 0, record, replacesAll: true }
 const write = writeOf({ tombstone: true, replacesAll: true })
-const read = (reader: ByteReader) => readEntry(reader, 1, 9)
+
+function read(reader: ByteReader) {
+  const entries = new BlockEntries()
+  entries.read(reader)
+  return { ...entries.decode(0, 1), leaf: entries.hasLeaf(0) ? entries.leaves.slice(0, 4) : undefined }
+}
 
 test.each<[string, string, (writer: ByteWriter) => void, (reader: ByteReader) => object, object]>([
   [
     'a read without a head',
     '03000000 0400 030000016b 00 00000000',
-    (to) => writeEntry(to, entry, undefined, 0, false),
+    (to) => writeEntry(to, head(), undefined, 0),
     read,
     entry,
   ],
   [
     'a read with a head and a leaf',
     '03000000 0400 030000016b 02 feffffff0500000006000000f9ffffff 02000000c101',
-    (to) => writeEntry(to, withLeaf, record, 2, false),
+    (to) => writeEntry(to, head({ hasLeaf: true, leaf }), record, 2),
     read,
-    { ...withLeaf, record: record.subarray(0, 2) },
+    { ...entry, leaf, record: record.subarray(0, 2) },
   ],
   [
     'a write with replacesAll',
     '03000000 0400 030000016b 01 03000000c10102',
-    (to) => writeEntry(to, entry, record, 3, true),
+    (to) => writeEntry(to, head({ replacesAll: true }), record, 3),
     read,
     { ...entry, record, replacesAll: true },
   ],

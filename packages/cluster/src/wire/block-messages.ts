@@ -1,4 +1,4 @@
-import type { ByteReader } from './byte-reader.js'
+import { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
 import { type KeyMessage, type RequestRef, readOptional, writeOptional } from './replication-messages.js'
@@ -13,75 +13,117 @@ export const emptyBlockReplyBytes = 5
 const replacesAllFlag = 1
 const leafFlag = 2
 const rewriteFlag = 4
+const noBytes = new Uint8Array(0)
 
-/** The sender's hash of a key's hash tree leaf, before and after the entry's write, in two signed halves each. */
-export interface LeafHashes {
-  readonly high: number
-  readonly low: number
-  nextHigh: number
-  nextLow: number
-}
-
-export interface EntryKey extends Pick<KeyMessage, 'replicaEpoch' | 'partition' | 'key'> {
-  readonly leaf?: LeafHashes | undefined
-  /** See `ReplicatedRecord.isRewrite`. */
-  readonly isRewrite?: boolean | undefined
-}
-
-export interface BlockEntry extends KeyMessage, EntryKey {
-  /** The entry's position in its block, which takes the place of a request id. */
-  readonly id: number
+/** The fields of an entry, except for its record. A sender reuses one object for all entries. */
+export class EntryHead {
+  replicaEpoch = 0
+  partition = 0
+  key: Uint8Array = noBytes
   /** See `ClientWrite.replacesAll`. */
-  readonly replacesAll: boolean
-  /** For a write, the record. For a read, the head of the sender's record, or `undefined` if it offers none. */
-  readonly record: Uint8Array | undefined
+  replacesAll = false
+  /** See `ReplicatedRecord.isRewrite`. */
+  isRewrite = false
+  hasLeaf = false
+  /** The sender's hash of the key's hash tree leaf, before and after the entry's write, in two signed halves each. */
+  readonly leaf: Int32Array = new Int32Array(4)
 }
 
 /** Writes an entry with the first `bytes` bytes of the record. */
-export function writeEntry(
-  writer: ByteWriter,
-  { replicaEpoch, partition, key, leaf, isRewrite }: EntryKey,
-  record: Uint8Array | undefined,
-  bytes: number,
-  replacesAll: boolean,
-): void {
-  writer.u32(replicaEpoch)
-  writer.u16(partition)
-  writer.shortBytes(key)
-  writer.u8((replacesAll ? replacesAllFlag : 0) | (leaf === undefined ? 0 : leafFlag) | (isRewrite ? rewriteFlag : 0))
-  if (leaf !== undefined) {
-    writer.u32(leaf.high)
-    writer.u32(leaf.low)
-    writer.u32(leaf.nextHigh)
-    writer.u32(leaf.nextLow)
-  }
+export function writeEntry(writer: ByteWriter, head: EntryHead, record: Uint8Array | undefined, bytes: number): void {
+  const { hasLeaf, leaf } = head
+  writer.u32(head.replicaEpoch)
+  writer.u16(head.partition)
+  writer.shortBytes(head.key)
+  writer.u8((head.replacesAll ? replacesAllFlag : 0) | (hasLeaf ? leafFlag : 0) | (head.isRewrite ? rewriteFlag : 0))
+  if (hasLeaf) for (let i = 0; i < 4; i++) writer.u32(leaf[i]!)
   writer.u32(bytes)
   if (record !== undefined) writer.slice(record, 0, bytes)
 }
 
-export function readEntry(reader: ByteReader, requester: number, index: number): BlockEntry {
-  if (index >= blockEntriesMax)
-    throw new MalformedFrameError(reader.position, `a block has more than ${blockEntriesMax} entries`)
-  const replicaEpoch = reader.u32()
-  const partition = reader.u16()
-  const key = reader.shortBytes()
-  const flags = reader.u8()
-  const leaf =
-    flags & leafFlag
-      ? { high: reader.u32() | 0, low: reader.u32() | 0, nextHigh: reader.u32() | 0, nextLow: reader.u32() | 0 }
-      : undefined
-  const replacesAll = (flags & replacesAllFlag) !== 0
-  const isRewrite = flags & rewriteFlag ? true : undefined
-  return {
-    requester,
-    id: index,
-    replicaEpoch,
-    partition,
-    key,
-    leaf,
-    replacesAll,
-    isRewrite,
-    record: readOptional(reader),
+export interface BlockEntry extends KeyMessage {
+  /** The entry's position in its block, which takes the place of a request id. */
+  readonly id: number
+  readonly replacesAll: boolean
+  readonly isRewrite: boolean
+  /** For a write, the record. For a read, the head of the sender's record, or `undefined` if it offers none. */
+  readonly record: Uint8Array | undefined
+}
+
+/** The entries of a received block, as columns that point into its bytes. One instance is reused for all blocks. */
+export class BlockEntries {
+  source: Uint8Array = noBytes
+  count = 0
+  readonly replicaEpochs: Uint32Array = new Uint32Array(blockEntriesMax)
+  readonly partitions: Int32Array = new Int32Array(blockEntriesMax)
+  readonly keyStarts: Int32Array = new Int32Array(blockEntriesMax)
+  readonly keyEnds: Int32Array = new Int32Array(blockEntriesMax)
+  /** Four numbers for each entry that has them. See `EntryHead.leaf`. */
+  readonly leaves: Int32Array = new Int32Array(4 * blockEntriesMax)
+  readonly #flags = new Uint8Array(blockEntriesMax)
+  readonly #recordStarts = new Int32Array(blockEntriesMax)
+  readonly #recordBytes = new Int32Array(blockEntriesMax)
+  readonly #reader = new ByteReader()
+
+  /**
+   * Reads all entries up to the reader's end.
+   *
+   * @throws MalformedFrameError
+   */
+  read(reader: ByteReader): void {
+    this.source = reader.source
+    for (this.count = 0; reader.remaining > 0; this.count++) {
+      const i = this.count
+      if (i === blockEntriesMax)
+        throw new MalformedFrameError(reader.position, `a block has more than ${blockEntriesMax} entries`)
+      this.replicaEpochs[i] = reader.u32()
+      this.partitions[i] = reader.u16()
+      this.keyStarts[i] = reader.skip(reader.u16())
+      this.keyEnds[i] = reader.position
+      this.#flags[i] = reader.u8()
+      if (this.hasLeaf(i)) for (let half = 0; half < 4; half++) this.leaves[4 * i + half] = reader.u32()
+      this.#recordStarts[i] = reader.skip(reader.u32())
+      this.#recordBytes[i] = reader.position - this.#recordStarts[i]!
+    }
+  }
+
+  hasLeaf(i: number): boolean {
+    return (this.#flags[i]! & leafFlag) !== 0
+  }
+
+  replacesAll(i: number): boolean {
+    return (this.#flags[i]! & replacesAllFlag) !== 0
+  }
+
+  hasRecord(i: number): boolean {
+    return this.#recordBytes[i]! > 0
+  }
+
+  key(i: number): Uint8Array {
+    return this.#view(this.keyStarts[i]!, this.keyEnds[i]! - this.keyStarts[i]!)
+  }
+
+  /** Returns a view of the entry's record, which is empty if it has none. */
+  record(i: number): Uint8Array {
+    return this.#view(this.#recordStarts[i]!, this.#recordBytes[i]!)
+  }
+
+  #view(start: number, size: number): Uint8Array {
+    this.#reader.reset(this.source, start)
+    return this.#reader.bytes(size)
+  }
+
+  decode(i: number, requester: number): BlockEntry {
+    return {
+      requester,
+      id: i,
+      replicaEpoch: this.replicaEpochs[i]!,
+      partition: this.partitions[i]!,
+      key: this.key(i),
+      replacesAll: this.replacesAll(i),
+      isRewrite: (this.#flags[i]! & rewriteFlag) !== 0,
+      record: this.hasRecord(i) ? this.record(i) : undefined,
+    }
   }
 }
 

@@ -15,10 +15,12 @@ export class CollectableTimes {
   #byLeaf: Float64Array | undefined
 
   add(key: Uint8Array, record: Uint8Array): void {
-    const atMs = collectableAtMs(record)
+    this.addAt(leafOfKey(key), collectableAtMs(record))
+  }
+
+  addAt(leaf: number, atMs: number): void {
     if (atMs === never) return
     this.#byLeaf ??= new Float64Array(leafCount).fill(never)
-    const leaf = leafOfKey(key)
     if (atMs < this.#byLeaf[leaf]!) this.#byLeaf[leaf] = atMs
   }
 

@@ -1,12 +1,10 @@
 import { absorb, finish, hash } from '../record/bytes-hash.js'
 import { readSiblingEnd, readValueStart, siblingsAt } from '../record/record-format.js'
-import { leafOfKey } from '../replication/stored-key.js'
+import { leafAt, leafOfKey } from '../replication/stored-key.js'
 
 /** Number of levels below the root. Each node has 16 children, so there are 4096 leaves. */
 export const treeLevels = 3
 const fanout = 16
-/** Index of each level's first node, which is the number of nodes above that level. */
-const levelOffsets = [0, 1, 17, 273, 4369]
 
 /**
  * Computes a record's 64-bit hash into the shared `hash` array. Values are skipped, because dots and timestamps
@@ -25,44 +23,89 @@ export function hashRecord(key: Uint8Array, record: Uint8Array): void {
 }
 
 /**
- * A Merkle-style tree (Merkle 1987, as in Dynamo) that summarizes one replica's records of a partition in 35 KB, for
+ * The leaves of all partitions' trees for one replication factor. They share one array, so that a write touches a single
+ * cache line, whose address needs no other memory access. The pages of unused partitions stay untouched.
+ */
+export class LeafTable {
+  /** The two signed halves of each leaf's hash, at `leafAt`. */
+  readonly hashes: Int32Array
+  /** Whether a leaf of the partition has changed since its root was computed. */
+  readonly isChanged: Uint8Array
+
+  constructor(partitions: number) {
+    this.hashes = new Int32Array(leafAt(partitions, 0))
+    this.isChanged = new Uint8Array(partitions)
+  }
+
+  xor(partition: number, leaf: number, high: number, low: number): void {
+    const at = leafAt(partition, leaf)
+    this.hashes[at]! ^= high
+    this.hashes[at + 1]! ^= low
+    this.isChanged[partition] = 1
+  }
+
+  /** XORs a record's hash into its leaf, which adds the record if it is absent and removes it otherwise. */
+  toggle(partition: number, key: Uint8Array, record: Uint8Array): void {
+    hashRecord(key, record)
+    this.xor(partition, leafOfKey(key), hash[0]!, hash[1]!)
+  }
+
+  clear(partition: number): void {
+    this.hashes.fill(0, leafAt(partition, 0), leafAt(partition + 1, 0))
+    this.isChanged[partition] = 1
+  }
+}
+
+/**
+ * A Merkle-style tree (Merkle 1987, as in Dynamo) that summarizes one replica's records of a partition in 32 KiB, for
  * anti-entropy (docs/cluster/repair.md). `PartitionTrees` builds and updates it.
  *
- * A node's hash is the XOR of the 64-bit hashes of all records below it. A write therefore changes one hash per level,
- * the order of writes does not matter, and no hash is ever recomputed from its children.
+ * A node's hash is the XOR of the 64-bit hashes of all records below it, so the order of writes does not matter. A write
+ * changes only its leaf. The nodes above are computed when repair asks for them.
  */
 export class HashTree {
-  /** The two halves of the hash of every node, level by level from the root. */
-  readonly #hashes = new Uint32Array(2 * levelOffsets[treeLevels + 1]!)
+  readonly #table: LeafTable
+  readonly #partition: number
+  #root: number[] = [0, 0]
+
+  constructor(table: LeafTable = new LeafTable(1), partition = 0) {
+    this.#table = table
+    this.#partition = partition
+  }
 
   get isEmpty(): boolean {
-    return this.#hashes[0] === 0 && this.#hashes[1] === 0
+    return this.#rootHash().every((half) => half === 0)
   }
 
-  /** XORs a record's hash into the tree, which adds the record if it is absent and removes it otherwise. */
+  /** See `LeafTable.toggle`. */
   toggle(key: Uint8Array, record: Uint8Array): void {
-    hashRecord(key, record)
-    this.xor(key, hash[0]!, hash[1]!)
-  }
-
-  /** A view of the leaves' hashes, each as two signed halves. */
-  get leaves(): Int32Array {
-    return new Int32Array(this.#hashes.buffer, 8 * levelOffsets[treeLevels]!)
-  }
-
-  /** XORs a hash into the key's leaf and the nodes above it. */
-  xor(key: Uint8Array, high: number, low: number): void {
-    for (let level = treeLevels, index = leafOfKey(key); level >= 0; level--, index >>>= 4) {
-      const at = 2 * (levelOffsets[level]! + index)
-      this.#hashes[at]! ^= high
-      this.#hashes[at + 1]! ^= low
-    }
+    this.#table.toggle(this.#partition, key, record)
   }
 
   /** Returns the hashes of the given nodes of a level (0 is the root), each as two 32-bit halves. */
   hashesOf(level: number, indexes: readonly number[]): number[] {
-    const hashes = this.#hashes.subarray(2 * levelOffsets[level]!)
-    return indexes.flatMap((index) => [hashes[2 * index]!, hashes[2 * index + 1]!])
+    return indexes.flatMap((index) => (level === 0 ? this.#rootHash() : this.#compute(level, index)))
+  }
+
+  /** The root is cached, because each round of repair asks for it. */
+  #rootHash(): number[] {
+    const { isChanged } = this.#table
+    if (isChanged[this.#partition] === 1) this.#root = this.#compute(0, 0)
+    isChanged[this.#partition] = 0
+    return this.#root
+  }
+
+  #compute(level: number, index: number): number[] {
+    const { hashes } = this.#table
+    const leaves = fanout ** (treeLevels - level)
+    const end = leafAt(this.#partition, (index + 1) * leaves)
+    let high = 0
+    let low = 0
+    for (let at = leafAt(this.#partition, index * leaves); at < end; at += 2) {
+      high ^= hashes[at]!
+      low ^= hashes[at + 1]!
+    }
+    return [high >>> 0, low >>> 0]
   }
 
   /**

@@ -1,11 +1,11 @@
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import type { LeafHashes } from '../../wire/block-messages.js'
+import { collectableAtMs } from '../record/collectable.js'
 import type { LeafSource, RecordObserver } from '../replication/local-replica.js'
 import type { RoutingTable } from '../replication/route.js'
-import { bucketOfKey } from '../replication/stored-key.js'
+import { bucketOfKey, leafOfKey } from '../replication/stored-key.js'
 import { CollectableTimes } from './collectable-times.js'
-import { HashTree } from './hash-tree.js'
+import { HashTree, LeafTable } from './hash-tree.js'
 
 const pageSizeMax = 128
 
@@ -19,9 +19,14 @@ export class PartitionTree {
   isReady = false
   readonly collectable = new CollectableTimes()
   readonly #trees: HashTree[] = []
+  readonly #create: (n: number) => HashTree
+
+  constructor(create: (n: number) => HashTree) {
+    this.#create = create
+  }
 
   of(n: number): HashTree {
-    this.#trees[n] ??= new HashTree()
+    this.#trees[n] ??= this.#create(n)
     return this.#trees[n]
   }
 }
@@ -40,8 +45,10 @@ export class PartitionTrees implements RecordObserver, LeafSource {
   readonly #pageSize: number
   #routes: RoutingTable
   readonly #trees: (PartitionTree | undefined)[] = []
-  /** The leaves of ready trees, by `n` and partition. Finding them in `#trees` would take several cache misses. */
-  readonly #leaves: ((Int32Array | undefined)[] | undefined)[] = []
+  /** The leaves of all trees, by `n`. */
+  readonly #tables: (LeafTable | undefined)[] = []
+  /** `isReady` of each partition's tree. Finding it in `#trees` would take a cache miss. */
+  readonly #isReady: Uint8Array
   readonly #building = new Set<number>()
   #isSorting = false
   /** A partition without a tree, for which a request could have used one. */
@@ -51,6 +58,7 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     this.#pageSize = Math.min(pageSizeMax, pageRecordsMax)
     this.#store = store
     this.#routes = routes
+    this.#isReady = new Uint8Array(routes.topology.partitions)
   }
 
   get isBuilding(): boolean {
@@ -73,43 +81,40 @@ export class PartitionTrees implements RecordObserver, LeafSource {
    */
   of(partition: number): PartitionTree | undefined {
     if (this.#trees[partition] === undefined && !this.unreadable.has(partition)) {
-      this.#trees[partition] = new PartitionTree()
+      this.#trees[partition] = new PartitionTree((n) => new HashTree(this.#tableOf(n), partition))
+      for (const table of this.#tables) table?.clear(partition)
       this.#building.add(partition)
       if (this.prepareScan()) this.#scan(partition)
     }
     return this.#trees[partition]?.isReady ? this.#trees[partition] : undefined
   }
 
+  #tableOf(n: number): LeafTable {
+    this.#tables[n] ??= new LeafTable(this.#isReady.length)
+    return this.#tables[n]
+  }
+
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    const tree = this.#trees[partition]
-    if (tree === undefined || (!tree.isReady && Buffer.compare(key, tree.cursor) > 0)) return
-    if (before !== undefined) this.#toggleRecord(tree, key, before, -1)
-    if (after !== undefined) this.#toggleRecord(tree, key, after, 1)
+    if (this.#isReady[partition] !== 1) {
+      const tree = this.#trees[partition]
+      if (tree === undefined || Buffer.compare(key, tree.cursor) > 0) return
+    }
+    if (before !== undefined) this.#toggleRecord(partition, key, before, -1)
+    if (after !== undefined) this.#toggleRecord(partition, key, after, 1)
   }
 
-  /** Returns the leaves of the tree that holds the key's record, if it is ready. Missing trees are built one at a time. */
-  leavesOf(partition: number, key: Uint8Array): Int32Array | undefined {
-    const n = this.#routes.bucketByNumber(bucketOfKey(key))?.n
-    return n === undefined ? undefined : (this.#leaves[n]?.[partition] ?? this.#findLeaves(partition, n))
+  /** Returns the leaves for buckets with `n` replicas, if the partition's are ready. Missing trees are built one at a time. */
+  leavesOf(partition: number, n: number): LeafTable | undefined {
+    const isReady = this.#isReady[partition]
+    if (isReady === 1) return this.#tableOf(n)
+    if (isReady === 0 && this.#trees[partition] === undefined && !this.unreadable.has(partition))
+      this.#wanted = partition
+    return undefined
   }
 
-  #findLeaves(partition: number, n: number): Int32Array | undefined {
-    const { partitions } = this.#routes.topology
-    const tree = this.#trees[partition]
-    if (tree === undefined && partition < partitions && !this.unreadable.has(partition)) this.#wanted = partition
-    if (tree?.isReady !== true) return undefined
-    this.#leaves[n] ??= new Array(partitions).fill(undefined)
-    this.#leaves[n][partition] = tree.of(n).leaves
-    return this.#leaves[n][partition]
-  }
-
-  /** Like `changed`, for a caller that has not read the old record, but knows how the leaf changes. */
-  changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void {
-    const tree = this.#trees[partition]!
-    tree.collectable.add(key, after)
-    tree
-      .of(this.#routes.bucketByNumber(bucketOfKey(key))!.n)
-      .xor(key, leaf.high ^ leaf.nextHigh, leaf.low ^ leaf.nextLow)
+  added(partition: number, leaf: number, record: Uint8Array): void {
+    const atMs = collectableAtMs(record)
+    if (atMs !== Number.POSITIVE_INFINITY) this.#trees[partition]?.collectable.addAt(leaf, atMs)
   }
 
   damaged(partition: number): void {
@@ -127,7 +132,7 @@ export class PartitionTrees implements RecordObserver, LeafSource {
   /** Drops the partition's tree, which is rebuilt on its next use. */
   discard(partition: number): void {
     this.#trees[partition] = undefined
-    for (const leaves of this.#leaves) if (leaves !== undefined) leaves[partition] = undefined
+    this.#isReady[partition] = 0
     this.#building.delete(partition)
     this.unreadable.delete(partition)
   }
@@ -137,7 +142,8 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     const changed = routes.topology.buckets.some(({ number, n }) => this.#routes.bucketByNumber(number)?.n !== n)
     this.#routes = routes
     if (!changed) return
-    this.#trees.length = this.#leaves.length = 0
+    this.#trees.length = this.#tables.length = 0
+    this.#isReady.fill(0)
     this.#building.clear()
   }
 
@@ -153,18 +159,19 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     const tree = this.#trees[partition]!
     const error = storeErrorOf(() => {
       const page = this.#store.scan(partition, tree.cursor, this.#pageSize)
-      for (const { key, record } of page) this.#toggleRecord(tree, key, record, 1)
+      for (const { key, record } of page) this.#toggleRecord(partition, key, record, 1)
       tree.isReady = page.length < this.#pageSize
+      this.#isReady[partition] = Number(tree.isReady)
       if (tree.isReady) this.#building.delete(partition)
       else tree.cursor = page.at(-1)!.key
     })
     if (error !== undefined) this.damaged(partition)
   }
 
-  #toggleRecord(tree: PartitionTree, key: Uint8Array, record: Uint8Array, sign: 1 | -1): void {
+  #toggleRecord(partition: number, key: Uint8Array, record: Uint8Array, sign: 1 | -1): void {
     const bucket = this.#routes.bucketByNumber(bucketOfKey(key))
     if (bucket === undefined) return
-    if (sign === 1) tree.collectable.add(key, record)
-    tree.of(bucket.n).toggle(key, record)
+    if (sign === 1) this.added(partition, leafOfKey(key), record)
+    this.#tableOf(bucket.n).toggle(partition, key, record)
   }
 }

@@ -125,17 +125,12 @@ describe('writes', () => {
     expect(rig.entries).toEqual([])
   })
 
-  test('only keys of the bucket with the prefix have entries, and only they are never written blindly', () => {
+  test('only keys of the bucket with the prefix have entries, and only their writes need the old record', () => {
     const rig = new IndexRig()
     rig.write('j', 'A1 | A1=a@10')
     rig.write('k', 'A1 | A1=a@10', defaultBucket)
     expect(rig.entries).toEqual([])
-    const { local } = rig.deps
-    local.leaves = rig.trees
-    rig.trees.of(0)
-    const isBlind = (name: string) =>
-      local.canPutBlindly({ partition: 0, replicaEpoch: 1, key: keyOf(name), leaf: local.leafOf(0, keyOf(name)) })
-    expect([isBlind('j'), isBlind('k')]).toEqual([true, false])
+    expect(['j', 'k'].map((name) => rig.local.concerns(keyOf(name)))).toEqual([false, true])
   })
 
   test('a write changes only the entries that differ, in the indexes that cover its key', () => {

@@ -1,8 +1,8 @@
-import { reads as engineReads, withPlainReads } from '@caskade/engine/internal'
+import { reads as engineReads, invariant, withPlainReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
-import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
+import { type BlockReply, EntryHead } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
 import { headBytesOf } from '../record/read-record.js'
@@ -12,35 +12,48 @@ import type { Messenger } from '../replication/messenger.js'
 import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { isQuorum, mayMissWrites, responsesNeeded } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { type PathCounts, packsRequests, RequestBlocks } from '../replication/request-blocks.js'
+import { type PathCounts, packsRequests, RequestBlocks, type Run } from '../replication/request-blocks.js'
 import { bitOf, type Route } from '../replication/route.js'
-import { partitionOf } from '../replication/stored-key.js'
+import { leafAt, leafOfKey, partitionOf } from '../replication/stored-key.js'
 
-/** The state of a read on the packed path. Bit i of each mask stands for `route.members[i]`. */
-interface PackedRead {
-  readonly read: ClientRead
-  readonly route: Route
-  readonly replicaEpoch: number
-  readonly partition: number
-  readonly key: Uint8Array
-  readonly deadlineMs: number
-  /** How many replicas must have the same record. */
-  readonly needed: number
+/** In `ReadRun.records`: no replica has shown its record yet. */
+const unseen = new Uint8Array(0)
+
+/** What a read tells the other replicas about the local record, so that one with the same record need not return it. */
+const offer = { nothing: 0, head: 1, headAndLeaf: 2 } as const
+
+/**
+ * The reads of one turn. Each array has one element for each read. Bit i of each mask stands for `route.members[i]`.
+ */
+class ReadRun implements Run {
   readonly beganAtMs: number
-  wakeAtMs: number
-  queried: number
-  /** Replicas that have `record` durably. */
-  responded: number
-  record: Uint8Array | undefined
-  /** The local record, if its head is sent to the other replicas. A replica that has the same one does not return it. */
-  offered: Uint8Array | undefined
-  /** The hash of the key's leaf, if `offered` is what this node has. */
-  leaf: LeafHashes | undefined
-  /** This node's record, which counts once `localLsn` is durable. `localLsn` is -1 if no local response is pending. */
-  localRecord: Uint8Array | undefined
-  localLsn: number
-  isHedged: boolean
-  hasEnded: boolean
+  /** When the reads are hedged next, or one of them reaches its deadline. */
+  wakeAtMs = 0
+  hedgeAtMs: number
+  isHedged = false
+  lastDeadlineMs = 0
+  /** Number of reads that have not ended. */
+  size = 0
+  /** The reads, or `undefined` for those that have ended. */
+  readonly reads: (ClientRead | undefined)[] = []
+  readonly routes: Route[] = []
+  /** How many replicas must have the same record. */
+  readonly needed: number[] = []
+  readonly queried: number[] = []
+  /** The replicas that have the record durably. */
+  readonly responded: number[] = []
+  /** The first record that a replica has shown, which all others must have too, or `unseen`. */
+  readonly records: (Uint8Array | undefined)[] = []
+  readonly offers: number[] = []
+  /** Two numbers for each read: the hash of its leaf when the local record was read. */
+  readonly leaves: number[] = []
+  /** The reads whose local record is not durable yet, with its LSN. */
+  unsynced: (readonly [index: number, lsn: number])[] | undefined
+
+  constructor(beganAtMs: number, hedgeAtMs: number) {
+    this.beganAtMs = beganAtMs
+    this.hedgeAtMs = hedgeAtMs
+  }
 }
 
 /**
@@ -55,11 +68,12 @@ export class PackedReads {
   readonly #deps: MultiMasterDeps
   readonly #gets: GetCoordinator
   readonly #counts: PathCounts
-  readonly #blocks: RequestBlocks<PackedRead>
+  readonly #blocks: RequestBlocks<ReadRun>
+  readonly #head = new EntryHead()
   /** The reads of this turn. They begin together, so that their records can be prefetched. */
   #queued: ClientRead[] = []
-  /** The reads that have begun. `flush` removes those that have ended. */
-  readonly #pending: PackedRead[] = []
+  /** The runs that have begun. `flush` removes those that have ended. */
+  readonly #runs: ReadRun[] = []
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, gets: GetCoordinator, counts: PathCounts) {
     this.#deps = deps
@@ -88,22 +102,22 @@ export class PackedReads {
 
   /** Begins the reads of this turn, and hedges or gives up those whose replicas are late. */
   onTimer(now: Now): void {
-    const { store } = this.#deps
-    const pending = this.#pending
-    const earlier = pending.length
     const queued = this.#queued
-    this.#queued = []
-    for (let i = 0; i < earlier; i++) if (pending[i]!.wakeAtMs <= now.monotonicMs) this.#hedge(pending[i]!, now)
-    const wakeAtMs = now.monotonicMs + this.#gets.hedgeDelayMs
-    for (const read of queued) this.#add(read, wakeAtMs, now)
-    for (let i = earlier, prefetchedTo = earlier; i < pending.length; i++) {
-      if (i === prefetchedTo && store.announce !== undefined) prefetchedTo = this.#prefetch(i)
-      this.#begin(pending[i]!, now)
+    if (queued.length > 0) this.#queued = []
+    for (const run of this.#runs) if (run.wakeAtMs <= now.monotonicMs) this.#wake(run, now)
+    if (queued.length === 0) return
+    const run = new ReadRun(now.monotonicMs, Math.ceil(now.monotonicMs + this.#gets.hedgeDelayMs))
+    this.#runs.push(run)
+    run.wakeAtMs = run.hedgeAtMs
+    for (const read of queued) this.#add(run, read, now)
+    for (let i = 0, prefetchedTo = 0; i < run.reads.length; i++) {
+      if (i === prefetchedTo && this.#deps.store.announce !== undefined) prefetchedTo = this.#prefetch(run, i)
+      this.#begin(run, i, now)
     }
   }
 
-  #add(read: ClientRead, wakeAtMs: number, now: Now): void {
-    const { routes } = this.#deps
+  #add(run: ReadRun, read: ClientRead, now: Now): void {
+    const { routes, self } = this.#deps
     const { key, bucket, deadlineMs } = read
     const route = routes.route(partitionOf(key, routes.topology.partitions), bucket.n)
     // While a partition moves, a result must be on both its replica sets.
@@ -118,26 +132,17 @@ export class PackedReads {
       this.#startGeneral(read, now)
       return
     }
-    this.#pending.push({
-      read,
-      route,
-      replicaEpoch: route.replicaEpoch,
-      partition: route.partition,
-      key,
-      deadlineMs,
-      needed: responsesNeeded(bucket, readQuorum(read, bucket), route.n),
-      beganAtMs: now.monotonicMs,
-      wakeAtMs: Math.ceil(Math.min(wakeAtMs, deadlineMs)),
-      queried: 0,
-      responded: 0,
-      record: undefined,
-      offered: undefined,
-      leaf: undefined,
-      localRecord: undefined,
-      localLsn: -1,
-      isHedged: false,
-      hasEnded: false,
-    })
+    run.reads.push(read)
+    run.routes.push(route)
+    run.needed.push(responsesNeeded(bucket, readQuorum(read, bucket), route.n))
+    run.queried.push(bitOf(route, self))
+    run.responded.push(0)
+    run.records.push(unseen)
+    run.offers.push(offer.nothing)
+    run.leaves.push(0, 0)
+    run.wakeAtMs = Math.min(run.wakeAtMs, Math.ceil(deadlineMs))
+    run.lastDeadlineMs = Math.max(run.lastDeadlineMs, deadlineMs)
+    run.size++
   }
 
   /**
@@ -148,180 +153,223 @@ export class PackedReads {
     return change === undefined && members[minters[0]!] === this.#deps.self
   }
 
-  /** Prefetches the local records for one batch of the pending reads, and returns the index at which it ends. */
-  #prefetch(from: number): number {
-    const { store, self } = this.#deps
+  /** Prefetches the local records for one batch of a new run, and returns the index at which it ends. */
+  #prefetch({ reads, routes, queried }: ReadRun, from: number): number {
+    const { store } = this.#deps
     let i = from
     let arePlain = true
-    for (let hasCapacity = true; hasCapacity && i < this.#pending.length; i++) {
-      const { route, partition, key, read } = this.#pending[i]!
-      arePlain &&= read.isPlain === true
-      if (bitOf(route, self) !== 0) hasCapacity = store.announce!(partition, key, 0, key.length)
+    for (let hasCapacity = true; hasCapacity && i < reads.length; i++) {
+      const { key, isPlain } = reads[i]!
+      arePlain &&= isPlain === true
+      if (queried[i] !== 0) hasCapacity = store.announce!(routes[i]!.partition, key, 0, key.length)
     }
     withPlainReads(arePlain, () => store.prefetch!())
     return i
   }
 
-  #begin(request: PackedRead, now: Now): void {
-    const { route, needed } = request
-    request.queried = bitOf(route, this.#deps.self)
-    const hasRead = request.queried !== 0 && this.#readLocal(request, now)
-    const { localRecord } = request
+  #begin(run: ReadRun, i: number, now: Now): void {
+    const { key, bucket } = run.reads[i]!
+    const route = run.routes[i]!
+    const needed = run.needed[i]!
+    const hasRead = run.queried[i] !== 0 && this.#readLocal(run, i, now)
+    if (run.reads[i] === undefined) return
+    const record = run.records[i]
     // A read of all replicas compares the values too, and so finds corruption that heads do not show.
-    if (
-      hasRead &&
-      !request.hasEnded &&
-      needed < route.n &&
-      (localRecord === undefined || headBytesOf(localRecord) > 0)
-    ) {
-      request.offered = localRecord
-      request.leaf = this.#deps.local.leafOf(request.partition, request.key)
+    if (hasRead && needed < route.n && (record === undefined || headBytesOf(record) > 0)) {
+      const hashes = this.#deps.local.leavesOf(route.partition, bucket.n)?.hashes
+      const at = leafAt(route.partition, leafOfKey(key))
+      run.offers[i] = hashes === undefined ? offer.head : offer.headAndLeaf
+      run.leaves[2 * i] = hashes?.[at] ?? 0
+      run.leaves[2 * i + 1] = hashes?.[at + 1] ?? 0
     }
-    while (!request.hasEnded && !isQuorum(route.readSets, request.queried, needed)) this.#queryBest(request, now)
+    while (!isQuorum(route.readSets, run.queried[i]!, needed)) this.#queryBest(run, i)
   }
 
   /** Returns false if the record must be loaded first. */
-  #readLocal(request: PackedRead, now: Now): boolean {
-    const { local, loads } = this.#deps
-    const { partition, key } = request
+  #readLocal(run: ReadRun, i: number, now: Now): boolean {
+    const { local, loads, store, self } = this.#deps
+    const { key, isPlain } = run.reads[i]!
+    const { partition } = run.routes[i]!
     if (loads.mustWait(partition, key)) {
-      loads.postpone(key, 0, request.deadlineMs, (later) => {
-        if (!request.hasEnded && later.monotonicMs < request.deadlineMs) this.#readLocal(request, later)
-      })
+      this.#postpone(run, i)
       return false
     }
     const werePlain = engineReads.arePlain
-    engineReads.arePlain = request.read.isPlain === true
+    engineReads.arePlain = isPlain === true
     let status: number
     try {
       status = local.readOwned(partition, key)
     } finally {
       engineReads.arePlain = werePlain
     }
-    if (status === replyStatus.ok || status === replyStatus.absent) {
-      request.localRecord = local.record
-      request.localLsn = local.lsnOf(partition, key)
-      this.#countLocal(request, now)
-    } else this.#leave(request, now)
+    const lsn = local.lsnOf(partition, key)
+    if ((status !== replyStatus.ok && status !== replyStatus.absent) || !agrees(run, i, local.record))
+      this.#leave(run, i, now)
+    else if (lsn <= store.durableTicket) this.#count(run, i, self, now)
+    else {
+      run.unsynced ??= []
+      run.unsynced.push([i, lsn])
+    }
     return true
   }
 
-  #countLocal(request: PackedRead, now: Now): void {
-    if (request.localLsn < 0 || request.localLsn > this.#deps.store.durableTicket) return
-    request.localLsn = -1
-    this.#count(request, this.#deps.self, request.localRecord, now)
+  #postpone(run: ReadRun, i: number): void {
+    const { key, deadlineMs } = run.reads[i]!
+    this.#deps.loads.postpone(key, 0, deadlineMs, (later) => {
+      if (run.reads[i] !== undefined && later.monotonicMs < deadlineMs) this.#readLocal(run, i, later)
+    })
   }
 
-  #queryBest(request: PackedRead, now: Now): void {
-    const { route, offered } = request
-    const index = this.#deps.peers.bestOf(route.members, route.membersMask & ~request.queried)
-    request.queried |= 1 << index
-    const bytes = offered === undefined ? 0 : headBytesOf(offered)
-    this.#blocks.add(route.members[index]!, request, request, offered, bytes, false, now.monotonicMs)
+  #queryBest(run: ReadRun, i: number): void {
+    const head = this.#head
+    const route = run.routes[i]!
+    const index = this.#deps.peers.bestOf(route.members, route.membersMask & ~run.queried[i]!)
+    const offered = offeredRecord(run, i)
+    run.queried[i]! |= 1 << index
+    head.replicaEpoch = route.replicaEpoch
+    head.partition = route.partition
+    head.key = run.reads[i]!.key
+    head.hasLeaf = run.offers[i] === offer.headAndLeaf
+    head.leaf[0] = head.leaf[2] = run.leaves[2 * i]!
+    head.leaf[1] = head.leaf[3] = run.leaves[2 * i + 1]!
+    this.#blocks.add(route.members[index]!, run, i, head, offered, offered === undefined ? 0 : headBytesOf(offered))
   }
 
   onReply(from: MemberNumber, reply: BlockReply, now: Now): void {
     const block = this.#blocks.take(from, reply)
     if (block === undefined) return
+    const { run, indexes } = block
     const { exceptions } = reply
-    let next = 0
     let isAwaited = false
-    for (let i = 0; i < block.items.length; i++) {
-      const request = block.items[i]!
-      const exception = next < exceptions.length && exceptions[next]!.index === i ? exceptions[next++] : undefined
-      if (request.hasEnded) continue
-      isAwaited ||= request.beganAtMs === block.openedAtMs
-      if (exception === undefined) this.#count(request, from, request.offered, now)
-      else if (exception.status === replyStatus.ok) this.#count(request, from, exception.record, now)
-      else this.#leave(request, now)
+    for (let at = 0, next = 0; at < indexes.length; at++) {
+      const i = indexes[at]!
+      const exception = next < exceptions.length && exceptions[next]!.index === at ? exceptions[next++] : undefined
+      if (run.reads[i] === undefined) continue
+      isAwaited = true
+      const isOk = exception === undefined || exception.status === replyStatus.ok
+      if (isOk && agrees(run, i, exception === undefined ? offeredRecord(run, i) : exception.record))
+        this.#count(run, i, from, now)
+      else this.#leave(run, i, now)
     }
-    if (isAwaited) this.#gets.recordLatency(from, now.monotonicMs - block.openedAtMs)
+    if (isAwaited && !block.isHedge) this.#gets.recordLatency(from, now.monotonicMs - run.beganAtMs)
   }
 
-  /** Counts a replica that has `record` durably. */
-  #count(request: PackedRead, member: MemberNumber, record: Uint8Array | undefined, now: Now): void {
-    if (request.hasEnded) return
-    const { route, read, record: before } = request
-    const agrees = request.responded === 0 || record === before || (record && before && sameBytes(record, before))
-    if (!agrees || now.monotonicMs >= request.deadlineMs) {
-      this.#leave(request, now)
-      return
-    }
-    request.record = record
-    request.responded |= bitOf(route, member)
-    if (!isQuorum(route.readSets, request.responded, request.needed)) return
-    this.#end(request)
+  /** Counts a replica that has the read's record durably. */
+  #count(run: ReadRun, i: number, member: MemberNumber, now: Now): void {
+    const read = run.reads[i]!
+    const route = run.routes[i]!
+    const record = run.records[i]
+    if (now.monotonicMs >= read.deadlineMs) return void this.#leave(run, i, now)
+    run.responded[i]! |= bitOf(route, member)
+    if (!isQuorum(route.readSets, run.responded[i]!, run.needed[i]!)) return
+    this.#end(run, i)
     if (read.client.found !== undefined) return void read.client.found(read.id, record, 0)
     this.#counts.packed++
     const repairedMs = read.isForUpdate ? 0 : undefined
     read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now), repairedMs))
   }
 
-  /** Queries one more replica. If none is left, the read waits until it is time to resend. */
-  #hedge(request: PackedRead, now: Now): void {
-    if (request.hasEnded) return
-    const { peers, config } = this.#deps
-    const { route, beganAtMs, deadlineMs } = request
-    const hasUnqueried = request.queried !== route.membersMask
-    const resendAtMs = beganAtMs + config.resendIntervalMs
-    if (!request.isHedged)
-      for (const [i, member] of route.members.entries())
-        if (request.queried & ~request.responded & (1 << i)) peers.of(member)?.onLate(now.monotonicMs - beganAtMs)
-    request.isHedged = true
-    if (now.monotonicMs >= deadlineMs || (!hasUnqueried && now.monotonicMs >= resendAtMs)) {
-      this.#leave(request, now)
-      return
-    }
-    if (hasUnqueried) {
+  /**
+   * Gives up the reads that are at their deadline, and queries one more replica for the others if that is due. If none is
+   * left, a read waits until it is time to resend.
+   */
+  #wake(run: ReadRun, now: Now): void {
+    const nowMs = now.monotonicMs
+    const isLate = nowMs >= run.hedgeAtMs
+    const isFirstHedge = isLate && !run.isHedged
+    run.isHedged ||= isLate
+    const resendAtMs = run.beganAtMs + this.#deps.config.resendIntervalMs
+    let deadlineMs = Number.POSITIVE_INFINITY
+    let hasHedged = false
+    for (const [i, read] of run.reads.entries()) {
+      if (read === undefined) continue
+      if (isFirstHedge) this.#reportLate(run, i, nowMs - run.beganAtMs)
+      const hasUnqueried = run.queried[i] !== run.routes[i]!.membersMask
+      if (nowMs >= read.deadlineMs || (!hasUnqueried && nowMs >= resendAtMs)) {
+        this.#leave(run, i, now)
+        continue
+      }
+      deadlineMs = Math.min(deadlineMs, read.deadlineMs)
+      if (!isLate || !hasUnqueried) continue
+      hasHedged = true
       this.#gets.hedges++
-      this.#queryBest(request, now)
+      this.#queryBest(run, i)
     }
-    const wakeAtMs = hasUnqueried ? now.monotonicMs + this.#gets.hedgeDelayMs : resendAtMs
-    request.wakeAtMs = Math.ceil(Math.min(wakeAtMs, deadlineMs))
+    if (isLate) run.hedgeAtMs = Math.ceil(hasHedged ? nowMs + this.#gets.hedgeDelayMs : resendAtMs)
+    run.wakeAtMs = Math.min(run.hedgeAtMs, Math.ceil(deadlineMs))
   }
 
-  #end(request: PackedRead): void {
-    request.hasEnded = true
-    // An unanswered block still refers to the read.
-    request.record = request.offered = request.localRecord = undefined
+  #reportLate({ routes, queried, responded }: ReadRun, i: number, waitedMs: number): void {
+    for (const [index, member] of routes[i]!.members.entries())
+      if (queried[i]! & ~responded[i]! & (1 << index)) this.#deps.peers.of(member)?.onLate(waitedMs)
+  }
+
+  #end(run: ReadRun, i: number): void {
+    invariant(run.reads[i] !== undefined, 'read %s of a run must end only once', i)
+    // An unanswered block still refers to the run.
+    run.reads[i] = run.records[i] = undefined
+    run.size--
     this.size--
   }
 
-  #leave(request: PackedRead, now: Now): void {
-    this.#end(request)
-    this.#startGeneral(request.read, now)
+  #leave(run: ReadRun, i: number, now: Now): void {
+    const read = run.reads[i]!
+    this.#end(run, i)
+    this.#startGeneral(read, now)
   }
 
   onDurable(now: Now): void {
-    for (const request of this.#pending) this.#countLocal(request, now)
+    const { store, self } = this.#deps
+    for (const run of this.#runs) {
+      const { unsynced } = run
+      if (unsynced === undefined) continue
+      run.unsynced = unsynced.filter(([, lsn]) => lsn > store.durableTicket)
+      for (const [i, lsn] of unsynced)
+        if (lsn <= store.durableTicket && run.reads[i] !== undefined) this.#count(run, i, self, now)
+    }
   }
 
   /** Gives up the reads whose partition has a new replica set. */
   onTopology(now: Now): void {
-    for (const request of this.#pending)
-      if (!request.hasEnded && this.#deps.routes.replicaEpochOf(request.partition) !== request.replicaEpoch)
-        this.#leave(request, now)
+    this.#leaveIf(now, ({ partition, replicaEpoch }) => this.#deps.routes.replicaEpochOf(partition) !== replicaEpoch)
   }
 
   onDisconnected(member: MemberNumber, now: Now): void {
-    for (const request of this.#pending)
-      if (!request.hasEnded && bitOf(request.route, member) & request.queried & ~request.responded)
-        this.#leave(request, now)
+    this.#leaveIf(now, (route, awaited) => (bitOf(route, member) & awaited) !== 0)
+  }
+
+  #leaveIf(now: Now, test: (route: Route, awaited: number) => boolean): void {
+    for (const run of this.#runs)
+      for (const [i, read] of run.reads.entries())
+        if (read !== undefined && test(run.routes[i]!, run.queried[i]! & ~run.responded[i]!)) this.#leave(run, i, now)
   }
 
   /** Ends a turn: queues its blocks, and computes `wakeAtMs`. */
   flush(now: Now): void {
-    const pending = this.#pending
+    const runs = this.#runs
     let wakeAtMs = this.#queued.length > 0 ? 0 : Number.POSITIVE_INFINITY
     let kept = 0
-    for (const request of pending) {
-      if (request.hasEnded) continue
-      pending[kept++] = request
-      if (request.wakeAtMs < wakeAtMs) wakeAtMs = request.wakeAtMs
+    for (const run of runs) {
+      if (run.size === 0) continue
+      runs[kept++] = run
+      if (run.wakeAtMs < wakeAtMs) wakeAtMs = run.wakeAtMs
     }
     // Unlike setting `length`, `pop` keeps the array's capacity.
-    while (pending.length > kept) pending.pop()
+    while (runs.length > kept) runs.pop()
     this.wakeAtMs = wakeAtMs
     this.#blocks.flush(now.monotonicMs)
   }
+}
+
+/** Returns the record that a replica has if it returns none. */
+const offeredRecord = ({ offers, records }: ReadRun, i: number): Uint8Array | undefined =>
+  offers[i] === offer.nothing ? undefined : records[i]
+
+/** Whether all replicas so far have shown this record. The first one is kept. */
+function agrees({ records }: ReadRun, i: number, record: Uint8Array | undefined): boolean {
+  const first = records[i]
+  if (first === unseen) records[i] = record
+  return (
+    first === unseen || record === first || (record !== undefined && first !== undefined && sameBytes(record, first))
+  )
 }

@@ -1,11 +1,10 @@
 import assert from 'node:assert'
 import { reads as engineReads } from '@caskade/engine/internal'
 import { describe, expect, test, vi } from 'vitest'
-import { BlockRig, blockOf, type Entry } from '../../testing/block-rig.js'
+import { BlockRig, blockOf, type Entry, entriesOf } from '../../testing/block-rig.js'
 import { keyOf } from '../../testing/replica-rig.js'
 import { defaultBucket, siblingsBucket } from '../../testing/small-cluster.js'
 import { recordOf } from '../../testing/test-records.js'
-import { readEntry } from '../../wire/block-messages.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
@@ -242,8 +241,7 @@ function* variantsOf(body: Uint8Array): Generator<Uint8Array> {
 function assertConfirmed(rig: BlockRig, type: number, body: Uint8Array, reply: string): void {
   const reader = new ByteReader()
   reader.reset(body, 4)
-  for (let index = 0; reader.remaining > 0; index++) {
-    const { partition, key, record, replicaEpoch } = readEntry(reader, 0, index)
+  for (const { id: index, partition, key, record, replicaEpoch } of entriesOf(reader, 0)) {
     if (reply.includes(`; ${index} `)) continue
     const stored = rig.store.get(partition, key)
     assert.deepEqual([partition, replicaEpoch], [0, 1])

@@ -2,17 +2,26 @@ import { ownedCopy } from '@caskade/engine'
 import { reads as engineReads, withPlainReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { type BlockEntry, type BlockException, readEntry } from '../../wire/block-messages.js'
+import { BlockEntries, type BlockEntry, type BlockException, blockEntriesMax } from '../../wire/block-messages.js'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { requesterKind } from '../../wire/replication-messages.js'
 import { hasHead } from '../record/read-record.js'
 import { checkRecord } from '../record/record-format.js'
+import type { Leaves } from '../replication/local-replica.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
-import { checkTopology, type Replica } from '../replication/replica.js'
+import { checkReplicaSet, type Replica } from '../replication/replica.js'
 import { replyStatus } from '../replication/reply-status.js'
-import { keyBytesMax, keyHeadBytes } from '../replication/stored-key.js'
+import {
+  bucketOfKey,
+  bucketOfKeyAt,
+  keyBytesMax,
+  keyHeadBytes,
+  leafAt,
+  leafOfKeyAt,
+} from '../replication/stored-key.js'
+import { BlindWrites } from './blind-writes.js'
 
 /** Limit on the records in one reply. The sender asks for further ones on the general path. */
 const repliedBytesMax = 1 << 20
@@ -31,18 +40,28 @@ interface Answer {
 }
 
 /**
- * Serves the blocks of other nodes, each entry by the rules of `Replica`. It replies once, when all entries are served
- * and their records are durable.
+ * Serves the blocks of other nodes. An entry whose hash tree leaf is the sender's needs no lookup, and is served in
+ * place. Any other is decoded and goes to `Replica`. It replies once, when all entries are served and their records are
+ * durable.
  */
 export class PackedReplica {
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #replica: Replica
+  readonly #entries = new BlockEntries()
+  readonly #blind: BlindWrites
+  /** For each entry, its bucket's `n`, or 0 if the sender has sent no leaf or has another replica set. */
+  readonly #replicaCounts = new Int32Array(blockEntriesMax)
+  /** For each entry, the index of its leaf in `Leaves.hashes`. */
+  readonly #leafAts = new Int32Array(blockEntriesMax)
+  /** Keeps the reads of `#findLeaves` from being optimized away. */
+  readonly #touched = new Int32Array(1)
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, replica: Replica) {
     this.#deps = deps
     this.#messenger = messenger
     this.#replica = replica
+    this.#blind = new BlindWrites(deps, replica, this.#entries)
   }
 
   /**
@@ -53,49 +72,129 @@ export class PackedReplica {
    */
   onBlock(from: MemberNumber, requester: number, reader: ByteReader, now: Now): number {
     const answer: Answer = { from, requester, id: reader.u32(), exceptions: [], recordBytes: 0, lsn: 0, waiting: 1 }
-    const entries: BlockEntry[] = []
-    while (reader.remaining > 0) {
-      const entry = readEntry(reader, requester, entries.length)
-      const keyBytes = entry.key.length - keyHeadBytes
+    const entries = this.#entries
+    entries.read(reader)
+    for (let i = 0; i < entries.count; i++) {
+      const keyBytes = entries.keyEnds[i]! - entries.keyStarts[i]! - keyHeadBytes
       if (keyBytes < 1 || keyBytes > keyBytesMax)
         throw new MalformedFrameError(
-          reader.position,
+          entries.keyStarts[i]!,
           `an entry has the invalid key length of ${Math.max(keyBytes, 0)} bytes`,
         )
-      if (requester === requesterKind.minter) checkRecord(entry.record ?? new Uint8Array(0))
-      entries.push(entry)
     }
-    for (let i = 0, prefetchedTo = 0; i < entries.length; i++) {
-      if (i === prefetchedTo) prefetchedTo = this.#prefetch(entries, i)
-      this.#serve(answer, entries[i]!, now)
-    }
+    this.#findLeaves()
+    if (requester === requesterKind.minter) this.#serveWrites(answer, now)
+    else this.#serveReads(answer, now)
     this.#settle(answer)
-    return entries.length
+    return entries.count
   }
 
-  /** Prefetches the records for one batch of entries, and returns the index at which it ends. */
-  #prefetch(entries: readonly BlockEntry[], from: number): number {
-    const { store, local } = this.#deps
-    if (store.announce === undefined) return entries.length
-    const isForWrites = entries[from]!.requester === requesterKind.minter
-    let needsRecords = false
-    let i = from
-    for (let hasCapacity = true; hasCapacity && i < entries.length; i++) {
-      const entry = entries[i]!
-      const needsRecord = !(isForWrites ? local.canPutBlindly(entry) : local.hasLeaf(entry))
-      needsRecords ||= needsRecord
-      if (needsRecord || isForWrites) hasCapacity = store.announce(entry.partition, entry.key, 0, entry.key.length)
+  #findLeaves(): void {
+    const { routes } = this.#deps
+    const entries = this.#entries
+    const { source, count, partitions, keyStarts, replicaEpochs } = entries
+    const replicaCounts = this.#replicaCounts
+    const leafAts = this.#leafAts
+    for (let i = 0; i < count; i++) {
+      const partition = partitions[i]!
+      const bucket = routes.bucketByNumber(bucketOfKeyAt(source, keyStarts[i]!))
+      const isComparable =
+        entries.hasLeaf(i) && checkReplicaSet(this.#deps, bucket, partition, replicaEpochs[i]!, true) === replyStatus.ok
+      replicaCounts[i] = isComparable ? bucket!.n : 0
+      leafAts[i] = leafAt(partition, leafOfKeyAt(source, keyStarts[i]!))
     }
-    // Most reads offer a head, with which their record is only compared: see `#read`.
-    withPlainReads(!isForWrites && entries[from]!.record !== undefined, () => store.prefetch!(!needsRecords))
-    return i
+    // Load the leaves in a loop of their own, so that their cache misses overlap.
+    let touched = 0
+    for (let i = 0; i < count; i++) touched ^= this.#leavesOf(i)?.hashes[leafAts[i]!] ?? 0
+    this.#touched[0] = touched
+  }
+
+  /** Returns the leaves for the entry, if they are known. An earlier entry may have found its partition damaged. */
+  #leavesOf(i: number): Leaves | undefined {
+    const n = this.#replicaCounts[i]!
+    return n === 0 ? undefined : this.#deps.local.leavesOf(this.#entries.partitions[i]!, n)
+  }
+
+  /** Returns the entry's leaves if its own has the sender's hash, so that this node has the record that the sender had. */
+  #sameLeaves(i: number): Leaves | undefined {
+    const leaves = this.#leavesOf(i)
+    const at = this.#leafAts[i]!
+    const sent = this.#entries.leaves
+    if (leaves === undefined) return undefined
+    return leaves.hashes[at] === sent[4 * i] && leaves.hashes[at + 1] === sent[4 * i + 1] ? leaves : undefined
+  }
+
+  /** Confirms the reads whose leaves are the sender's without decoding them, and then looks up the others. */
+  #serveReads(answer: Answer, now: Now): void {
+    const { local } = this.#deps
+    const entries = this.#entries
+    const { source } = entries
+    const others: number[] = []
+    for (let i = 0; i < entries.count; i++) {
+      const partition = entries.partitions[i]!
+      const keyStart = entries.keyStarts[i]!
+      if (this.#sameLeaves(i) !== undefined && !this.#replica.isUnverified(partition, bucketOfKeyAt(source, keyStart)))
+        answer.lsn = Math.max(answer.lsn, local.lsnOfLeaf(partition, leafOfKeyAt(source, keyStart)))
+      else others.push(i)
+    }
+    for (let at = 0, prefetchedTo = 0; at < others.length; at++) {
+      // Most reads offer a head, with which their record is only compared: see `#read`.
+      if (at === prefetchedTo) prefetchedTo = this.#prefetch(others, at, entries.hasRecord(others[at]!))
+      this.#serve(answer, entries.decode(others[at]!, answer.requester), now)
+    }
+  }
+
+  /** Serves the writes in their order. Adjacent ones whose leaves are the sender's are stored in one batch. */
+  #serveWrites(answer: Answer, now: Now): void {
+    const entries = this.#entries
+    const blind = this.#blind
+    const records: Uint8Array[] = []
+    for (let i = 0; i < entries.count; i++) checkRecord(records[records.push(entries.record(i)) - 1]!)
+    for (let i = 0, prefetchedTo = 0; i < entries.count; i++) {
+      if (blind.isFull) this.#commitBlind(answer, now)
+      const leaves = this.#sameLeaves(i)
+      if (leaves !== undefined && blind.add(i, records[i]!, leaves, now)) continue
+      this.#commitBlind(answer, now)
+      if (i >= prefetchedTo) prefetchedTo = this.#prefetch(undefined, i, false)
+      this.#serve(answer, this.#entries.decode(i, answer.requester), now)
+    }
+    this.#commitBlind(answer, now)
+  }
+
+  #commitBlind(answer: Answer, now: Now): void {
+    const { first, count } = this.#blind
+    if (count === 0) return
+    const status = this.#blind.commit()
+    if (status === replyStatus.ok) answer.lsn = this.#deps.store.ticket
+    // On a full disk, a deletion may still use the reserved space.
+    else if (status === replyStatus.diskFull)
+      for (let i = first; i < first + count; i++) this.#serve(answer, this.#entries.decode(i, answer.requester), now)
+    else for (let i = first; i < first + count; i++) this.#refuse(answer, i, status)
+  }
+
+  /**
+   * Prefetches the records for one batch of the entries with these `indexes`, or of all, beginning at `from`. Returns
+   * where the batch ends.
+   */
+  #prefetch(indexes: readonly number[] | undefined, from: number, arePlain: boolean): number {
+    const { store } = this.#deps
+    const { source, count, partitions, keyStarts, keyEnds } = this.#entries
+    const end = indexes?.length ?? count
+    if (store.announce === undefined) return end
+    let at = from
+    for (let hasCapacity = true; hasCapacity && at < end; at++) {
+      const i = indexes?.[at] ?? at
+      hasCapacity = store.announce(partitions[i]!, source, keyStarts[i]!, keyEnds[i]!)
+    }
+    withPlainReads(arePlain, () => store.prefetch!())
+    return at
   }
 
   #serve(answer: Answer, entry: BlockEntry, now: Now): void {
     const isWrite = entry.requester === requesterKind.minter
     // Only the general path counts the answers of unverified replicas.
-    if ((!isWrite || entry.replacesAll) && this.#replica.isUnverified(entry)) {
-      this.#refuse(answer, entry, replyStatus.unpacked)
+    if ((!isWrite || entry.replacesAll) && this.#replica.isUnverified(entry.partition, bucketOfKey(entry.key))) {
+      this.#refuse(answer, entry.id, replyStatus.unpacked)
       return
     }
     const isServed = isWrite ? this.#write(answer, entry, now) : this.#read(answer, entry)
@@ -113,10 +212,6 @@ export class PackedReplica {
   #read(answer: Answer, entry: BlockEntry): boolean {
     const { local } = this.#deps
     const { partition, key, record: head } = entry
-    if (local.hasLeaf(entry) && checkTopology(this.#deps, entry, true) === replyStatus.ok) {
-      this.#confirm(answer, entry)
-      return true
-    }
     const werePlain = engineReads.arePlain
     // A record that is only compared needs no checksum.
     engineReads.arePlain = head !== undefined
@@ -130,7 +225,7 @@ export class PackedReplica {
     const isSame =
       head === undefined ? status === replyStatus.absent : status === replyStatus.ok && hasHead(local.record!, head)
     if (!isSame && head !== undefined && status === replyStatus.ok) status = local.read(partition, key)
-    if (status !== replyStatus.ok && status !== replyStatus.absent) this.#refuse(answer, entry, status)
+    if (status !== replyStatus.ok && status !== replyStatus.absent) this.#refuse(answer, entry.id, status)
     else if (isSame) this.#confirm(answer, entry)
     else this.#return(answer, entry, local.record)
     return true
@@ -143,7 +238,7 @@ export class PackedReplica {
     const competing = status === replyStatus.ok ? this.#replica.competingRecord(entry, replicated) : undefined
     // Only the general path returns the record that makes this replica refuse a rewrite.
     if (status !== replyStatus.ok)
-      this.#refuse(answer, entry, status === replyStatus.condition ? replyStatus.unpacked : status)
+      this.#refuse(answer, entry.id, status === replyStatus.condition ? replyStatus.unpacked : status)
     else if (competing === undefined) this.#confirm(answer, entry)
     else this.#return(answer, entry, competing)
     return true
@@ -155,7 +250,7 @@ export class PackedReplica {
 
   #return(answer: Answer, entry: BlockEntry, record: Uint8Array | undefined): void {
     if (answer.recordBytes + (record?.length ?? 0) > repliedBytesMax) {
-      this.#refuse(answer, entry, replyStatus.unpacked)
+      this.#refuse(answer, entry.id, replyStatus.unpacked)
       return
     }
     answer.recordBytes += record?.length ?? 0
@@ -167,7 +262,7 @@ export class PackedReplica {
     this.#confirm(answer, entry)
   }
 
-  #refuse(answer: Answer, { id: index }: BlockEntry, status: number): void {
+  #refuse(answer: Answer, index: number, status: number): void {
     answer.exceptions.push({ index, status, record: undefined })
   }
 

@@ -10,7 +10,7 @@ import { replyStatus } from './reply-status.js'
 export type MergeFunction = (values: readonly Uint8Array[]) => Uint8Array
 export type MergeFunctions = ReadonlyMap<string, MergeFunction>
 
-interface KeyInBucket {
+export interface KeyInBucket {
   readonly key: Uint8Array
   readonly bucket: Bucket
 }

@@ -4,9 +4,8 @@ import type { ConditionalMint } from '../../port/client-request.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
-import type { ReplicaStore } from '../../store/replica-store.js'
+import type { RecordBatch, ReplicaStore } from '../../store/replica-store.js'
 import { treatmentOf } from '../../store/store-error-policy.js'
-import type { EntryKey, LeafHashes } from '../../wire/block-messages.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
@@ -25,7 +24,7 @@ import type { MintingEpoch } from './minting-epoch.js'
 import type { RepairWatermarks } from './repair-watermarks.js'
 import type { EntryChange, ReplicaIndexes } from './replica-indexes.js'
 import { type ReplyStatus, replyStatus, statusOf } from './reply-status.js'
-import { leafOfKey } from './stored-key.js'
+import { leafOfKey, leafOfKeyAt } from './stored-key.js'
 
 /** Receives every change to the local records. `PartitionTrees` implements it to keep the hash trees up to date. */
 export interface RecordObserver {
@@ -34,10 +33,17 @@ export interface RecordObserver {
   damaged(partition: number): void
 }
 
+/** See `LeafTable`. */
+export interface Leaves {
+  readonly hashes: Int32Array
+  xor(partition: number, leaf: number, high: number, low: number): void
+}
+
 /** The hash trees, as far as they can stand in for a lookup (docs/cluster/multi-master.md#the-packed-path). */
 export interface LeafSource {
-  leavesOf(partition: number, key: Uint8Array): Int32Array | undefined
-  changedBlindly(partition: number, key: Uint8Array, after: Uint8Array, leaf: LeafHashes): void
+  leavesOf(partition: number, n: number): Leaves | undefined
+  /** Called for a record whose leaf the caller has changed itself, so that the record is purged in time. */
+  added(partition: number, leaf: number, record: Uint8Array): void
 }
 
 /** The marks of changes that the history lacks (docs/cluster/publication.md). */
@@ -135,53 +141,39 @@ export class LocalReplica {
 
   /** Returns the LSN that must be durable before the key's record may be revealed or acknowledged. */
   lsnOf(partition: number, key: Uint8Array): number {
-    return this.#unsynced.lsnOf(partition, key)
+    return this.lsnOfLeaf(partition, leafOfKey(key))
   }
 
-  /** Returns the hash of the key's leaf, if it is known. It covers the key's record, among others. */
-  leafOf(partition: number, key: Uint8Array): LeafHashes | undefined {
-    const leaves = this.#leavesOf(partition, key)
-    if (leaves === undefined) return undefined
-    const high = leaves[2 * leafOfKey(key)]!
-    const low = leaves[2 * leafOfKey(key) + 1]!
-    return { high, low, nextHigh: high, nextLow: low }
+  /** Like `lsnOf`, for all keys of a hash tree leaf. */
+  lsnOfLeaf(partition: number, leaf: number): number {
+    return this.#unsynced.lsnOf(partition, leaf)
   }
 
-  /** Completes the result of `leafOf` after a write to the key. */
-  leafAfterWrite(partition: number, key: Uint8Array, leaf: LeafHashes): LeafHashes | undefined {
-    const leaves = this.#leavesOf(partition, key)
-    if (leaves === undefined) return undefined
-    leaf.nextHigh = leaves[2 * leafOfKey(key)]!
-    leaf.nextLow = leaves[2 * leafOfKey(key) + 1]!
-    return leaf
-  }
-
-  /** Whether the key's leaf has the sender's hash, so that this node has the record that the sender had. */
-  hasLeaf({ partition, key, leaf }: EntryKey): boolean {
-    const leaves = leaf && this.#leavesOf(partition, key)
-    const at = 2 * leafOfKey(key)
-    return leaves !== undefined && leaves[at] === leaf!.high && leaves[at + 1] === leaf!.low
-  }
-
-  #leavesOf(partition: number, key: Uint8Array): Int32Array | undefined {
+  /** Returns the hash tree leaves for buckets with `n` replicas, if those of the partition are known. */
+  leavesOf(partition: number, n: number): Leaves | undefined {
     const { incomplete } = this.watermarks
-    return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.leavesOf(partition, key)
+    return incomplete.size > 0 && incomplete.has(partition) ? undefined : this.leaves?.leavesOf(partition, n)
   }
 
-  /** Whether the sender's record was minted from this node's, and no index needs the old one. */
-  canPutBlindly(entry: EntryKey): boolean {
-    return this.hasLeaf(entry) && !this.indexes.concerns(entry.key)
-  }
-
-  /** Stores a record without reading the old one. `canPutBlindly` must be true. */
-  putBlindly({ partition, key, leaf }: EntryKey, record: Uint8Array): ReplyStatus {
+  /**
+   * Stores records in one batch without reading the old ones. The caller has changed their leaves, and reverts that
+   * unless the result is `ok`. No index may concern their keys.
+   */
+  putBlindly(batch: RecordBatch): ReplyStatus {
+    const { source, count, partitions, keyStarts, keyEnds, records } = batch
     try {
-      this.#write(partition, key, record, undefined)
+      for (let i = 0; this.marks !== undefined && i < count; i++)
+        this.marks.beforeWrite(partitions[i]!, source.subarray(keyStarts[i], keyEnds[i]), records[i]!, false)
+      this.#store.putAll(batch)
     } catch (error) {
       return statusOf(error)
     }
-    this.leaves!.changedBlindly(partition, key, record, leaf!)
-    return this.#stored(partition, key, record)
+    for (let i = 0; i < count; i++) {
+      const leaf = leafOfKeyAt(source, keyStarts[i]!)
+      this.leaves!.added(partitions[i]!, leaf, records[i]!)
+      this.#unsynced.record(partitions[i]!, leaf, this.#store.ticket)
+    }
+    return replyStatus.ok
   }
 
   /**
@@ -360,12 +352,8 @@ export class LocalReplica {
         this.observer?.changed(partition, key, record, this.record)
       return statusOf(error)
     }
-    return this.#stored(partition, key, record)
-  }
-
-  #stored(partition: number, key: Uint8Array, record: Uint8Array): ReplyStatus {
     this.record = record
-    this.#unsynced.record(partition, key, this.#store.ticket)
+    this.#unsynced.record(partition, leafOfKey(key), this.#store.ticket)
     return replyStatus.ok
   }
 
@@ -400,7 +388,7 @@ export class LocalReplica {
    */
   purge(partition: number, key: Uint8Array, record: Uint8Array): void {
     this.indexes.write(key, this.indexes.changesOf(key, record, undefined), () => this.#store.remove(partition, key))
-    this.#unsynced.record(partition, key, this.#store.ticket)
+    this.#unsynced.record(partition, leafOfKey(key), this.#store.ticket)
     this.observer?.changed(partition, key, record, undefined)
   }
 }
@@ -414,14 +402,14 @@ const unsyncedCells = 4096
 class UnsyncedKeys {
   readonly #lsns = new Float64Array(unsyncedCells)
 
-  record(partition: number, key: Uint8Array, lsn: number): void {
-    this.#lsns[cellOf(partition, key)] = lsn
+  record(partition: number, leaf: number, lsn: number): void {
+    this.#lsns[cellOf(partition, leaf)] = lsn
   }
 
-  /** Returns the LSN that must be durable before the key's record may be revealed. */
-  lsnOf(partition: number, key: Uint8Array): number {
-    return this.#lsns[cellOf(partition, key)]!
+  /** Returns the LSN that must be durable before a record of this hash tree leaf may be revealed. */
+  lsnOf(partition: number, leaf: number): number {
+    return this.#lsns[cellOf(partition, leaf)]!
   }
 }
 
-const cellOf = (partition: number, key: Uint8Array) => (leafOfKey(key) ^ partition) & (unsyncedCells - 1)
+const cellOf = (partition: number, leaf: number) => (leaf ^ partition) & (unsyncedCells - 1)

@@ -4,8 +4,6 @@ import { type Now, requestTimeOf } from '../../port/now.js'
 import { gates } from '../../port/protocol.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import type { BlockReply, LeafHashes } from '../../wire/block-messages.js'
-import { messageType } from '../../wire/message-type.js'
 import {
   type ClientWrite,
   type KeyMessage,
@@ -20,27 +18,25 @@ import { siblingCountOf } from '../record/record-format.js'
 import { hasReplaced, isRewriteOf, lowestMint, withoutRewrite } from '../record/rewrite.js'
 import type { GetCoordinator } from './get-coordinator.js'
 import type { HintStore } from './hint-store.js'
-import { resultOfWrite, writeError } from './key-result.js'
+import { type KeyInBucket, resultOfWrite, writeError } from './key-result.js'
+import type { Leaves } from './local-replica.js'
 import type { Messenger } from './messenger.js'
 import { isReachable, isResponsive, isUnverified, type MultiMasterDeps } from './multi-master-deps.js'
+import { PackedWrites, type StoredWrite, type WriteProgress } from './packed-writes.js'
 import { suspicion } from './peers.js'
 import { canReachQuorum, conditionalQuorum, isQuorum, overlappingQuorum, unheardReplicas } from './quorum.js'
 import { checkTopology } from './replica.js'
 import { isTopologyMismatch, type ReplyStatus, replyStatus } from './reply-status.js'
-import { blockBytesMax, type PathCounts, packsRequests, RequestBlocks } from './request-blocks.js'
+import { blockBytesMax, type PathCounts, packsRequests } from './request-blocks.js'
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, maskOf, type Route } from './route.js'
-import { bucketOfKey } from './stored-key.js'
+import { bucketOfKey, leafAt, leafOfKey } from './stored-key.js'
 
 /**
  * A write that this node coordinates: it has assigned the dot and timestamp, and is replicating the record. Bit i of
  * each mask stands for `route.members[i]`.
  */
-interface MintedWrite extends PendingRequest {
-  /** The member that received the client's request. `originId` is the request's id on that member. */
-  readonly origin: MemberNumber
-  readonly originId: number
-  readonly write: ClientWrite
+interface MintedWrite extends PendingRequest, StoredWrite {
   replicaEpoch: number
   bucket: Bucket
   route: Route
@@ -49,10 +45,9 @@ interface MintedWrite extends PendingRequest {
   minted: Uint8Array
   /** Whether this is a rewrite that replicas may still refuse. `base` is the record whose value it stores again. */
   isRewrite: boolean
-  readonly base: Uint8Array | undefined
+  base: Uint8Array | undefined
   /** Whether the write has needed nothing but its entries in blocks so far. */
   isPacked: boolean
-  readonly leaf: LeafHashes | undefined
   /**
    * Progress of the write. `again` means that it was reissued with a later timestamp. `answered` means that the client
    * has its response, and only the remaining replicas are awaited.
@@ -79,6 +74,41 @@ interface MintedWrite extends PendingRequest {
   fallbacks: Map<MemberNumber, number> | undefined
 }
 
+const mintedWrite = (stored: StoredWrite, isPacked: boolean): MintedWrite => ({
+  requester: requesterKind.minter,
+  id: -1,
+  replicaEpoch: stored.route.replicaEpoch,
+  partition: stored.route.partition,
+  key: stored.key,
+  wakeAtMs: stored.deadlineMs,
+  deadlineMs: stored.deadlineMs,
+  origin: stored.origin,
+  originId: stored.originId,
+  write: stored.write,
+  bucket: stored.bucket,
+  route: stored.route,
+  record: stored.record,
+  minted: stored.record,
+  isRewrite: false,
+  base: undefined,
+  isPacked,
+  phase: 'first',
+  laterRecord: undefined,
+  sentAtMs: 0,
+  probedAtMs: Number.POSITIVE_INFINITY,
+  localLsn: Number.POSITIVE_INFINITY,
+  acks: 0,
+  unverified: 0,
+  failed: 0,
+  hinted: 0,
+  fallbacks: undefined,
+})
+
+function copyLeaf({ hashes }: Leaves, at: number, target: Int32Array, to: number): void {
+  target[to] = hashes[at]!
+  target[to + 1] = hashes[at + 1]!
+}
+
 const noClient = { reply(): void {} }
 
 function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucket): number {
@@ -95,12 +125,12 @@ function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucke
  * write also counts fallbacks, and needs only one replica if fewer than w nodes respond. Replicas that do not
  * acknowledge get a hint. Once a write is minted, its result is either success or UNCERTAIN.
  *
- * A record first travels in a block with the other writes of its turn. If it must be sent again, it travels alone.
+ * A record first travels in a block with the other writes of its turn. `PackedWrites` counts its acknowledgements, and
+ * hands it back if it needs anything more. If it must be sent again, it travels alone.
  */
 export class Minter {
   readonly table: RequestTable<MintedWrite>
-  /** The blocks, with the id in `table` of each entry's write. */
-  readonly blocks: RequestBlocks<number>
+  readonly packed: PackedWrites
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
@@ -111,9 +141,14 @@ export class Minter {
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator, counts: PathCounts) {
     this.table = new RequestTable(deps.random())
-    this.blocks = new RequestBlocks(deps, this.table.firstId, (to, id, entries) =>
-      messenger.block(to, messageType.writeBlock, id, entries),
-    )
+    this.packed = new PackedWrites(deps, messenger, this.table.firstId, {
+      acknowledge: (origin, id, bucket, key, record, now) => {
+        counts.packed++
+        this.#respond(origin, id, { bucket, key }, record, now)
+      },
+      adopt: (stored, progress, now) => this.#adopt(stored, progress, now),
+      onAnswer: (from, id, status, record, now) => this.#onAnswer(from, id, status, record, now),
+    })
     this.#counts = counts
     this.#deps = deps
     this.#messenger = messenger
@@ -173,8 +208,10 @@ export class Minter {
     const { partition, replicaEpoch } = route
     if (!this.#mayMint(route)) return replyStatus.stale
     if (!write.tombstone && this.#deps.store.refusesValues) return replyStatus.diskFull
-    if (!this.#freeSlot()) return replyStatus.overloaded
-    if (!this.#areEnoughAlive(route, write.sloppy ? 1 : writeQuorum(write, bucket), write.sloppy))
+    if (!this.#freeSlot(now)) return replyStatus.overloaded
+    const needed = writeQuorum(write, bucket)
+    const areAllResponsive = this.#areAllResponsive(route)
+    if (!areAllResponsive && !this.#areEnoughAlive(route, write.sloppy ? 1 : needed, write.sloppy))
       return replyStatus.unavailable
     const mayRewrite = write.conditional === undefined ? write.ifVersion > 0 : bucket.resolution.rule !== 'lww'
     const base = mayRewrite ? this.#baseOf(partition, key, write, now) : undefined
@@ -187,41 +224,50 @@ export class Minter {
       bucket.resolution.rule !== 'lww' &&
       this.#deps.outbox.protocol >= gates.checkedRewrites.protocol
     const packs = packsRequests(this.#deps)
-    const leaf = packs && route.members.length > 1 ? local.leafOf(partition, key) : undefined
+    const leaves = packs ? this.#leavesFor(route, bucket) : undefined
+    const { head } = this.packed
+    const at = leafAt(partition, leafOfKey(key))
+    if (leaves !== undefined) copyLeaf(leaves, at, head.leaf, 0)
     const status = local.mint(partition, key, stamped, bucket, now.wallMs, now.guessMs)
     if (status !== replyStatus.ok) return status
-    const request: MintedWrite = {
-      requester: requesterKind.minter,
-      id: -1,
-      replicaEpoch,
-      partition,
-      key,
-      wakeAtMs: deadlineMs,
-      deadlineMs,
-      origin,
-      originId,
-      write,
-      bucket,
-      route,
-      record: local.record!,
-      minted: local.record!,
-      isRewrite,
-      base,
-      isPacked: local.record!.length <= blockBytesMax && packs,
-      leaf: leaf && local.leafAfterWrite(partition, key, leaf),
-      phase: 'first',
-      laterRecord: undefined,
-      sentAtMs: now.monotonicMs,
-      probedAtMs: Number.POSITIVE_INFINITY,
-      localLsn: Number.POSITIVE_INFINITY,
-      acks: 0,
-      unverified: 0,
-      failed: 0,
-      hinted: 0,
-      fallbacks: undefined,
-    }
-    this.#replicate(request, true, now)
+    const record = local.record!
+    const stored: StoredWrite = { origin, originId, write, bucket, route, key, record, deadlineMs }
+    const isPacked = packs && record.length <= blockBytesMax
+    head.replicaEpoch = replicaEpoch
+    head.partition = partition
+    head.key = key
+    head.replacesAll = write.replacesAll === true
+    head.isRewrite = isRewrite
+    head.hasLeaf = leaves !== undefined && leaves === this.#leavesFor(route, bucket)
+    if (head.hasLeaf) copyLeaf(leaves!, at, head.leaf, 2)
+    if (isPacked && !isRewrite && !this.#isForgetful(stored) && areAllResponsive) this.packed.add(stored, needed, now)
+    else this.#replicate(Object.assign(mintedWrite(stored, isPacked), { isRewrite, base }), true, now)
     return status
+  }
+
+  #leavesFor({ partition, members }: Route, bucket: Bucket): Leaves | undefined {
+    const { local, routes } = this.#deps
+    const isUseful = members.length > 1 && routes.bucketByNumber(bucket.number) === bucket
+    return isUseful ? local.leavesOf(partition, bucket.n) : undefined
+  }
+
+  /** Whether this node may have forgotten a sibling which the write must replace. */
+  #isForgetful({ write, route, bucket }: StoredWrite): boolean {
+    return write.replacesAll === true && isUnverified(this.#deps, route.partition, bucket)
+  }
+
+  #areAllResponsive({ members }: Route): boolean {
+    for (const member of members) if (!isResponsive(this.#deps, member)) return false
+    return true
+  }
+
+  #adopt(stored: StoredWrite, { acks, isAnswered, localLsn, sentAtMs, wakeAtMs }: WriteProgress, now: Now): number {
+    const request = Object.assign(mintedWrite(stored, true), { acks, localLsn, sentAtMs })
+    if (isAnswered) request.phase = 'answered'
+    this.table.add(request)
+    this.table.wakeAt(request, wakeAtMs)
+    this.#countLocal(request, now)
+    return request.id
   }
 
   /** Returns a copy of the local record if the write, which has a condition, is a rewrite of its value. */
@@ -259,8 +305,9 @@ export class Minter {
    * Returns whether the table of in-flight writes has room for another. If it is full, the oldest write that was
    * already acknowledged to its client is evicted, and hints are stored for the replicas that have not confirmed it.
    */
-  #freeSlot(): boolean {
-    if (this.table.pending.size < this.#deps.config.requestsInFlightMax) return true
+  #freeSlot(now: Now): boolean {
+    if (this.table.pending.size + this.packed.size < this.#deps.config.requestsInFlightMax) return true
+    this.packed.leaveAll(now)
     for (const request of this.table.pending.values()) {
       if (request.phase !== 'answered') continue
       this.#end(request)
@@ -289,8 +336,7 @@ export class Minter {
     request.probedAtMs = Number.POSITIVE_INFINITY
     request.localLsn = isStoredLocally ? local.lsnOf(request.partition, request.key) : Number.POSITIVE_INFINITY
     request.acks = request.hinted = 0
-    const isForgetful = request.write.replacesAll && isUnverified(this.#deps, request.partition, request.bucket)
-    request.unverified = isForgetful ? bitOf(request.route, this.#deps.self) : 0
+    request.unverified = this.#isForgetful(request) ? bitOf(request.route, this.#deps.self) : 0
     request.fallbacks = undefined
     this.#send(request, false)
     this.#countLocal(request, now)
@@ -315,13 +361,13 @@ export class Minter {
   }
 
   #sendTo(member: MemberNumber, request: MintedWrite): boolean {
-    const { record, id, sentAtMs } = request
-    const replacesAll = request.write.replacesAll === true && request.phase === 'first'
+    const { record, id, deadlineMs, sentAtMs } = request
     if (request.isPacked) {
-      this.blocks.add(member, id, request, record, record.length, replacesAll, sentAtMs)
+      this.packed.addGeneral(member, id, record, deadlineMs, sentAtMs)
       return true
     }
-    this.blocks.close(member)
+    this.packed.close(member)
+    const replacesAll = request.write.replacesAll === true && request.phase === 'first'
     return this.#messenger.replicate(member, request, record, 0, replacesAll, request.isRewrite)
   }
 
@@ -349,15 +395,6 @@ export class Minter {
     if (request.hinted & (1 << index) || this.#deps.local.isRepaired(partition, record, bucket)) return
     if (this.#hints.add(route.members[index]!, partition, key, record, bucket) === replyStatus.ok)
       request.hinted |= 1 << index
-  }
-
-  onBlockReply(from: MemberNumber, reply: BlockReply, now: Now): void {
-    const ids = this.blocks.take(from, reply)?.items ?? []
-    const { exceptions } = reply
-    for (let i = 0, next = 0; i < ids.length; i++) {
-      const exception = next < exceptions.length && exceptions[next]!.index === i ? exceptions[next++] : undefined
-      this.#onAnswer(from, ids[i]!, exception?.status ?? replyStatus.ok, exception?.record, now)
-    }
   }
 
   onReply(from: MemberNumber, { id, status, record }: Reply, now: Now): void {
@@ -410,6 +447,7 @@ export class Minter {
   }
 
   onDurable(now: Now): void {
+    this.packed.onDurable(now)
     const ids = this.#unsynced
     if (ids.length > 0) this.#unsynced = []
     for (const id of ids) {
@@ -552,14 +590,17 @@ export class Minter {
   }
 
   #acknowledge(request: MintedWrite, now: Now): void {
-    const { sink, self, merges, config } = this.#deps
-    const { origin, originId: id, minted: record } = request
     request.phase = 'answered'
     request.isRewrite = false
     if (request.isPacked) this.#counts.packed++
     else this.#counts.general++
-    this.table.wakeAt(request, now.monotonicMs + config.resendIntervalMs)
-    if (origin === self) sink.reply(id, resultOfWrite(request, record, merges, requestTimeOf(now)))
+    this.table.wakeAt(request, now.monotonicMs + this.#deps.config.resendIntervalMs)
+    this.#respond(request.origin, request.originId, request, request.minted, now)
+  }
+
+  #respond(origin: MemberNumber, id: number, target: KeyInBucket, record: Uint8Array, now: Now): void {
+    const { sink, self, merges } = this.#deps
+    if (origin === self) sink.reply(id, resultOfWrite(target, record, merges, requestTimeOf(now)))
     else
       this.#messenger.reply(
         origin,
@@ -588,6 +629,7 @@ export class Minter {
   /** Resends the pending writes whose partition has a new replica set. Earlier acknowledgements are discarded. */
   onTopology(now: Now): void {
     const { routes, self, local } = this.#deps
+    this.packed.leaveAll(now)
     for (const request of [...this.table.pending.values()]) {
       const { partition, key, record } = request
       const bucket = routes.bucketByNumber(request.bucket.number) ?? request.bucket
@@ -600,12 +642,19 @@ export class Minter {
   }
 
   onDisconnected(member: MemberNumber, now: Now): void {
+    this.packed.leaveAll(now)
     for (const request of this.table.pending.values())
       if (bitOf(request.route, member) & ~request.acks) this.table.wakeAt(request, now.monotonicMs)
   }
 
+  get wakeAtMs(): number {
+    return Math.min(this.packed.wakeAtMs, this.table.wakeAtMs)
+  }
+
   onTimer(now: Now): void {
     const { peers, config, self } = this.#deps
+    this.packed.leaveAll(now, now.monotonicMs)
+    if (now.monotonicMs < this.table.wakeAtMs) return
     for (const request of this.table.due(now.monotonicMs)) {
       const waitedMs = now.monotonicMs - request.sentAtMs
       if (waitedMs >= config.resendIntervalMs)

@@ -162,6 +162,11 @@ export class ReplicaIndexes {
     this.#store.putReserved(entriesPartition, statesKey, encodeStates(this.all))
   }
 
+  /** Whether `concerns` can be true for any key. */
+  get mayConcern(): boolean {
+    return this.all.length > 0 || !this.#isSettled
+  }
+
   /** Whether a write of this stored key must go through `changesOf` and `write`. */
   concerns(key: Uint8Array): boolean {
     const { all } = this

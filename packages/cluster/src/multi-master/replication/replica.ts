@@ -1,9 +1,9 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
+import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
-import type { EntryKey } from '../../wire/block-messages.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
-import { hasSameWinner, latestSiblingAt, recordTimestampMs } from '../record/read-record.js'
+import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
 import { readStampLogical, readStampMs, siblingCountOf } from '../record/record-format.js'
 import { refusesRewrite } from '../record/rewrite.js'
 import type { HintStore } from './hint-store.js'
@@ -70,35 +70,33 @@ export class Replica {
     }
   }
 
-  /** Whether this node may have forgotten an acknowledged write to the key. */
-  isUnverified({ partition, key }: EntryKey): boolean {
-    return this.#deps.unverified.size > 0 && isUnverified(this.#deps, partition, { number: bucketOfKey(key) })
+  /** Whether this node may have forgotten an acknowledged write to the bucket's keys in the partition. */
+  isUnverified(partition: number, bucket: number): boolean {
+    return this.#deps.unverified.size > 0 && isUnverified(this.#deps, partition, { number: bucket })
   }
 
-  #statusOf(message: KeyMessage, isRead: boolean): ReplyStatus {
-    return isRead && this.isUnverified(message) ? replyStatus.unverified : replyStatus.ok
+  #statusOf({ partition, key }: KeyMessage, isRead: boolean): ReplyStatus {
+    return isRead && this.isUnverified(partition, bucketOfKey(key)) ? replyStatus.unverified : replyStatus.ok
   }
 
   /**
    * Stores a record or hint. Returns `undefined` if the caller must wait with `RecordLoads.postpone`. After `condition`,
    * `LocalReplica.record` is the record that makes this replica refuse a rewrite.
    */
-  write(message: KeyMessage & EntryKey, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
-    const { local, loads } = this.#deps
+  write(message: KeyMessage, replicated: ReplicatedRecord, now: Now): ReplyStatus | undefined {
+    const { loads } = this.#deps
     const status = checkTopology(this.#deps, message, replicated.hintFor === 0)
     if (status !== replyStatus.ok) return status
     // A quorum does not wait for its slowest replica. If that one cannot keep up, it gets the write later as a hint.
     if (message.requester === requesterKind.minter && loads.isOverloaded) return replyStatus.overloaded
     // The acknowledgement would also say that no other sibling exists, which an old copy cannot know.
     if (replicated.replacesAll && this.isCheckingDisk(now)) return replyStatus.overloaded
-    const isBlind = local.canPutBlindly(message) && recordTimestampMs(replicated.record) > local.watermarks.fencedMs
-    const mayWait = replicated.hintFor === 0 && (!isBlind || loads.isThrottling)
-    if (mayWait && loads.mustWaitToWrite(message.partition, message.key)) return undefined
-    if (replicated.isRewrite && !isBlind && this.#refusesRewrite(message, replicated)) return replyStatus.condition
-    return this.#store(message, replicated, isBlind, now)
+    if (replicated.hintFor === 0 && loads.mustWaitToWrite(message.partition, message.key)) return undefined
+    if (replicated.isRewrite && this.#refusesRewrite(message, replicated)) return replyStatus.condition
+    return this.#store(message, replicated, now)
   }
 
-  #refusesRewrite({ partition, key }: EntryKey, { record }: ReplicatedRecord): boolean {
+  #refusesRewrite({ partition, key }: KeyMessage, { record }: ReplicatedRecord): boolean {
     const { local } = this.#deps
     return local.read(partition, key) === replyStatus.ok && refusesRewrite(local.record!, record)
   }
@@ -127,12 +125,7 @@ export class Replica {
     })
   }
 
-  #store(
-    message: KeyMessage & EntryKey,
-    { record, hintFor }: ReplicatedRecord,
-    isBlind: boolean,
-    now: Now,
-  ): ReplyStatus {
+  #store(message: KeyMessage, { record, hintFor }: ReplicatedRecord, now: Now): ReplyStatus {
     const { local, clock, handshake, routes } = this.#deps
     const { partition, key } = message
     const bucket = routes.bucketByNumber(bucketOfKey(key))!
@@ -151,7 +144,7 @@ export class Replica {
     if (stampMs < handshake.unreportedBelowMs && storeErrorOf(() => handshake.beforeWrite(stampMs)) !== undefined)
       return replyStatus.overloaded
     if (hintFor !== 0) return this.#hints.add(hintFor, partition, key, record, bucket)
-    return isBlind ? local.putBlindly(message, record) : local.applyWrite(partition, key, record, bucket)
+    return local.applyWrite(partition, key, record, bucket)
   }
 }
 
@@ -159,12 +152,23 @@ export class Replica {
  * Returns `ok` if this node knows the bucket and agrees with the sender on the replica set, and otherwise `stale` or
  * `behind`. With `asReplica`, this node must also be one of the replicas.
  */
-export function checkTopology({ routes, self }: MultiMasterDeps, message: KeyMessage, asReplica: boolean): ReplyStatus {
-  const bucket = routes.bucketByNumber(bucketOfKey(message.key))
-  if (bucket === undefined || message.partition >= routes.topology.partitions) return replyStatus.behind
-  const route = routes.route(message.partition, bucket.n)
-  if (message.replicaEpoch > route.replicaEpoch) return replyStatus.behind
-  return message.replicaEpoch < route.replicaEpoch || (asReplica && !route.members.includes(self))
+export function checkTopology(deps: MultiMasterDeps, message: KeyMessage, asReplica: boolean): ReplyStatus {
+  const bucket = deps.routes.bucketByNumber(bucketOfKey(message.key))
+  return checkReplicaSet(deps, bucket, message.partition, message.replicaEpoch, asReplica)
+}
+
+/** Like `checkTopology`, for a message that is not decoded. */
+export function checkReplicaSet(
+  { routes, self }: MultiMasterDeps,
+  bucket: Bucket | undefined,
+  partition: number,
+  replicaEpoch: number,
+  asReplica: boolean,
+): ReplyStatus {
+  if (bucket === undefined || partition >= routes.topology.partitions) return replyStatus.behind
+  const ownEpoch = routes.replicaEpochOf(partition)
+  if (replicaEpoch > ownEpoch) return replyStatus.behind
+  return replicaEpoch < ownEpoch || (asReplica && !routes.isReplica(self, partition, bucket.n))
     ? replyStatus.stale
     : replyStatus.ok
 }

@@ -5,7 +5,7 @@ import {
   type BlockException,
   type BlockReply,
   blockEntriesMax,
-  type EntryKey,
+  type EntryHead,
   writeEntry,
 } from '../../wire/block-messages.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
@@ -21,14 +21,21 @@ export interface PathCounts {
   general: number
 }
 
-export interface Block<Item> {
+/** The requests of one kind that have begun in one turn. They share a timer, and their state is kept in columns. */
+export interface Run {
+  /** The latest deadline of the requests. */
+  readonly lastDeadlineMs: number
+  /** Whether further replicas have been asked, because the first ones were late. */
+  readonly isHedged?: boolean
+}
+
+export interface Block<Owner extends Run> {
   readonly member: MemberNumber
   id: number
-  /** What the sender wants to know about each entry. */
-  readonly items: Item[]
-  readonly openedAtMs: number
-  /** The latest deadline of the entries. */
-  deadlineMs: number
+  readonly run: Owner
+  readonly isHedge: boolean
+  /** For each entry, the index of its request in the run. */
+  readonly indexes: number[]
 }
 
 /** Whether this node may send blocks. */
@@ -36,20 +43,20 @@ export const packsRequests = ({ config, outbox }: MultiMasterDeps): boolean =>
   config.packsRequests && outbox.protocol >= gates.packedRequests.protocol
 
 /**
- * Collects the entries of an event loop turn into one block for each peer, and remembers the blocks until they are
- * answered. `PackedReads` and `Minter` each own one, and keep the timers of their requests themselves.
+ * Collects the entries of a run into one block for each peer, and remembers the blocks until they are answered.
+ * `PackedReads` and `PackedWrites` each own one, and keep the timers of their runs themselves.
  *
  * A block that does not fit into the peer's queue is dropped, as if the network had lost it.
  */
-export class RequestBlocks<Item> {
+export class RequestBlocks<Owner extends Run> {
   readonly #deps: MultiMasterDeps
   readonly #send: (to: MemberNumber, id: number, entries: ByteWriter) => boolean
   /** The open block and its entries, by member number. */
-  readonly #open: (Block<Item> | undefined)[] = []
+  readonly #open: (Block<Owner> | undefined)[] = []
   readonly #writers: ByteWriter[] = []
   readonly #openMembers: MemberNumber[] = []
   /** The unanswered blocks by id, the oldest first. */
-  readonly #sent = new IdMap<Block<Item>>()
+  readonly #sent = new IdMap<Block<Owner>>()
   #lastId: number
   #sweepAtMs = 0
 
@@ -67,26 +74,26 @@ export class RequestBlocks<Item> {
   /** Adds an entry with the first `bytes` bytes of the record. */
   add(
     member: MemberNumber,
-    item: Item,
-    request: EntryKey & { readonly deadlineMs: number },
+    run: Owner,
+    index: number,
+    head: EntryHead,
     record: Uint8Array | undefined,
     bytes: number,
-    replacesAll: boolean,
-    nowMs: number,
   ): void {
-    const block = this.#open[member] ?? this.#begin(member, nowMs)
+    const open = this.#open[member]
+    const block = open?.run === run ? open : this.#begin(member, run)
     const writer = this.#writers[member]!
-    writeEntry(writer, request, record, bytes, replacesAll)
-    if (request.deadlineMs > block.deadlineMs) block.deadlineMs = request.deadlineMs
-    if (block.items.push(item) === blockEntriesMax || writer.length >= this.#bytesMax) this.close(member)
+    writeEntry(writer, head, record, bytes)
+    if (block.indexes.push(index) === blockEntriesMax || writer.length >= this.#bytesMax) this.close(member)
   }
 
   get #bytesMax(): number {
     return Math.min(blockBytesMax, this.#deps.config.peerBytesMax / 8)
   }
 
-  #begin(member: MemberNumber, nowMs: number): Block<Item> {
-    const block = { member, id: -1, items: [], openedAtMs: nowMs, deadlineMs: nowMs }
+  #begin(member: MemberNumber, run: Owner): Block<Owner> {
+    this.close(member)
+    const block = { member, id: -1, run, isHedge: run.isHedged === true, indexes: [] }
     this.#open[member] = block
     this.#writers[member] ??= new ByteWriter()
     this.#openMembers.push(member)
@@ -110,7 +117,7 @@ export class RequestBlocks<Item> {
     while (this.#openMembers.length > 0) this.close(this.#openMembers.pop()!)
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = nowMs + this.#deps.config.resendIntervalMs
-    for (const { id, deadlineMs } of this.#sent.values()) if (deadlineMs <= nowMs) this.#sent.delete(id)
+    for (const { id, run } of this.#sent.values()) if (run.lastDeadlineMs <= nowMs) this.#sent.delete(id)
   }
 
   /**
@@ -118,14 +125,14 @@ export class RequestBlocks<Item> {
    *
    * @throws MalformedFrameError if the reply names an entry that the block does not have
    */
-  take(from: MemberNumber, { id, exceptions }: BlockReply): Block<Item> | undefined {
+  take(from: MemberNumber, { id, exceptions }: BlockReply): Block<Owner> | undefined {
     const block = this.#sent.get(id)
     if (block?.member !== from) return undefined
     const last: BlockException | undefined = exceptions.at(-1)
-    if (last !== undefined && last.index >= block.items.length)
+    if (last !== undefined && last.index >= block.indexes.length)
       throw new MalformedFrameError(
         0,
-        `a reply refers to entry ${last.index}, but the request has only ${block.items.length} entries`,
+        `a reply refers to entry ${last.index}, but the request has only ${block.indexes.length} entries`,
       )
     this.#sent.delete(id)
     return block

@@ -69,6 +69,8 @@ export class RoutingTable {
    * then by partition.
    */
   readonly #alteredRoutes: (Route | undefined)[][] = []
+  /** Cache for `isReplica`, indexed by member, replication factor and partition. 0 means unknown, 1 no, and 2 yes. */
+  readonly #isReplica: Uint8Array[][] = []
   readonly #lists = new Map<string, readonly number[]>()
 
   constructor(topology: Topology) {
@@ -105,6 +107,15 @@ export class RoutingTable {
   /** Returns the topology epoch of the last change to the partition's replica set. */
   replicaEpochOf(partition: number): number {
     return this.topology.changedAt?.[partition] ?? 1
+  }
+
+  /** Whether the member is one of the partition's `n` replicas. Unlike `route`, it needs no object for the partition. */
+  isReplica(member: MemberNumber, partition: number, n: number): boolean {
+    this.#isReplica[member] ??= []
+    this.#isReplica[member][n] ??= new Uint8Array(this.topology.partitions)
+    const known = this.#isReplica[member][n]
+    if (known[partition] === 0) known[partition] = this.route(partition, n).members.includes(member) ? 2 : 1
+    return known[partition] === 2
   }
 
   route(partition: number, n: number): Route {

@@ -39,8 +39,14 @@ export const keyPrefix = (bucket: number, leaf?: number): Uint8Array =>
 export const clientKeyOf = (stored: Uint8Array): Uint8Array => stored.subarray(keyHeadBytes)
 export const clientKeyHasPrefix = (stored: Uint8Array, prefix: Uint8Array): boolean =>
   prefix.every((byte, i) => stored[keyHeadBytes + i] === byte)
-export const leafOfKey = (stored: Uint8Array): number => ((stored[2]! << 8) | stored[3]!) & (leafCount - 1)
-export const bucketOfKey = (stored: Uint8Array): number => (stored[0]! << 8) | stored[1]!
+export const leafOfKey = (stored: Uint8Array): number => leafOfKeyAt(stored, 0)
+export const bucketOfKey = (stored: Uint8Array): number => bucketOfKeyAt(stored, 0)
+export const leafOfKeyAt = (bytes: Uint8Array, start: number): number =>
+  ((bytes[start + 2]! << 8) | bytes[start + 3]!) & (leafCount - 1)
+export const bucketOfKeyAt = (bytes: Uint8Array, start: number): number => (bytes[start]! << 8) | bytes[start + 1]!
+
+/** Returns the index of a leaf's hash in `LeafTable.hashes`. */
+export const leafAt = (partition: number, leaf: number): number => 2 * (partition * leafCount + leaf)
 
 export const partitionOf = (stored: Uint8Array, partitions: number): number =>
   partitionOfSlot(slotOfKey(stored, keyHeadBytes, stored.length), partitions)
