@@ -1,5 +1,5 @@
 import { type LostKeys, type Store, slotOfKey, wallMsOf } from '@caskade/engine'
-import { kindOf } from '@caskade/engine/internal'
+import { kindOf, PutRun } from '@caskade/engine/internal'
 import { partitionOfSlot } from '../placement/partition.js'
 import { storeErrorOf } from '../store/store-error.js'
 import { WritePause } from '../store/write-pause.js'
@@ -111,6 +111,7 @@ export class EngineStrongStore implements StrongStore {
   readonly #pause: WritePause
   readonly #cursor = new WriteCursor()
   readonly #entries = new BlockCursor()
+  readonly #run = new PutRun()
   /**
    * For each partition, whether it may contain transaction lock records. Without this flag, a node that becomes leader
    * of hundreds of partitions would stall while scanning each for locks.
@@ -183,9 +184,35 @@ export class EngineStrongStore implements StrongStore {
   #writeBlock(bytes: Uint8Array, start: number, end: number): void {
     const entry = this.#entries
     const cursor = this.#cursor
-    for (let at = start; at < end; at = entry.to)
+    for (let at = start; at < end; ) {
+      const runEnd = this.onRecord === undefined ? this.#putRun(bytes, at, end) : at
+      if (runEnd > at) {
+        at = runEnd
+        continue
+      }
       for (entry.begin(bytes, at, this.#prefetch(bytes, at, end)); entry.next(); )
         for (cursor.begin(bytes, entry.start, entry.end); cursor.next(); ) this.#write(cursor, entry.time)
+      at = entry.to
+    }
+  }
+
+  /**
+   * Writes the leading entries that each put one plain value as one `PutRun`. Returns the offset at which those entries
+   * end.
+   */
+  #putRun(bytes: Uint8Array, start: number, end: number): number {
+    const entry = this.#entries.begin(bytes, start, end)
+    const cursor = this.#cursor
+    const run = this.#run
+    let at = start
+    for (run.begin(bytes); !run.isFull && entry.next(); at = entry.to) {
+      if (!cursor.begin(bytes, entry.start, entry.end).next()) break
+      const { keyStart, keyEnd, valueEnd, expiresAt, tag, stamp } = cursor
+      if (!cursor.isLast || cursor.isDelete || kindOf(tag) !== 'value') break
+      run.add(keyStart, keyEnd, valueEnd, expiresAt, tag, stamp || entry.time)
+    }
+    if (at > start) this.sequence = run.writeTo(this.records)
+    return at
   }
 
   /**

@@ -41,6 +41,28 @@ suite('LSM, each write on disk', () => inTemporaryDirectory({ durability: 'sync'
 /** Opens a store on simulated storage that can lose power. The store uses the durability setting `sync`. */
 const openOn = (storage: PowerCutStorage) => openInline(storage, { durability: 'sync' })
 
+test.each([
+  ['a key is too long', replicaKeyBytesMax + 1, 10, undefined],
+  ['the disk is full', 10, 4 << 20, 'CASKADE_DISK_FULL'],
+])('putAll stores nothing if, at its last record, %s', async (_, keyBytes, recordBytes, code) => {
+  const storage = new PowerCutStorage({ mapped: true })
+  const store = new EngineReplicaStore(await openOn(storage), silent)
+  const { ticket } = store
+  const count = 50
+  const batch = {
+    source: new Uint8Array(keyBytes),
+    count,
+    partitions: Int32Array.from({ length: count }, (_, i) => i),
+    keyStarts: new Int32Array(count),
+    keyEnds: new Int32Array(count).fill(1).fill(keyBytes, -1),
+    records: Array.from({ length: count }, (_, i) => new Uint8Array(i < count - 1 ? 1 : recordBytes)),
+  }
+  storage.totalBytes = storage.usedBytes + 8192
+  expect(() => store.putAll(batch)).toThrow(code === undefined ? RangeError : expect.objectContaining({ code }))
+  expect([store.get(0, Uint8Array.of(0)), store.ticket]).toEqual([undefined, ticket])
+  if (code !== undefined) expect(store.refusesValues).toBe(true)
+})
+
 describe('forgotWrites', () => {
   async function open(storage: PowerCutStorage, durability: 'sync' | 'os') {
     const engine = await openInline(storage, { durability })

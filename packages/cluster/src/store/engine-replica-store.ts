@@ -1,6 +1,6 @@
 import type { BorrowedEntry, KeyRange, OpenOptions, Scan, Store } from '@caskade/engine'
 import { copyBytes, ownedCopy } from '@caskade/engine'
-import { keysPerPrefetch } from '@caskade/engine/internal'
+import { keysPerPrefetch, PutRun } from '@caskade/engine/internal'
 import { LossWitness, type LossWitnessOptions } from './loss-witness.js'
 import {
   type DiscardedPage,
@@ -91,6 +91,7 @@ export class EngineReplicaStore implements ReplicaStore {
   readonly #announced = Buffer.allocUnsafeSlow(keysPerPrefetch * prefetchedKeyBytesMax)
   readonly #announcedBounds = new Int32Array(2 * keysPerPrefetch)
   #announcedCount = 0
+  readonly #run = new PutRun()
   #lsn = 0
   #durableLsn = 0
   #syncingLsn = 0
@@ -191,10 +192,28 @@ export class EngineReplicaStore implements ReplicaStore {
     this.#lsn++
   }
 
-  putAll({ source, count, partitions, keyStarts, keyEnds, records }: RecordBatch): void {
+  putAll(batch: RecordBatch): void {
+    this.#checkOpen()
     this.atomic(() => {
-      for (let i = 0; i < count; i++) this.put(partitions[i]!, source.subarray(keyStarts[i], keyEnds[i]), records[i]!)
+      for (let next = 0; next < batch.count; ) next = this.#putRun(batch, next)
     })
+    this.#lsn += batch.count
+  }
+
+  /** Writes records from index `first` on, as many as fit into one run and their keys into `#key`. Returns the next index. */
+  #putRun({ source, count, partitions, keyStarts, keyEnds, records }: RecordBatch, first: number): number {
+    const run = this.#run.begin(this.#key)
+    let next = first
+    for (let at = 0; next < count && !run.isFull; next++) {
+      const start = keyStarts[next]!
+      const end = keyEnds[next]!
+      if (next > first && at + prefixBytes + end - start > this.#key.length) break
+      const keyEnd = this.#composeAt(at, partitions[next]!, source, start, end)
+      run.addValue(at, keyEnd, records[next]!)
+      at = keyEnd
+    }
+    run.writeTo(this.#store)
+    return next
   }
 
   putReserved(partition: number, key: Uint8Array, record: Uint8Array): void {
@@ -413,11 +432,15 @@ export class EngineReplicaStore implements ReplicaStore {
 
   /** Writes the prefix and the key into the scratch buffer, and returns the end offset. */
   #compose(partition: number, key: Uint8Array): number {
-    if (key.length > replicaKeyBytesMax)
-      throw new RangeError(`a key must have at most ${replicaKeyBytesMax} bytes, got ${key.length}`)
-    this.#key[0] = partition >>> 8
-    this.#key[1] = partition
-    return copyBytes(key, 0, key.length, this.#key, prefixBytes)
+    return this.#composeAt(0, partition, key, 0, key.length)
+  }
+
+  #composeAt(at: number, partition: number, source: Uint8Array, start: number, end: number): number {
+    if (end - start > replicaKeyBytesMax)
+      throw new RangeError(`a key must have at most ${replicaKeyBytesMax} bytes, got ${end - start}`)
+    this.#key[at] = partition >>> 8
+    this.#key[at + 1] = partition
+    return copyBytes(source, start, end, this.#key, at + prefixBytes)
   }
 
   #ownedKey(partition: number, key: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { newSkipBudget, type ReplicaStore } from '../store/replica-store.js'
+import { newSkipBudget, type RecordBatch, type ReplicaStore, replicaKeyBytesMax } from '../store/replica-store.js'
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text))
 const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
@@ -33,6 +33,34 @@ export function replicaStoreSuite(name: string, makeFixture: () => Promise<Repli
       expect(get(3, 'a')).toBe('2')
       store.remove(3, bytes('a'))
       expect(get(3, 'a')).toBeUndefined()
+    })
+
+    function batchOf(puts: readonly (readonly [partition: number, key: string, record: string])[]): RecordBatch {
+      let end = 0
+      const keyEnds = Int32Array.from(puts, ([, key]) => (end += 1 + key.length))
+      return {
+        source: bytes(puts.map(([, key]) => `|${key}`).join('')),
+        count: puts.length,
+        partitions: Int32Array.from(puts, ([partition]) => partition),
+        keyStarts: keyEnds.map((keyEnd, i) => keyEnd - puts[i]![1].length),
+        keyEnds,
+        records: puts.map(([, , record]) => bytes(record)),
+      }
+    }
+
+    test('putAll stores many records in order, also with long keys and records, and raises the ticket', () => {
+      const longest = 'k'.repeat(replicaKeyBytesMax)
+      const puts: [number, string, string][] = Array.from({ length: 100 }, (_, i) => [
+        300 + (i % 2),
+        `${i % 7}`,
+        `${i}`,
+      ])
+      puts.splice(40, 0, [1, longest, 'a'], [2, longest.slice(3), 'b'], [2, '', ''], [1, 'c', 'large'.repeat(1 << 19)])
+      const { ticket } = store
+      store.putAll(batchOf(puts))
+      expect(store.ticket).toBeGreaterThan(ticket)
+      for (const [partition, key] of puts)
+        expect(get(partition, key) === puts.findLast((put) => put[0] === partition && put[1] === key)![2]).toBe(true)
     })
 
     test('the same key in two partitions has two records', () => {

@@ -78,6 +78,20 @@ export class SliceCopier {
   }
 }
 
+/** A faster `copyBytes`, given views of all of `source` and `target`. It writes nothing past the end of the copy. */
+export function copySlice(
+  source: Uint8Array,
+  sourceView: DataView,
+  start: number,
+  end: number,
+  target: Uint8Array,
+  targetView: DataView,
+  at: number,
+): void {
+  if (end - start < wideBytes || end - start > wordwiseBytesMax) copyBytes(source, start, end, target, at)
+  else copyWords(sourceView, start, end, targetView, at)
+}
+
 /**
  * Copies at least 16 bytes, in 16-byte steps. The last step may overlap the previous one, so that nothing past the end
  * is overwritten.

@@ -154,6 +154,38 @@ export function recordBytes(keyLength: number, valueLength: number, flags: numbe
   return align4(recordHeaderBytes + timeBytes(flags) + keyLength + valueLength)
 }
 
+export function writeRecordHeader(
+  view: DataView,
+  offset: number,
+  flags: number,
+  keyLength: number,
+  valueLength: number,
+  previous: number,
+  sequence: number,
+): void {
+  view.setUint32(offset + flagsAt, flags | (keyLength << 16), true)
+  view.setUint32(offset + valueLengthAt, valueLength, true)
+  view.setUint32(offset + previousAt, previous, true)
+  view.setUint32(offset + sequenceLowAt, sequence >>> 0, true)
+  view.setUint32(offset + sequenceHighAt, Math.floor(sequence / 0x1_0000_0000), true)
+}
+
+/** Writes the optional fields of the record at `offset`, whose header is written. Returns the offset of its key. */
+export function writeRecordTimes(view: DataView, offset: number, expiresAt: number, stamp: number): number {
+  let position = offset + recordHeaderBytes
+  if (expiresAt !== 0) {
+    view.setFloat64(position, expiresAt, true)
+    position += 8
+  }
+  if (stamp !== 0) {
+    view.setUint32(position, stamp >>> 0, true)
+    view.setUint16(position + 4, Math.floor(stamp / 0x1_0000_0000), true)
+    view.setUint8(offset + stampHighAt, stamp / 0x1_0000_0000_0000)
+    position += 6
+  }
+  return position
+}
+
 /** Writes the header of a frame whose payload is complete. The frame is valid once the checksum is written. */
 export function finishFrame(
   view: DataView,

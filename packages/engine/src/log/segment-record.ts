@@ -114,3 +114,19 @@ export function recordKeyEquals(
   for (let i = 0; i < length; i++) if (bytes[keyStart + i] !== source[start + i]) return false
   return true
 }
+
+/** Like `recordKeyEquals`, but faster, because it compares four bytes at a time. */
+export function recordKeyEqualsIn(
+  view: DataView,
+  offset: number,
+  source: DataView,
+  start: number,
+  end: number,
+): boolean {
+  if (view.getUint16(offset + keyLengthAt, true) !== end - start) return false
+  let at = recordKeyStart(view, offset)
+  let difference = 0
+  for (; start + 4 <= end; start += 4, at += 4) difference |= view.getInt32(at, true) ^ source.getInt32(start, true)
+  while (start < end) difference |= view.getUint8(at++) ^ source.getUint8(start++)
+  return difference === 0
+}

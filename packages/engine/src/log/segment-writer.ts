@@ -1,26 +1,23 @@
 import { viewOf } from '../bytes/bytes.js'
-import { SliceCopier } from '../bytes/copy-bytes.js'
+import { copySlice, SliceCopier } from '../bytes/copy-bytes.js'
 import { isDiskFull } from '../errors.js'
 import type { SegmentFile } from '../io/storage.js'
+import type { PutRun } from '../put-run.js'
 import { nextAllocation } from './allocation-policy.js'
 import type { RecordFields } from './record.js'
 import {
   align8,
   finishFrame,
-  flagsAt,
   frameHeaderBytes,
   framesStart,
   kindFlags,
-  previousAt,
   recordBytes,
-  recordHeaderBytes,
   sealBytes,
-  sequenceHighAt,
-  sequenceLowAt,
-  stampHighAt,
   timeFlags,
   valueLengthAt,
   type Watermark,
+  writeRecordHeader,
+  writeRecordTimes,
   writeSegmentHeader,
   writeWatermark,
 } from './segment-format.js'
@@ -152,22 +149,8 @@ export class SegmentWriter implements SegmentBytes {
     const keyLength = keyEnd - keyStart
     const valueLength = valueEnd - valueStart
     const flags = kindFlags(kind) | timeFlags(expiresAt, stamp) | (tag << 4)
-    view.setUint32(offset + flagsAt, flags | (keyLength << 16), true)
-    view.setUint32(offset + valueLengthAt, valueLength, true)
-    view.setUint32(offset + previousAt, previous, true)
-    view.setUint32(offset + sequenceLowAt, sequence >>> 0, true)
-    view.setUint32(offset + sequenceHighAt, Math.floor(sequence / 0x1_0000_0000), true)
-    let position = offset + recordHeaderBytes
-    if (expiresAt !== 0) {
-      view.setFloat64(position, expiresAt, true)
-      position += 8
-    }
-    if (stamp !== 0) {
-      view.setUint32(position, stamp >>> 0, true)
-      view.setUint16(position + 4, Math.floor(stamp / 0x1_0000_0000), true)
-      view.setUint8(offset + stampHighAt, stamp / 0x1_0000_0000_0000)
-      position += 6
-    }
+    writeRecordHeader(view, offset, flags, keyLength, valueLength, previous, sequence)
+    const position = writeRecordTimes(view, offset, expiresAt, stamp)
     copier.copy(keySource, keyStart, keyEnd, bytes, view, position)
     copier.copy(valueSource, valueStart, valueEnd, bytes, view, position + keyLength)
     const end = offset + recordBytes(keyLength, valueLength, flags)
@@ -182,6 +165,27 @@ export class SegmentWriter implements SegmentBytes {
       this.#frameRecords++
       this.#end = end
     }
+    return offset
+  }
+
+  /** Like `append`, for put `i` of a run. An atomic batch must be open. */
+  protected appendPut(run: PutRun, i: number, sequence: number, previous: number): number {
+    const { view, bytes } = this
+    const offset = this.#end
+    const keyStart = run.keyBounds[2 * i]!
+    const keyEnd = run.keyBounds[2 * i + 1]!
+    const valueLength = run.valueLengths[i]!
+    const value = run.values[i]
+    const flags = timeFlags(run.expiries[i]!, run.stamps[i]!) | (run.tags[i]! << 4)
+    const end = offset + recordBytes(keyEnd - keyStart, valueLength, flags)
+    // Zero the padding first, since the record may overwrite the rest of this word.
+    view.setUint32(end - 4, 0)
+    writeRecordHeader(view, offset, flags, keyEnd - keyStart, valueLength, previous, sequence)
+    const keyAt = writeRecordTimes(view, offset, run.expiries[i]!, run.stamps[i]!)
+    copySlice(run.keys, run.view, keyStart, value === undefined ? keyEnd + valueLength : keyEnd, bytes, view, keyAt)
+    if (value !== undefined) bytes.set(value, keyAt + keyEnd - keyStart)
+    this.#frameRecords++
+    this.#end = end
     return offset
   }
 

@@ -34,6 +34,7 @@ import { segmentPath, tablePath } from '../manifest/file-names.js'
 import type { CatalogState } from '../manifest/manifest-state.js'
 import { withPlainReads } from '../plain-reads.js'
 import { prefetchPlainAt } from '../prefetch-keys.js'
+import { type PutRun, putRun } from '../put-run.js'
 import { type QueryStepRange, type QueryStepResult, type QueryStepSink, runQueryStep } from '../query-step.js'
 import { nextTurn } from '../real-timers.js'
 import { keysWithin, scanRange } from '../scan-range.js'
@@ -553,6 +554,15 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       tag,
       stamp,
     )
+  }
+
+  [putRun](run: PutRun): number | undefined {
+    // These must see each put, or decide for each whether a nearly full disk accepts it.
+    if (this.#commitHook !== undefined || this.marks !== undefined || this.writeListener !== undefined) return undefined
+    if (this.isSpaceShort) return undefined
+    this.admitPut()
+    for (let i = 0; i < run.count; i++) if (run.expiries[i] !== 0) this.clock.observeExpiry(run.expiries[i]!)
+    return this.log.putRun(run)
   }
 
   putReserved(source: Uint8Array, start: number, end: number, value: Uint8Array): number {

@@ -1,12 +1,15 @@
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
+import { diskReads } from '../disk-miss.js'
 import { CorruptionError } from '../errors.js'
 import { hiddenSpace } from '../hidden-key-format.js'
+import { invariant } from '../invariant.js'
 import { kindDeleteRange, kindPut, type RecordFields, RecordView } from '../log/record.js'
 import type { SegmentChainHost } from '../log/segment-chain.js'
 import { frameBytes, timeFlags } from '../log/segment-format.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { readRecord } from '../log/segment-record.js'
+import type { PutRun } from '../put-run.js'
 import type { Memtable } from './memtable/memtable.js'
 import { PooledCells } from './memtable/memtable-index.js'
 import type { PrefetchedKeys } from './memtable/prefetched-keys.js'
@@ -112,11 +115,7 @@ export class MemtableLog extends SegmentLog<Memtable> {
     stamp: number,
   ): number {
     const bytes = frameBytes(keyEnd - keyStart, valueEnd - valueStart, timeFlags(expiresAt, stamp))
-    if (this.sequence >= this.#nextSortSequence) this.#sortForScans()
-    if (this.active.indexEntries.unsorted >= writesPerSort) this.#sortIndexEntries()
-    if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
-    if (this.bytesWritten + bytes >= this.#nextSampleBytes)
-      this.#sample(hash, keySource.subarray(keyStart, keyEnd), kind, expiresAt, bytes)
+    if (this.#preparePut(bytes)) this.#sample(hash, keySource.subarray(keyStart, keyEnd), kind, expiresAt, bytes)
     const sequence = this.nextSequence
     this.active.put(
       hash,
@@ -138,6 +137,36 @@ export class MemtableLog extends SegmentLog<Memtable> {
     else this.lastDeletion = sequence
     if (this.onWrite !== undefined) this.notifyWrite()
     return sequence
+  }
+
+  /** Like `put`, for each put of a run. Returns the last sequence number. */
+  putRun(run: PutRun): number {
+    invariant(this.inAtomic, 'a run of puts must be part of an atomic batch')
+    const { count, keys, keyBounds, hashes, valueLengths, expiries, stamps } = run
+    for (let i = 0; i < count; i++) hashes[i] = hashKey(keys, keyBounds[2 * i]!, keyBounds[2 * i + 1]!)
+    // A prefetch would wait for any evicted page that it touches.
+    if (!diskReads.checksLoaded) this.active.prefetchRun(run)
+    for (let i = 0; i < count; i++) {
+      const keyStart = keyBounds[2 * i]!
+      const keyEnd = keyBounds[2 * i + 1]!
+      const bytes = frameBytes(keyEnd - keyStart, valueLengths[i]!, timeFlags(expiries[i]!, stamps[i]!))
+      if (this.#preparePut(bytes))
+        this.#sample(hashes[i]!, keys.subarray(keyStart, keyEnd), kindPut, expiries[i]!, bytes)
+      const sequence = this.nextSequence
+      this.active.putFromRun(run, i, sequence)
+      this.sequence = sequence
+      this.bytesWritten += bytes
+      this.emptyRanges.exclude(keys, keyStart, keyEnd)
+    }
+    return this.sequence
+  }
+
+  /** Does the sorting that is due, and makes room for a record of `bytes`. Returns whether to sample that record. */
+  #preparePut(bytes: number): boolean {
+    if (this.sequence >= this.#nextSortSequence) this.#sortForScans()
+    if (this.active.indexEntries.unsorted >= writesPerSort) this.#sortIndexEntries()
+    if (!this.active.hasRoom(bytes)) this.makeRoom(bytes)
+    return this.bytesWritten + bytes >= this.#nextSampleBytes
   }
 
   #sample(hash: number, key: Uint8Array, kind: number, expiresAt: number, bytes: number): void {

@@ -2,11 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { CaskadeError } from '../errors.js'
 import { runPostedJob } from '../job-run.js'
 import { WorkerPool } from '../jobs/worker-pool.js'
+import { SegmentWriter } from '../log/segment-writer.js'
 import { openOn } from '../open.js'
+import type { PutRun } from '../put-run.js'
 import { inKeyOrder } from './in-key-order.js'
 import { memoryDirectory } from './memory-directory.js'
 import { type Operation, operation, perform, readEverything, type StoreRun } from './operations.js'
@@ -80,6 +82,26 @@ test.each(sizedStores)('random operations have the same results with pauses betw
     }),
     { numRuns: rounds(40, 3), ...seed },
   )
+})
+
+test("the model finds the deliberate bug that a run's put does not link to its key's previous record", async () => {
+  const check = () =>
+    fc.check(
+      fc.asyncProperty(fc.array(operation, { minLength: 200, maxLength: 200 }), async (operations) =>
+        compare(operations, modelRun(lsm()), (await subjectRun(lsm({ memtableBytes: 1 << 20 }))).run),
+      ),
+      { numRuns: 5, seed: 1, endOnFailure: true },
+    )
+  expect((await check()).failed).toBe(false)
+  const writer = SegmentWriter.prototype as unknown as {
+    appendPut(run: PutRun, i: number, sequence: number, previous: number): number
+  }
+  const { appendPut } = writer
+  const bug = vi.spyOn(writer, 'appendPut').mockImplementation(function (this: SegmentWriter, run, i, sequence) {
+    return appendPut.call(this, run, i, sequence, 0)
+  })
+  onTestFinished(() => bug.mockRestore())
+  expect((await check()).failed).toBe(true)
 })
 
 const scarce = [true, false].flatMap((mapped) => [lsm({ retryMs }, mapped), bitcask({ retryMs }, mapped)])

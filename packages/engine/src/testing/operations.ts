@@ -1,13 +1,23 @@
 import fc from 'fast-check'
 import { compareBytes } from '../bytes/bytes.js'
 import { versionMin } from '../bytes/hybrid-time.js'
+import { PutRun } from '../put-run.js'
 import type { BatchOperation, Entry, KeyRange, ScanOptions, Snapshot, Store } from '../store.js'
 import { Lender } from './lender.js'
 import { stampOptions } from './stamp-options.js'
 
+interface Put {
+  key: string
+  value: string
+  tag: number
+  expiresIn: number
+  stamp: 'none' | 'time' | 'version'
+}
+
 /** A random operation as plain data, so that fast-check can shrink a failing sequence and print it. */
 export type Operation =
-  | { type: 'put'; key: string; value: string; tag: number; expiresIn: number; stamp: 'none' | 'time' | 'version' }
+  | ({ type: 'put' } & Put)
+  | { type: 'put-run'; puts: (Put & { isJoined: boolean })[]; fails: boolean }
   | { type: 'delete'; key: string }
   | { type: 'batch'; operations: { key: string; value: string | undefined }[]; fails: boolean }
   | { type: 'scan'; options: { lower: string; upper: string; open: boolean; reverse: boolean; limit: number } }
@@ -40,16 +50,22 @@ const value = fc.oneof(
   fc.constant('large '.repeat(2000)),
 )
 
+const put = {
+  key,
+  value,
+  tag: fc.nat(15),
+  expiresIn: fc.constantFrom(0, 0, 0, 5, 50),
+  stamp: fc.constantFrom<Put['stamp'][]>('none', 'time', 'version'),
+}
+
 export const operation: fc.Arbitrary<Operation> = fc.oneof(
+  { weight: 20, arbitrary: fc.record({ type: fc.constant('put' as const), ...put }) },
   {
-    weight: 20,
+    weight: 3,
     arbitrary: fc.record({
-      type: fc.constant('put' as const),
-      key,
-      value,
-      tag: fc.nat(15),
-      expiresIn: fc.constantFrom(0, 0, 0, 5, 50),
-      stamp: fc.constantFrom('none', 'time', 'version'),
+      type: fc.constant('put-run' as const),
+      puts: fc.array(fc.record({ ...put, isJoined: fc.boolean() }), { minLength: 1, maxLength: 20 }),
+      fails: fc.boolean(),
     }),
   },
   { weight: 6, arbitrary: fc.record({ type: fc.constant('delete' as const), key }) },
@@ -143,11 +159,12 @@ async function performWith(bytes: Bytes, operation: Operation, run: StoreRun): P
   const { store } = run
   switch (operation.type) {
     case 'put': {
-      const expiresAt = operation.expiresIn && run.now + operation.expiresIn
       const { key, value, tag } = operation
-      const stamp = { none: 0, time: run.now, version: versionMin + run.now }[operation.stamp]
+      const { expiresAt, stamp } = timesOf(operation, run.now)
       return store.put(bytes(key), bytes(value), { tag, expiresAt, ...stampOptions(stamp) })
     }
+    case 'put-run':
+      return performPutRun(bytes, operation, run)
     case 'delete':
       return store.delete(bytes(operation.key))
     case 'batch':
@@ -193,6 +210,37 @@ async function performWith(bytes: Bytes, operation: Operation, run: StoreRun): P
 }
 
 const rolledBack = new Error('taken back')
+
+const timesOf = ({ expiresIn, stamp }: Put, now: number) => ({
+  expiresAt: expiresIn && now + expiresIn,
+  stamp: { none: 0, time: now, version: versionMin + now }[stamp],
+})
+
+function performPutRun(
+  bytes: Bytes,
+  { puts, fails }: Operation & { type: 'put-run' },
+  { store, now }: StoreRun,
+): number | string {
+  const run = new PutRun().begin(bytes(puts.map(({ key, value }) => key + value).join('')))
+  let at = 0
+  for (const put of puts) {
+    const { expiresAt, stamp } = timesOf(put, now)
+    const keyEnd = at + put.key.length
+    if (put.isJoined) run.add(at, keyEnd, keyEnd + put.value.length, expiresAt, put.tag, stamp)
+    else run.addValue(at, keyEnd, bytes(put.value))
+    at = keyEnd + put.value.length
+  }
+  try {
+    return store.atomic(() => {
+      const sequence = run.writeTo(store)
+      if (fails) throw rolledBack
+      return sequence
+    })
+  } catch (error) {
+    if (error !== rolledBack) throw error
+    return rolledBack.message
+  }
+}
 
 function performBatch(
   bytes: Bytes,

@@ -13,6 +13,7 @@ import {
   isTombstone,
   readRecord,
   recordKeyEquals,
+  recordKeyEqualsIn,
   recordKeyStart,
   recordSequence,
   recordSpace,
@@ -20,6 +21,8 @@ import {
 } from '../../log/segment-record.js'
 import { SegmentWriter } from '../../log/segment-writer.js'
 import { reads } from '../../plain-reads.js'
+import { keysPerPrefetch } from '../../prefetch-keys.js'
+import type { PutRun } from '../../put-run.js'
 import type { KeyInterval } from '../../scan-range.js'
 import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { IndexEntryOrder } from './index-entry-order.js'
@@ -34,6 +37,8 @@ import { SortedRun } from './sorted-run.js'
 
 const noBytes = new Uint8Array(0)
 const countedKeysMax = 10_000
+/** Scratch space of `prefetchRun`. */
+const runOffsets = new Int32Array(keysPerPrefetch)
 
 /**
  * A memtable, which is a log segment plus an in-memory hash index. `MemtableLog` writes to it, `LsmReads` searches it,
@@ -285,6 +290,34 @@ export class Memtable extends SegmentWriter {
       cell < 0 ? 0 : this.#index.offsetAt(cell),
     )
     this.#updateIndex(cell, hash, offset, sequence)
+  }
+
+  /** Like `put`, for put `i` of a run whose keys are hashed. An atomic batch must be open. */
+  putFromRun(run: PutRun, i: number, sequence: number): void {
+    const { view, keyBounds } = run
+    const hash = run.hashes[i]!
+    const index = this.#index
+    let cell = index.probe(hash)
+    for (; cell >= 0; cell = index.probeAfter(hash, cell)) {
+      const other = index.offsetAt(cell)
+      if (other !== 0 && recordKeyEqualsIn(this.view, other, view, keyBounds[2 * i]!, keyBounds[2 * i + 1]!)) break
+    }
+    this.#updateIndex(cell, hash, this.appendPut(run, i, sequence, cell < 0 ? 0 : index.offsetAt(cell)), sequence)
+  }
+
+  /** Like `prefetch`, for the keys of a run. A put needs only the header and the key of the record that it replaces. */
+  prefetchRun({ count, hashes }: PutRun): void {
+    const { bytes } = this
+    const index = this.#index
+    const last = this.end - 1
+    let touched = 0
+    for (let i = 0; i < count; i++) touched ^= index.cellAt(hashes[i]!)
+    for (let i = 0; i < count; i++) {
+      const cell = index.probe(hashes[i]!)
+      runOffsets[i] = cell < 0 ? 0 : index.offsetAt(cell)
+    }
+    for (let i = 0; i < count; i++) touched ^= bytes[runOffsets[i]!]! ^ bytes[Math.min(runOffsets[i]! + 48, last)]!
+    this.#prefetched ^= touched
   }
 
   /**
