@@ -110,12 +110,11 @@ export class CommandRequest implements Request {
    * strong bucket.
    */
   get access(): BucketAccess | undefined {
-    const { runOnKeys, script, isWrite, access, emitsOwnEvents } = this.command
+    const { runOnKeys, script, emitsOwnEvents } = this.command
     // `emitsOwnEvents` identifies commands on collections, such as hashes and lists. They need a leader, because a
     // collection is stored as a B-tree, and concurrent changes to it on different replicas cannot be merged.
     if (runOnKeys === undefined || script !== undefined || emitsOwnEvents === true) return undefined
-    if (!isWrite) return 'read'
-    return typeof access === 'function' ? access(this.args) : access
+    return accessOf(this.command, this.args)
   }
 
   bucketProblem(bucket: MultiMasterBucket, hasStrongKeys: boolean): string | undefined {
@@ -198,4 +197,10 @@ export function keyRefusal(source: RequestSource, command: Command, args: Comman
   if (command.firstKey === 0 && command.script === undefined && command.findKeys === undefined) return undefined
   const error = source.node.router.refusal(scratchRequest.reset(source, command, args))
   return error && errorReply(error)
+}
+
+/** How a command on strings uses its records in a multi-master bucket. See `CommandRequest.access`. */
+export function accessOf({ isWrite, access }: Command, args: CommandArguments): BucketAccess | undefined {
+  if (!isWrite) return 'read'
+  return typeof access === 'function' ? access(args) : access
 }

@@ -55,9 +55,9 @@ async function respNodeOf(client: Awaited<ReturnType<typeof redisClient>>) {
   return (stats.mock.contexts[0] as RespConnection).session.node
 }
 
-/** Starts a node that looks up and dispatches each command by itself. */
-async function referenceNode() {
-  const { node } = await testNode()
+/** Makes a node, by default a new standalone one, look up and dispatch each command by itself. */
+async function referenceNode(given?: Node) {
+  const node = given ?? (await testNode()).node
   node.store.prefetch = () => {}
   const { traffic } = await respNodeOf(await redisClient(node))
   traffic.isWatched = true
@@ -65,10 +65,10 @@ async function referenceNode() {
 }
 
 /** Sends the same random pipelines to `node` and to a reference, and compares all replies. Returns their statistics. */
-async function compareWithReference(node: Node, seed: number) {
+async function compareWithReference(node: Node, seed: number, reference?: Node) {
   const random = new SeededRandom(seed)
   const pipeline = randomPipelines(random)
-  const clients = await Promise.all([node, await referenceNode()].map(redisClient))
+  const clients = await Promise.all([node, await referenceNode(reference)].map(redisClient))
   const exchange = async (commands: string[][]) => {
     const bytes = Buffer.concat(commands.map(encodeCommand))
     const cut = random.between(0, bytes.length)
@@ -80,6 +80,7 @@ async function compareWithReference(node: Node, seed: number) {
         return raw.replies(commands.length)
       }),
     )
+    expect([own!.length, expected!.length]).toEqual([commands.length, commands.length])
     const at = own!.findIndex((reply, i) => reply !== expected![i])
     expect(own![at], commands[at]?.join(' ')).toBe(expected![at])
   }
@@ -129,6 +130,21 @@ test.each(seeds)('random pipelines get the same replies from leaders, seed %i', 
   const direct = vi.spyOn(ReplyWriter.prototype, 'bulkFound')
   await compareWithReference(cluster.leaderOf('a').server, seed)
   expect(direct.mock.calls.length).toBeGreaterThan(300)
+})
+
+test.each(seeds)('random pipelines get the same replies in a multi-master bucket, seed %i', async (seed) => {
+  const clusterSecret = { secrets: ['a secret that only the nodes know'] }
+  const [own, reference] = await Promise.all(
+    [3, 1].map(async (nodes) => {
+      const options = { nodes, partitions: 4, defaultBucket: 'multi-master' } as const
+      const cluster = await createTestCluster({ ...options, config: { ...config, clusterSecret } })
+      onTestFinished(() => cluster.close())
+      return cluster.leaderOf('a').server
+    }),
+  )
+  const direct = vi.spyOn(StringRun.prototype, 'submitToBucket')
+  await compareWithReference(own!, seed, reference)
+  expect(direct.mock.results.filter(({ value }) => value).length).toBeGreaterThan(3000)
 })
 
 test('a leader runs the GETs that it may answer, by its own time, and leaves the keys of others', async () => {

@@ -6,6 +6,7 @@ import { FetchedKey, FetchedStore } from '../../routing/multi-master/fetched-sto
 import { errorOf, type ReadOptions } from '../../routing/multi-master/multi-master.js'
 import { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import type { Command } from '../command.js'
+import { accessOf } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
@@ -42,10 +43,10 @@ class QuorumString extends OrderedRun {
 
   start(): void {
     const { multiMaster } = this.#session.node.router.clusterParts!
-    const { bucket, key, value, expiresAt } = this.#fetched
-    const done = (result: KeyResult): void => this.#end(result)
-    if (value === undefined) multiMaster.submitRead(bucket, key, plainRead, this.deadlineMs, done)
-    else multiMaster.submitWrite(bucket, key, { value, expiresAt, replacesAll: true }, this.deadlineMs, done)
+    const { bucket, key, isWritten, value, expiresAt } = this.#fetched
+    const done = this.#end.bind(this)
+    if (isWritten) multiMaster.submitWrite(bucket, key, { value, expiresAt, replacesAll: true }, this.deadlineMs, done)
+    else multiMaster.submitRead(bucket, key, plainRead, this.deadlineMs, done)
   }
 
   #end(result: KeyResult): void {
@@ -72,7 +73,7 @@ class QuorumString extends OrderedRun {
       }
       node.statistics.add(this.#command.number, 0)
     }
-    const reply = ownedCopy(scratch.bytes, 0, scratch.length)
+    const reply = scratch.cut(0)
     scratch.clear()
     return reply
   }
@@ -96,8 +97,8 @@ export function submitString(
   const { node } = session
   const { multiMaster } = node.router.clusterParts!
   const { clock } = multiMaster
-  if (command.isWrite && !(command.overwrites!(args) && clock.isKnown && multiMaster.canReplaceAll(bucket)))
-    return false
+  const isBlind = accessOf(command, args) === 'overwrite' && clock.isKnown && multiMaster.canReplaceAll(bucket)
+  if (command.isWrite && !isBlind) return false
   const fetched = new FetchedKey(bucket, ownedCopy(args.bytes, args.start(1), args.end(1)))
   const start = out.length
   session.lastCommand = command

@@ -230,7 +230,13 @@ export function withoutExpired(result: SuccessResult, clock: RequestClock): Succ
   // The key may be missing because it has just expired. `clock.now()` makes the store's expiry clock remember the
   // current time. That clock never goes backwards, so the key stays expired even if the system clock is set back.
   if (result.status === 'notFound') clock.now()
-  if (result.status !== 'ok') return result
+  if (result.status !== 'ok' || result.values.every(neverExpires)) return result
+  return withoutExpiredValues(result, clock)
+}
+
+const neverExpires = ({ expiresAt }: ValueResult['values'][number]): boolean => expiresAt === 0
+
+function withoutExpiredValues(result: ValueResult, clock: RequestClock): SuccessResult {
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)
   if (result.values.every(isLive)) return result
   const { version, context, timestampMs, repairedMs } = result
