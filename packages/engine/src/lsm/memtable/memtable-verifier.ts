@@ -48,6 +48,7 @@ export class MemtableVerifier {
     if (offset >= committedEnd) return
     const end = recordEnd(view, offset)
     if (end <= offset || end > committedEnd) this.#fail(offset)
+    if (this.#hasOwnFrame(offset, end)) return
     const cached = this.checksums.get(offset)
     if (cached !== 0) {
       if (cached !== this.#checksumOf(offset, end)) this.#fail(offset)
@@ -56,6 +57,13 @@ export class MemtableVerifier {
     const batch = this.#batchContaining(offset)
     this.verifyFrame(batch || offset - frameHeaderBytes)
     if (batch !== 0) this.#cacheChecksums(batch)
+  }
+
+  /** Whether the record is a single write that matches its frame's checksum. That saves the search for a batch. */
+  #hasOwnFrame(offset: number, end: number): boolean {
+    const { view, bytes, salt } = this.#segment
+    const start = offset - frameHeaderBytes
+    return view.getUint32(start + 4, true) === end - offset && frameEnd(view, bytes, salt, start) === end
   }
 
   /** Returns the offset of the multi-record frame that contains a record, or 0 if there is none. */
