@@ -47,7 +47,7 @@ import type { FrameHeader } from '../wire/frame-format.js'
 import { waitsForSync } from '../wire/message-type.js'
 import { Outbox } from '../wire/outbox.js'
 import { FrameReceiver } from './frame-receiver.js'
-import { RequestIntake, type RequestQuorum } from './request-intake.js'
+import { type QueuedRequest, RequestIntake, type RequestQuorum } from './request-intake.js'
 
 export interface MultiMasterNodeOptions {
   readonly identity: NodeIdentity
@@ -268,6 +268,11 @@ export class MultiMasterNode {
   request(request: ClientRequest, now: Now): void {
     this.#ownRequests++
     this.#intake.request(request, inWholeMs(now))
+  }
+
+  /** See `RequestIntake.prefetchWrites`. */
+  prefetchWrites(first: QueuedRequest): QueuedRequest | undefined {
+    return this.#intake.prefetchWrites(first)
   }
 
   /** Whether this node's own replica is not enough for the request. */

@@ -8,8 +8,15 @@ import type { ClientRead, GetCoordinator } from '../multi-master/replication/get
 import { errorResult } from '../multi-master/replication/key-result.js'
 import type { MultiMasterDeps } from '../multi-master/replication/multi-master-deps.js'
 import { conditionalQuorum, isQuorum, mayReplaceAllWith, membersMax } from '../multi-master/replication/quorum.js'
+import { RecordPrefetch } from '../multi-master/replication/record-prefetch.js'
 import { bitOf } from '../multi-master/replication/route.js'
-import { keyBytesMax, partitionOf, storedKey } from '../multi-master/replication/stored-key.js'
+import {
+  keyBytesMax,
+  keyHeadBytes,
+  partitionOf,
+  storedKey,
+  writeStoredKey,
+} from '../multi-master/replication/stored-key.js'
 import type {
   ClientRequest,
   DeleteRequest,
@@ -28,6 +35,8 @@ import { type ClientWrite, variableBytesOf } from '../wire/replication-messages.
 class BadRequest extends Error {}
 
 const noValue = new Uint8Array(0)
+/** Holds one key of `prefetchWrites` at a time. Longer keys are not prefetched. */
+const prefetchedKey = new Uint8Array(512)
 /**
  * Read and write quorum for each consistency level. 0 means the bucket's quorum, which may change while the request is
  * in flight.
@@ -42,6 +51,11 @@ export type RequestQuorum =
   | Pick<PutRequest, 'type' | 'bucket' | 'key' | 'level' | 'w'>
   | Pick<DeleteRequest, 'type' | 'bucket' | 'key' | 'level' | 'w'>
 
+export interface QueuedRequest {
+  readonly request: ClientRequest
+  readonly next: QueuedRequest | undefined
+}
+
 /**
  * Validates the multi-master requests of this node's clients for `MultiMasterNode`. It starts valid reads in
  * `PackedReads` and valid writes in `Forwarder`, and answers invalid requests with `CASKADE_BAD_REQUEST`.
@@ -51,12 +65,38 @@ export class RequestIntake {
   readonly #gets: GetCoordinator
   readonly #reads: PackedReads
   readonly #forwarder: Forwarder
+  readonly #records: RecordPrefetch
 
   constructor(deps: MultiMasterDeps, gets: GetCoordinator, reads: PackedReads, forwarder: Forwarder) {
     this.#reads = reads
     this.#deps = deps
     this.#gets = gets
     this.#forwarder = forwarder
+    this.#records = new RecordPrefetch(deps)
+  }
+
+  /**
+   * Prefetches the records that this node will overwrite for the first requests of a queue. Returns the request at which
+   * that batch ends.
+   */
+  prefetchWrites(first: QueuedRequest): QueuedRequest | undefined {
+    const { routes, self } = this.#deps
+    let next: QueuedRequest | undefined = first
+    let count = 0
+    for (let i = 0, hasCapacity = true; next !== undefined && hasCapacity && i < 256; i++, next = next.next) {
+      const { request } = next
+      if (request.type !== 'put' && request.type !== 'delete') continue
+      const bucket = routes.bucket(request.bucket)
+      if (bucket === undefined || keyHeadBytes + request.key.length > prefetchedKey.length) continue
+      const end = writeStoredKey(prefetchedKey, bucket.number, request.key)
+      const partition = partitionOf(prefetchedKey, routes.topology.partitions, end)
+      const { members, minters } = routes.route(partition, bucket.n)
+      if (members[minters[0]!] !== self) continue
+      hasCapacity = this.#records.add(partition, bucket.n, prefetchedKey, 0, end)
+      count++
+    }
+    if (count > 0) this.#records.run(false)
+    return next
   }
 
   /** Whether this node's own replica is not enough for the request. */

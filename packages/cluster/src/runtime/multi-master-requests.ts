@@ -1,4 +1,5 @@
 import type { CoordinatedNode } from '../node/coordinated-node.js'
+import type { QueuedRequest } from '../node/request-intake.js'
 import type { ClientRequest } from '../port/client-request.js'
 import { IdMap, idMask } from '../port/id-map.js'
 import type { Now } from '../port/now.js'
@@ -85,12 +86,14 @@ export class MultiMasterRequests {
   }
 
   /** Delivers the results of completed requests, and starts queued ones. */
-  run(node: Pick<CoordinatedNode, 'request'>, now: Now): void {
+  run(node: Pick<CoordinatedNode, 'request'> & Partial<Pick<CoordinatedNode, 'node'>>, now: Now): void {
     const completed = this.#completed
     if (completed.length > 0) this.#completed = []
     for (const { done, result } of completed) done(result!)
+    let unfetched: QueuedRequest | undefined = this.#first
     while (this.#first !== undefined && this.#hasCapacity) {
       const pending = this.#first
+      if (pending === unfetched && pending.next !== undefined) unfetched = node.node?.prefetchWrites(pending)
       const { request } = pending
       this.#first = pending.next
       pending.next = undefined

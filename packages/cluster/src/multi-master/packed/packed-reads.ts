@@ -1,4 +1,4 @@
-import { reads as engineReads, invariant, withPlainReads } from '@caskade/engine/internal'
+import { reads as engineReads, invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
@@ -11,6 +11,7 @@ import { resultOfRead } from '../replication/key-result.js'
 import type { Messenger } from '../replication/messenger.js'
 import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { isQuorum, mayMissWrites, responsesNeeded } from '../replication/quorum.js'
+import { RecordPrefetch } from '../replication/record-prefetch.js'
 import { replyStatus } from '../replication/reply-status.js'
 import { type PathCounts, packsRequests, RequestBlocks, type Run } from '../replication/request-blocks.js'
 import { bitOf, type Route } from '../replication/route.js'
@@ -70,6 +71,7 @@ export class PackedReads {
   readonly #counts: PathCounts
   readonly #blocks: RequestBlocks<ReadRun>
   readonly #head = new EntryHead()
+  readonly #records: RecordPrefetch
   /** The reads of this turn. They begin together, so that their records can be prefetched. */
   #queued: ClientRead[] = []
   /** The runs that have begun. `flush` removes those that have ended. */
@@ -79,6 +81,7 @@ export class PackedReads {
     this.#deps = deps
     this.#gets = gets
     this.#counts = counts
+    this.#records = new RecordPrefetch(deps)
     this.#blocks = new RequestBlocks(deps, gets.table.firstId, (to, id, entries) =>
       messenger.block(to, messageType.readBlock, id, entries),
     )
@@ -111,7 +114,7 @@ export class PackedReads {
     run.wakeAtMs = run.hedgeAtMs
     for (const read of queued) this.#add(run, read, now)
     for (let i = 0, prefetchedTo = 0; i < run.reads.length; i++) {
-      if (i === prefetchedTo && this.#deps.store.announce !== undefined) prefetchedTo = this.#prefetch(run, i)
+      if (i === prefetchedTo && queued.length > 1) prefetchedTo = this.#prefetch(run, i)
       this.#begin(run, i, now)
     }
   }
@@ -155,15 +158,14 @@ export class PackedReads {
 
   /** Prefetches the local records for one batch of a new run, and returns the index at which it ends. */
   #prefetch({ reads, routes, queried }: ReadRun, from: number): number {
-    const { store } = this.#deps
     let i = from
     let arePlain = true
     for (let hasCapacity = true; hasCapacity && i < reads.length; i++) {
-      const { key, isPlain } = reads[i]!
+      const { key, bucket, isPlain } = reads[i]!
       arePlain &&= isPlain === true
-      if (queried[i] !== 0) hasCapacity = store.announce!(routes[i]!.partition, key, 0, key.length)
+      if (queried[i] !== 0) hasCapacity = this.#records.add(routes[i]!.partition, bucket.n, key, 0, key.length)
     }
-    withPlainReads(arePlain, () => store.prefetch!())
+    this.#records.run(arePlain)
     return i
   }
 

@@ -1,5 +1,5 @@
 import { ownedCopy } from '@caskade/engine'
-import { reads as engineReads, withPlainReads } from '@caskade/engine/internal'
+import { reads as engineReads } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
 import { BlockEntries, type BlockEntry, type BlockException, blockEntriesMax } from '../../wire/block-messages.js'
@@ -11,6 +11,7 @@ import { checkRecord } from '../record/record-format.js'
 import type { Leaves } from '../replication/local-replica.js'
 import type { Messenger } from '../replication/messenger.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
+import { RecordPrefetch } from '../replication/record-prefetch.js'
 import { checkReplicaSet, type Replica } from '../replication/replica.js'
 import { replyStatus } from '../replication/reply-status.js'
 import {
@@ -50,6 +51,7 @@ export class PackedReplica {
   readonly #replica: Replica
   readonly #entries = new BlockEntries()
   readonly #blind: BlindWrites
+  readonly #records: RecordPrefetch
   /** For each entry, its bucket's `n`, or 0 if the sender has sent no leaf or has another replica set. */
   readonly #replicaCounts = new Int32Array(blockEntriesMax)
   /** For each entry, the index of its leaf in `Leaves.hashes`. */
@@ -61,6 +63,7 @@ export class PackedReplica {
     this.#deps = deps
     this.#messenger = messenger
     this.#replica = replica
+    this.#records = new RecordPrefetch(deps)
     this.#blind = new BlindWrites(deps, replica, this.#entries)
   }
 
@@ -177,16 +180,14 @@ export class PackedReplica {
    * where the batch ends.
    */
   #prefetch(indexes: readonly number[] | undefined, from: number, arePlain: boolean): number {
-    const { store } = this.#deps
     const { source, count, partitions, keyStarts, keyEnds } = this.#entries
     const end = indexes?.length ?? count
-    if (store.announce === undefined) return end
     let at = from
     for (let hasCapacity = true; hasCapacity && at < end; at++) {
       const i = indexes?.[at] ?? at
-      hasCapacity = store.announce(partitions[i]!, source, keyStarts[i]!, keyEnds[i]!)
+      hasCapacity = this.#records.add(partitions[i]!, 0, source, keyStarts[i]!, keyEnds[i]!)
     }
-    withPlainReads(arePlain, () => store.prefetch!())
+    this.#records.run(arePlain)
     return at
   }
 

@@ -2,8 +2,8 @@ import type { ErrorResult, KeyResult, ResultCode, ResultValue, ValueResult } fro
 import type { Bucket } from '../../port/topology.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
 import { contextOf } from '../record/context-format.js'
-import { recordTimestampMs, recordVersion, visibleSiblings } from '../record/read-record.js'
-import { siblingCountOf } from '../record/record-format.js'
+import { hasVisibleSibling, recordTimestampMs, recordVersion, visibleSiblings } from '../record/read-record.js'
+import { readExpiresAt, readStampMs, readValueStart, siblingCountOf, siblingsAt } from '../record/record-format.js'
 import { replyStatus } from './reply-status.js'
 
 /** Combines concurrent values, the latest first, into one. The result may depend only on the values. */
@@ -81,6 +81,13 @@ export function resultOfWrite(
 }
 
 function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: MergeFunctions, wallMs: number): ResultValue[] {
+  // Most records have one sibling, which needs no decoding or sorting.
+  if (siblingCountOf(record) === 1) {
+    if (!hasVisibleSibling(record, wallMs)) return []
+    const at = siblingsAt(record)
+    const value = record.subarray(readValueStart(record, at))
+    return [{ value, timestampMs: readStampMs(record, at), expiresAt: readExpiresAt(record, at) }]
+  }
   const found = visibleSiblings(record, wallMs).map(({ value, stampMs, expiresAt }) => ({
     value,
     timestampMs: stampMs,

@@ -17,19 +17,25 @@ export function storedKey(bucket: number, key: Uint8Array): Uint8Array {
   const size = keyHeadBytes + key.length
   // V8 allocates arrays of up to 64 bytes on the JavaScript heap, which is faster than slicing Buffer's pool.
   const stored = size < 64 ? new Uint8Array(size) : Buffer.allocUnsafe(size)
+  writeStoredKey(stored, bucket, key)
+  return stored
+}
+
+/** Writes the result of `storedKey` at the start of `target`, and returns its length. */
+export function writeStoredKey(target: Uint8Array, bucket: number, key: Uint8Array): number {
   // FNV-1a with a finalizer. This hash must never change, because it selects the hash tree leaf, which is part of the
   // stored key.
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) {
-    stored[keyHeadBytes + i] = key[i]!
+    target[keyHeadBytes + i] = key[i]!
     hash = Math.imul(hash ^ key[i]!, 0x01000193)
   }
   const leaf = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b) >>> (32 - leafBits)
-  stored[0] = bucket >>> 8
-  stored[1] = bucket
-  stored[2] = leaf >>> 8
-  stored[3] = leaf
-  return stored
+  target[0] = bucket >>> 8
+  target[1] = bucket
+  target[2] = leaf >>> 8
+  target[3] = leaf
+  return keyHeadBytes + key.length
 }
 
 /** Returns the common prefix of all stored keys of a bucket, or of one hash tree leaf in that bucket. */
@@ -48,5 +54,5 @@ export const bucketOfKeyAt = (bytes: Uint8Array, start: number): number => (byte
 /** Returns the index of a leaf's hash in `LeafTable.hashes`. */
 export const leafAt = (partition: number, leaf: number): number => 2 * (partition * leafCount + leaf)
 
-export const partitionOf = (stored: Uint8Array, partitions: number): number =>
-  partitionOfSlot(slotOfKey(stored, keyHeadBytes, stored.length), partitions)
+export const partitionOf = (stored: Uint8Array, partitions: number, end: number = stored.length): number =>
+  partitionOfSlot(slotOfKey(stored, keyHeadBytes, end), partitions)
