@@ -4,6 +4,7 @@ import {
   defaultStrongConfig,
   desiredReplicas,
   lww,
+  ModelReplicaStore,
   movesWanted,
   type Topology,
   wrongTrees,
@@ -249,6 +250,8 @@ class SimulationRun {
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     if (this.#bucketIndexes !== undefined) world.failures.push(...(await this.#bucketIndexes.check()))
     const probes = await this.#phase('probe')
+    // A new bucket makes the nodes drop their hash trees.
+    world.failures.push(...this.#wrongTrees())
     await this.#changeOnceMore()
     // A read repairs the differences that it finds. Two reads of every key repair all differences.
     await this.#phase('repair')
@@ -258,15 +261,14 @@ class SimulationRun {
     const copies = this.#copies()
     // Every key can still be overwritten, even if a wrong clock has given it a stamp in the future.
     const overwrites = await this.#phase('overwrite')
-    world.failures.push(...this.#wrongTrees())
     return this.#result(nemesis, { probes: [...probes, ...overwrites], finalReads, copies })
   }
 
   #wrongTrees(): string[] {
     return this.#world.nodes.flatMap(({ index, process, store }) =>
-      process?.node === undefined
+      process?.node === undefined || !(store instanceof ModelReplicaStore)
         ? []
-        : wrongTrees(process.node.repair.trees, store!, process.topology!).map(
+        : wrongTrees(process.node.repair.trees, store, process.topology!).map(
             (partition) => `node ${index}: the hash tree of partition ${partition} differs from its records`,
           ),
     )

@@ -89,13 +89,17 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     return this.#trees[partition]?.isReady ? this.#trees[partition] : undefined
   }
 
+  isReady(partition: number): boolean {
+    return this.#isReady[partition] === 1
+  }
+
   #tableOf(n: number): LeafTable {
     this.#tables[n] ??= new LeafTable(this.#isReady.length)
     return this.#tables[n]
   }
 
   changed(partition: number, key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): void {
-    if (this.#isReady[partition] !== 1) {
+    if (!this.isReady(partition)) {
       const tree = this.#trees[partition]
       if (tree === undefined || Buffer.compare(key, tree.cursor) > 0) return
     }
