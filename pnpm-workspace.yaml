@@ -8,50 +8,46 @@ packages:
   - scripts/api-reference
 
 catalog:
-  # Version 13 needs Node 22.
-  "@apidevtools/swagger-parser": ^12.1.0
+  "@apidevtools/swagger-parser": ^13.1.1
   "@arethetypeswrong/cli": ^0.18.5
-  # Releases from January 2027 on need Node 22.
-  "@aws-sdk/client-s3": ~3.1194.0
-  "@aws-sdk/credential-provider-node": ~3.973.2
-  "@smithy/core": ^3.43.2
-  "@biomejs/biome": 2.6.8
-  # Version 3 needs Node 22, and changesets/action@v2.
-  "@changesets/cli": ^2.31.1
-  "@changesets/read": ^0.6.7
-  "@fastify/rate-limit": ^11.3.0
-  "@fastify/type-provider-typebox": ^6.3.0
+  "@aws-sdk/client-s3": ^3.1200.0
+  "@aws-sdk/credential-provider-node": ^3.973.5
+  "@smithy/core": ^3.45.0
+  "@biomejs/biome": 2.6.13
+  "@changesets/cli": ^3.2.0
+  "@changesets/read": ^1.1.0
+  "@fastify/rate-limit": ^11.3.1
+  "@fastify/type-provider-typebox": ^6.3.1
   "@oazapfts/runtime": ^1.2.0
-  "@peculiar/x509": ^3.1.0
+  "@peculiar/x509": ^3.2.0
   "@socket.io/redis-adapter": ^8.3.0
   "@socket.io/redis-streams-adapter": ^0.3.1
-  # Version 10 needs Node 22.
-  "@stryker-mutator/api": ~9.6.1
-  "@stryker-mutator/core": ~9.6.1
-  "@stryker-mutator/instrumenter": ~9.6.1
-  "@stryker-mutator/vitest-runner": ~9.6.1
-  "@types/node": ^20.19.0
+  "@stryker-mutator/api": ^10.3.0
+  "@stryker-mutator/core": ^10.3.0
+  "@stryker-mutator/instrumenter": ^10.3.0
+  "@stryker-mutator/vitest-runner": ^10.3.0
+  "@types/node": ^26.6.13
   "@keyv/test-suite": ^2.1.2
   "@xterm/headless": ^6.0.0
   abstract-level: ^3.1.1
   ajv: ^8.21.0
   ajv-draft-04: ^1.0.0
   # Exactly: CI compares what it compiles with the committed kernel.
-  assemblyscript: 0.28.20
-  axe-core: ^4.14.1
+  assemblyscript: 0.28.21
+  axe-core: ^4.14.2
   axios: ^1.13.0
   bee-queue: ^2.0.0
   benny: ^3.7.1
   bull: ^4.16.5
-  bullmq: ^6.9.0
+  bullmq: ^6.9.14
   bloom-filters: ^3.0.4
-  cache-manager: ^7.2.9
+  cache-manager: ^7.2.12
   classic-level: ^3.0.0
   cli-progress: ^3.12.0
   "@types/cli-progress": ^3.11.6
-  commander: ^14.0.3
-  connect-redis: ^9.0.0
-  content-type: ^2.1.0
+  commander: ^15.1.0
+  connect-redis: ^11.0.0
+  content-type: ^3.1.1
   crc-32: ^1.2.2
   csv-parse: ^7.0.3
   csv-stringify: ^6.9.0
@@ -59,16 +55,16 @@ catalog:
   express: ^5.2.0
   express-rate-limit: ^8.7.6
   express-session: ^1.19.0
-  fast-check: ^4.10.2
+  fast-check: ^5.0.1
   fastify: ^5.12.8
-  graphql: ^16.11.0
+  graphql: ^17.2.0
   graphql-redis-subscriptions: ^2.7.0
   hdr-histogram-js: ^3.0.1
   ioredis: ^6.0.0
-  keyv: ^5.6.0
-  knip: ^6.44.2
+  keyv: ^6.3.0
+  knip: ^6.63.0
   koffi: ^3.3.4
-  lmdb: ^3.5.6
+  lmdb: ^3.5.12
   lz4-napi: ^2.10.0
   negotiator: ^1.1.0
   "@types/negotiator": ^0.6.4
@@ -79,55 +75,54 @@ catalog:
   preact: ^11.3.0
   prom-client: ^15.1.3
   publint: ^0.3.25
-  rate-limit-redis: ^6.0.1
-  rate-limiter-flexible: ^11.6.2
+  rate-limit-redis: ^6.0.2
+  rate-limiter-flexible: ^11.10.0
   redis: ^6.3.1
-  redis-semaphore: ^5.8.0
+  redis-semaphore: ^6.0.0
   redlock: ^4.2.0
   reflect-metadata: ^0.2.2
   rolldown: ^1.2.19
   socket.io: ^4.8.4
   socket.io-client: ^4.8.4
   tape: ^5.10.2
-  turbo: ^2.11.11
-  typebox: ^1.0.0
+  turbo: ^2.11.20
+  typebox: ^1.4.13
   typedoc: ^0.28.20
-  typescript: 7.0.2
+  typescript: 7.1.2
   # Exactly: the server uses its WebAssembly build of llhttp, which is no public API.
-  undici: 7.30.5
+  undici: 8.14.1
   unstorage: ^1.17.6
   uplot: ^1.6.32
-  # Later versions need Node 22.
-  verdaccio: ~6.8.0
+  verdaccio: ^6.10.4
   vite: ^8.3.8
-  vitest: ^4.1.12
+  vitest: ^5.1.2
   # Exactly: the server uses its WebAssembly file without its JavaScript.
-  wasmoon-lua5.1: 1.18.10
+  wasmoon-lua5.1: 1.18.13
   yaml: ^2.9.1
 
 catalogs:
   # TypeDoc needs the JavaScript API of the compiler, which TypeScript 7 lacks.
   typedoc:
     typescript: ~6.0.2
+  # `caskade/keyv` also supports Keyv 5, which @keyv/test-suite requires.
+  keyv-5:
+    keyv: ^5.6.0
+    keyv-5: npm:keyv@^5.6.0
 
-# Never ask before node_modules is laid out anew: there may be no terminal.
-confirmModulesPurge: false
+engineStrict: true
+# scripts/prepare.mjs installs only what a command needs.
+verifyDepsBeforeRun: false
 
 # No install script runs: each of these brings a prebuilt binary, except better-sqlite3 (see bench/peers).
-onlyBuiltDependencies: []
-ignoredBuiltDependencies:
-  - "@nxtedition/rocksdb"
-  - better-sqlite3
-  - classic-level
-  - koffi
-  - lmdb
-  - msgpackr-extract
+allowBuilds:
+  "@nxtedition/rocksdb": false
+  better-sqlite3: false
+  classic-level: false
+  koffi: false
+  lmdb: false
+  msgpackr-extract: false
 
 overrides:
-  # Later versions of these, or of their dependencies, refuse Node 20.
-  light-my-request>cookie: ^1.0.2
-  knip>strip-json-comments: ~5.0.3
-  cache-manager>@cacheable/utils: 2.5.0
   # Of no use to the tests that we run.
   "@keyv/test-suite>@vitest/coverage-v8": "-"
   "@keyv/test-suite>sqlite3": "-"

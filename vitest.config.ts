@@ -28,11 +28,8 @@ const apart = [
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 
-/**
- * The test processes keep all cores busy, so V8's helper threads only add CPU time. Most code runs too briefly to repay
- * its optimization, which a higher interrupt budget delays. Later versions of Node lack that flag.
- */
-const execArgv = ['--single-threaded-gc', ...(process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : [])]
+/** The test processes keep all cores busy, so V8's helper threads only add CPU time. */
+const execArgv = ['--single-threaded-gc']
 
 export const project = (name: string, { exclude = [], ...options }: TestUserConfig) => ({
   test: {
@@ -53,7 +50,6 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
     env: {
       // The client of S3 must never ask the cloud's metadata service for credentials.
       AWS_EC2_METADATA_DISABLED: 'true',
-      AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
       // Otherwise each stop of a node would wait for the idle connections of `fetch`. Tests of that wait set their own.
       CASKADE_TEST_CLOSE_GRACE_MS: '0',
       // By default npm repeats an unanswered request only after 300 s, when the test has ended.

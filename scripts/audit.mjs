@@ -1,8 +1,7 @@
 // `npm run audit -- [OPTIONS OF NPM AUDIT]`: checks the third-party packages inside our bundles for advisories, in the
 // versions of the lockfile. A user's `npm audit` does not see them. It also checks the packages that the server pins,
 // which a user cannot update.
-// `pnpm audit` cannot do this: pnpm 10 calls an endpoint that npm has retired, and with `--prod` it omits bundled
-// development dependencies such as the AWS SDK.
+// `pnpm audit` cannot do this: with `--prod` it omits bundled development dependencies such as the AWS SDK.
 import './node-version.mjs'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

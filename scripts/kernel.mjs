@@ -25,7 +25,7 @@ function digestOfSources() {
   return hash.digest('hex').slice(0, 16)
 }
 
-/** V8 inlines no functions of WebAssembly before Node 22, and by default the compiler inlines only tiny ones. */
+/** By default the compiler inlines only tiny functions, and V8 inlines others only after a warm-up. */
 class Inlining {
   afterCompile(module) {
     this.binaryen.setOptimizeLevel(3)

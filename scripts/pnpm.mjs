@@ -65,7 +65,7 @@ export function pnpmCommand(args) {
     const forReal = '--no-package-lock-only'
     run('npm', ['install', '--prefix', toolsDir, forReal, ...quiet, `pnpm@${wanted}`], { stdout: 'stderr' })
   }
-  return [process.execPath, [join(home, 'bin', 'pnpm.cjs'), ...args]]
+  return [process.execPath, [join(home, 'bin', 'pnpm.mjs'), ...args]]
 }
 
 export function pnpm(args, options) {

@@ -33,20 +33,9 @@ export function install(filter, { force = false } = {}) {
   if (!force && (stamp.filters.includes('*') || wanted.every((each) => stamp.filters.includes(each)))) return
   const selection = filter === '*' ? [] : wanted.flatMap((each) => ['--filter', each])
   // --prod=false: the compiler is a development dependency, also where NODE_ENV is production.
-  // confirmModulesPurge: never ask; there may be no terminal.
-  pnpm(
-    [
-      ...selection,
-      'install',
-      '--frozen-lockfile',
-      '--prod=false',
-      '--ignore-scripts',
-      '--config.confirmModulesPurge=false',
-    ],
-    {
-      stdout: 'stderr',
-    },
-  )
+  pnpm([...selection, 'install', '--frozen-lockfile', '--prod=false', '--ignore-scripts'], {
+    stdout: 'stderr',
+  })
   const filters = filter === '*' ? ['*'] : [...stamp.filters, ...wanted]
   mkdirSync(join(root, '.tools'), { recursive: true })
   writeFileSync(stampPath, `${JSON.stringify({ fingerprint: stamp.fingerprint, filters })}\n`)

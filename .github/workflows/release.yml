@@ -43,11 +43,9 @@ jobs:
           ref: ${{ github.sha }}
           fetch-depth: 0
           persist-credentials: false
-      # pnpm 10 uploads through npm. Trusted publishing needs npm 11.5.1 or later, which the latest Node 24 includes.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
-          check-latest: true
+          node-version: 26
           package-manager-cache: false
       - name: Check that the tag names the version in package.json
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"

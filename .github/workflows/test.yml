@@ -18,8 +18,7 @@ jobs:
     runs-on: ubuntu-latest
     # Debian 12 has the Redis that the tests compare with. Some tests mount file systems and make namespaces.
     container:
-      # Shard 4 runs on the Node of deploy/Dockerfile, and the others on the oldest supported one.
-      image: node:${{ matrix.tests == '--shard 4' && 24 || 20 }}-bookworm
+      image: node:26-bookworm
       options: --init --privileged --shm-size 4g
     steps:
       - uses: actions/checkout@v5
@@ -60,7 +59,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - run: ${{ matrix.command }}
         shell: bash

@@ -22,10 +22,10 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
-      - uses: changesets/action@v1
+      - uses: changesets/action@v2
         with:
-          version: npm run release -- --version
-          commit: Version the packages
-          title: Version the packages
+          version-script: npm run release -- --version
+          commit-message: Version the packages
+          pr-title: Version the packages

@@ -1,6 +1,6 @@
 import { open } from 'caskade'
 import { KeyvCaskade } from 'caskade/keyv'
-import Keyv from 'keyv'
+import Keyv from 'keyv-5'
 import { expect, test } from 'vitest'
 import { keyvSuite } from './keyv-suite.js'
 

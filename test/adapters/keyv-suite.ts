@@ -1,6 +1,6 @@
 import { type Database, open } from 'caskade'
 import { KeyvCaskade } from 'caskade/keyv'
-import type Keyv from 'keyv'
+import type Keyv from 'keyv-5'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 
 /** Of Keyv 5 or 6. */

@@ -30,7 +30,7 @@ export class FaultyProxy implements AsyncDisposable {
     const node = connect(this.#target, '127.0.0.1')
     let fault: this['nextWrite']
     for (const socket of [client, node]) this.#sockets.add(socket.setNoDelay().on('error', () => {}))
-    client.on('data', (chunk) => {
+    client.on('data', (chunk: Buffer) => {
       if (chunk.includes('CASKADE.WRITE')) {
         this.writes++
         fault ??= this.nextWrite
@@ -39,7 +39,7 @@ export class FaultyProxy implements AsyncDisposable {
       if (fault === 'hold') this.#held.push([node, chunk])
       else node.write(chunk)
     })
-    node.on('data', (chunk) => (fault === undefined ? client.write(chunk) : client.destroy()))
+    node.on('data', (chunk: Buffer) => (fault === undefined ? client.write(chunk) : client.destroy()))
     node.on('close', () => client.destroy())
   }
 

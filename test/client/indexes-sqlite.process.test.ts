@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { rounds } from '@caskade/engine/testing'
 import { open } from 'caskade'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 
@@ -35,7 +35,7 @@ function conditionOf([bound, given]: [string, unknown]): string {
 
 test.skipIf(spawnSync('sqlite3', ['-version']).status !== 0)('queries give the same rows as SQLite', async () => {
   const records = fc.array(record, { minLength: 30, maxLength: 80 })
-  const property = fc.asyncProperty(records, fc.array(query, { minLength: 30 }), async (values, queries) => {
+  const property = fc.property(records, fc.array(query, { minLength: 30 }), async (values, queries) => {
     using directory = new TemporaryDirectory()
     await using db = await open(directory.path)
     // One index gets its entries with the writes, and one afterwards.

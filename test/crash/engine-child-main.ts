@@ -86,7 +86,7 @@ process.on('message', async (request: EngineRequest) => {
   try {
     process.send!(await answer(request))
     // The child disconnects: if the parent did, it would not get the event `close`.
-    if (request.type === 'close') process.disconnect()
+    if (request.type === 'close') process.disconnect?.()
   } catch (error) {
     process.send!({ type: 'failed', message: String((error as Error).stack ?? error) } satisfies EngineAnswer)
   }

@@ -24,7 +24,12 @@ export interface Mutant {
 
 const silentLogger = new Proxy({}, { get: () => () => false }) as Logger
 /** Stryker lists ignored mutants without generating their code, which is much faster. */
-const listOnly = { plugins: null, excludedMutations: [], ignorers: [{ shouldIgnore: () => 'only listed' }] }
+const listOnly = {
+  plugins: null,
+  legacyDecorators: false,
+  excludedMutations: [],
+  ignorers: [{ shouldIgnore: () => 'only listed' }],
+}
 
 /** Lists Stryker's mutants of the targets. Tests run as compiled, so these are mutants of the compiled files. */
 export async function listMutants(root: string, targets: Targets): Promise<Mutant[]> {

@@ -33,8 +33,7 @@ beforeAll(async () => {
   mkdirSync(project)
   writeFileSync(join(project, 'package.json'), '{}')
   const files = readdirSync(tarballs).map((name) => join(tarballs, name))
-  // fastify 5 is for Node 20, but one of its dependencies asks for 22 and runs on 20 too: npm only warns of it.
-  const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--no-engine-strict']
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund']
   await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6'], { cwd: project })
 })
 

@@ -29,7 +29,7 @@ const setRemote = (address: string) =>
   execFileSync('git', ['remote', 'add', 'origin', address], { cwd: temporary.path })
 
 function pnpm(...args: string[]): string {
-  const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.cjs')
+  const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.mjs')
   return spawnSync(process.execPath, [pinned, ...args], { cwd: directory, encoding: 'utf8' }).stdout
 }
 

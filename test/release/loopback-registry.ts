@@ -36,20 +36,26 @@ export async function startRegistry(directory: string): Promise<LoopbackRegistry
     )
   await program.until(answers, { everyMs: 200 })
 
-  // npm refuses to publish without a token, although this registry needs none.
-  writeFileSync(join(directory, '.npmrc'), `//127.0.0.1:${port}/:_authToken=unused\n`)
+  // Publishing needs a token, although this registry ignores it.
+  writeFileSync(join(directory, '.npmrc'), `registry=${url}\n//127.0.0.1:${port}/:_authToken=unused\n`)
   const deadProxy = `http://127.0.0.1:${closedPort}`
+  const settings = Object.entries({
+    registry: url,
+    // Even a registry that a package.json or .npmrc names is unreachable.
+    proxy: deadProxy,
+    https_proxy: deadProxy,
+    noproxy: '127.0.0.1',
+    fetch_retries: '0',
+    update_notifier: 'false',
+  })
   const isolatedEnv = {
     PATH: process.env.PATH,
     HOME: directory,
     npm_config_globalconfig: join(directory, 'no-global-npmrc'),
-    npm_config_registry: url,
-    // Even a registry that a package.json or .npmrc names is unreachable.
-    npm_config_proxy: deadProxy,
-    npm_config_https_proxy: deadProxy,
-    npm_config_noproxy: '127.0.0.1',
-    npm_config_fetch_retries: '0',
-    npm_config_update_notifier: 'false',
+    // Each tool reads only the variables with its own prefix.
+    ...Object.fromEntries(
+      ['npm', 'pnpm'].flatMap((tool) => settings.map(([name, value]) => [`${tool}_config_${name}`, value])),
+    ),
   }
   return { url, isolatedEnv, stop: () => program.signal('SIGKILL') }
 }

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -63,10 +63,6 @@ beforeAll(async () => {
   await run(clone, ['git', 'checkout', '--quiet', '-B', 'main'])
   // Publishing needs a public repository URL. Nothing connects to it.
   await run(clone, ['git', 'remote', 'set-url', 'origin', 'https://example.org/caskade.git'])
-  cpSync(join(root, '.tools/node_modules'), join(clone, '.tools/node_modules'), {
-    recursive: true,
-    verbatimSymlinks: true,
-  })
   // A release first runs test/packed. These files need the usual registry, and CI runs them by themselves.
   for (const name of readdirSync(join(clone, 'test/packed')))
     if (name.endsWith('.test.ts') && name !== 'repository.process.test.ts') rmSync(join(clone, 'test/packed', name))
@@ -144,7 +140,7 @@ test('the publishing process cannot reach another registry', async () => {
   const manifest = { name: 'stray', version: '1.0.0', publishConfig: { registry: `http:${address}` } }
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest))
   writeFileSync(join(directory, '.npmrc'), `${address}:_authToken=unused\n`)
-  const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.cjs')
+  const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.mjs')
   const publishing = run(directory, [process.execPath, pinned, 'publish', '--no-git-checks'], registry.isolatedEnv)
   await expect(publishing).rejects.toThrow('ECONNREFUSED')
   expect(requests).toBe(0)
@@ -166,7 +162,7 @@ describe.each(packages)('$name from the registry', ({ name, path }) => {
     const specs = names.map((each) => (each === 'caskade' ? `./caskade-${version}.tgz` : each))
     // npm can assign a registry to a scope, but not to a single name.
     if (names.includes('caskade')) await run(project, ['npm', 'pack', 'caskade'], registry.isolatedEnv)
-    const flags = [`--@caskade:registry=${registry.url}`, '--prefer-offline', '--ignore-scripts', '--no-engine-strict']
+    const flags = [`--@caskade:registry=${registry.url}`, '--prefer-offline', '--ignore-scripts']
     await run(project, ['npm', 'install', ...flags, '--no-audit', '--no-fund', ...specs])
   }
 
@@ -182,7 +178,7 @@ describe.each(packages)('$name from the registry', ({ name, path }) => {
     // Only the packages with separate types for `require` support CommonJS.
     const files = typeof exports['.'].types === 'string' ? ['uses.mts'] : ['uses.mts', 'uses.cts']
     for (const file of files) writeFileSync(join(project, file), source)
-    const flags = '--strict --noEmit --module nodenext --target es2023 --types node --skipLibCheck false'.split(' ')
+    const flags = '--strict --noEmit --module nodenext --target es2025 --types node --skipLibCheck false'.split(' ')
     const compiler = join(root, 'node_modules/typescript/bin/tsc')
     expect(await run(project, [process.execPath, compiler, ...flags, ...files])).toBe('')
   })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { fnvHash64, fnvHash64Below } from './fnv.js'
 
@@ -13,9 +13,9 @@ function reference(value: bigint): bigint {
   return signed < 0n ? -signed : signed
 }
 
-test('hash and remainder are those of 64-bit arithmetic', () => {
+test('hash and remainder are those of 64-bit arithmetic', async () => {
   const out = new Uint32Array(2)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (value, bound) => {
       fnvHash64(value, out)
       const hash = reference(BigInt(value))

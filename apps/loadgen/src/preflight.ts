@@ -29,7 +29,7 @@ export async function preflight(target: Target, protocol: string, driver: Driver
     })
     socket.on('close', () => resolve(`${where} closed the connection without an answer: is this its ${protocol} port?`))
     socket.on(connectEventOf(target), () => socket.write(out.bytes.subarray(0, out.length)))
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk])
       let at = 0
       try {

@@ -1,12 +1,12 @@
 import { deflateRawSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { KeyCodec, readHex, writeHex } from './key-codec.js'
 import { readValueOrigin, ValueWriter, verifiableBytesMin } from './value-codec.js'
 
-test('writes and reads hexadecimal numbers up to 2^53', () => {
+test('writes and reads hexadecimal numbers up to 2^53', async () => {
   const bytes = Buffer.alloc(16)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
       writeHex(bytes, 1, value, 14)
       expect(readHex(bytes, 1, 14)).toBe(value)

@@ -1,5 +1,4 @@
 import { existsSync, realpathSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
 /** V8 flags for a server process. For the reasons, see docs/design.md#v8-gets-few-threads. */
@@ -26,8 +25,9 @@ export function restartWithNodeFlags(program: string): void {
   // Re-execute only a plain invocation. An exec would break a debugger, a process manager or a program that imported
   // this script.
   const isPlainInvocation = process.execArgv.length === 0 && process.send === undefined && isMain(program)
-  if (isPlainInvocation && process.platform !== 'win32')
-    replaceProcess([process.execPath, ...nodeFlags, ...process.argv.slice(1)])
+  // Node's permission model may forbid an exec.
+  if (isPlainInvocation && process.platform !== 'win32' && process.permission === undefined)
+    process.execve?.(process.execPath, [process.execPath, ...nodeFlags, ...process.argv.slice(1)], process.env)
   // Fall back to the most important part of `--single-threaded-gc`, which can be set while V8 is running.
   setFlagsFromString('--no-parallel-scavenge')
 }
@@ -35,19 +35,3 @@ export function restartWithNodeFlags(program: string): void {
 /** Whether `program` is the entry script. Symlinks are resolved, because npm installs commands as symlinks. */
 const isMain = (program: string, path = process.argv[1] ?? ''): boolean =>
   existsSync(path) && realpathSync(path) === program
-
-/** Replaces this process through exec. Returns only if exec is unavailable or fails. */
-function replaceProcess(args: string[]): void {
-  try {
-    // `process.execve` exists since Node 22.15.
-    const { execve } = process as { execve?: (path: string, args: string[], env: object) => never }
-    if (execve !== undefined) execve(process.execPath, args, process.env)
-    const libc = (createRequire(import.meta.url)('koffi') as typeof import('koffi')).load(null)
-    // Clear the close-on-exec flag, which Node sets on the standard streams.
-    const [fcntl, setDescriptorFlags] = [libc.func('int fcntl(int fd, int command, ...)'), 2]
-    for (const fd of [0, 1, 2]) fcntl(fd, setDescriptorFlags, 'int', 0)
-    libc.func('int execv(const char *path, const char **args)')(process.execPath, [...args, null])
-  } catch {
-    // koffi is an optional dependency. Without it, the process continues unchanged.
-  }
-}

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { openObject, sealObject } from './backup-object-format.js'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
@@ -52,11 +52,11 @@ test('what is no key file is refused', () => {
     expect(() => parseKey(text)).toThrow(expect.objectContaining({ code: 'CASKADE_WRONG_KEY' }))
 })
 
-test('records are read back', () => {
+test('records are read back', async () => {
   const time = fc.oneof(fc.constant(0), fc.maxSafeNat())
   const kind = fc.constantFrom<BackupRecord['kind']>('put', 'delete', 'deleteRange', 'sibling')
   const fields = { kind, key: fc.uint8Array(), value: fc.uint8Array({ maxLength: 200 }), tag: fc.nat(15) }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.record({ ...fields, expiresAt: time, stamp: time, time })), (records) => {
       expect([...decodeRecords(encodeRecords(records))]).toEqual(records)
     }),

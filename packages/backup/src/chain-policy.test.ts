@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isHeldByOtherCopy, piecesBetween } from './chain-policy.js'
 import { chooseRecoveryPoint, endOfMs, pruneBefore, restorableSpans, usableBases } from './coverage-policy.js'
@@ -14,7 +14,7 @@ const base = (from: number, to: number, timeline: string) => [
   partName(timeOf(from), 0, 'run'),
 ]
 
-test('whatever the runners of three pasts have written, a base and its pieces are of one past', () => {
+test('whatever the runners of three pasts have written, a base and its pieces are of one past', async () => {
   const lineages = [() => a, (ms: number) => (ms > 5 ? b : a), (ms: number) => (ms > 9 ? c : a)]
   const objects = (maxLength: number) =>
     fc.array(fc.tuple(fc.constantFrom(...lineages), fc.nat(14), fc.integer({ min: 1, max: 8 })), {
@@ -22,7 +22,7 @@ test('whatever the runners of three pasts have written, a base and its pieces ar
       size: 'max',
     })
   let branches = 0
-  fc.assert(
+  await fc.assert(
     fc.property(objects(5), objects(60), (bases, pieces) => {
       const contents = contentsOf([
         ...bases.flatMap(([lineage, from, length]) => base(from, from + length, lineage(from + length))),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { piecesBetween } from './chain-policy.js'
 import { chooseRecoveryPoint, endOfMs, pruneBefore } from './coverage-policy.js'
@@ -37,8 +37,8 @@ const isCovered = ({ bases, pieces }: RepositoryContents, ms: number) =>
         .every((time) => pieces.some(({ from, to }) => from < time && time <= to)),
   )
 
-test('exactly the covered moments are chosen, each with pieces that have no gap', () => {
-  fc.assert(
+test('exactly the covered moments are chosen, each with pieces that have no gap', async () => {
+  await fc.assert(
     fc.property(anyContents, (contents) => {
       for (const ms of points) {
         if (!isCovered(contents, ms)) {
@@ -60,8 +60,8 @@ test('exactly the covered moments are chosen, each with pieces that have no gap'
   )
 })
 
-test('pruning keeps every moment from the oldest wanted one on, and the newest', () => {
-  fc.assert(
+test('pruning keeps every moment from the oldest wanted one on, and the newest', async () => {
+  await fc.assert(
     fc.property(anyContents, fc.nat(44), (contents, oldest) => {
       const before = pruneBefore(contents, timeOf(oldest))
       const left = {

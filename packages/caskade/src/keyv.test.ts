@@ -7,11 +7,13 @@ import { open } from './open.js'
 
 const { afterAll, describe, expect, test } = vitest
 
+// The suite's types name an older vitest.
+const runner = vitest as unknown as Parameters<typeof keyvTestSuite>[0]
 const database = open(':memory:')
 afterAll(async () => (await database).close())
 
-describe('the test suite of Keyv', () => keyvTestSuite(vitest, Keyv, () => new KeyvCaskade(database)))
-describe('its tests of iterators', () => keyvIteratorTests(vitest, Keyv, () => new KeyvCaskade(database)))
+describe('the test suite of Keyv', () => keyvTestSuite(runner, Keyv, () => new KeyvCaskade(database)))
+describe('its tests of iterators', () => keyvIteratorTests(runner, Keyv, () => new KeyvCaskade(database)))
 
 test('`clear` deletes only what belongs to the namespace', async () => {
   await using db = await open(':memory:')

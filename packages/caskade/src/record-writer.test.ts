@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { MemoryStore } from '@caskade/engine'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { open } from './open.js'
 import { encodeValue } from './record-codec.js'
@@ -19,11 +19,11 @@ function isWritten(key: string, value: unknown): boolean {
   return true
 }
 
-test('writes the bytes that the general way writes', () => {
+test('writes the bytes that the general way writes', async () => {
   const text = fc.oneof(fc.string({ minLength: 1, maxLength: 60 }), fc.string({ unit: 'binary', minLength: 1 }))
   const value = fc.oneof(text, fc.jsonValue({ stringUnit: 'binary' }), fc.jsonValue())
   // Write each value twice: the second time, property names come from the cache.
-  fc.assert(
+  await fc.assert(
     fc.property(text, value, (key, value) => assert.equal(isWritten(key, value), isWritten(key, value))),
     { numRuns: 300 },
   )

@@ -96,7 +96,7 @@ export class Connection {
     this.#socket = socket
       .setKeepAlive(true, 60_000)
       .unref()
-      .on('data', (chunk) => {
+      .on('data', (chunk: Buffer) => {
         this.#waitedMs = 0
         try {
           reader.add(chunk)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ErrorReply, encodeCommand, type Reply, ReplyReader } from './resp.js'
 
@@ -17,8 +17,8 @@ test('replies are the same wherever the bytes are cut', () => {
   for (let chunkBytes = 1; chunkBytes <= bytes.length; chunkBytes++) expect(read(bytes, chunkBytes)).toEqual(expected)
 })
 
-test('a command is an array of the bytes of its arguments', () => {
-  fc.assert(
+test('a command is an array of the bytes of its arguments', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.string({ unit: 'binary' }), fc.maxSafeNat(), fc.uint8Array())), (args) => {
       const expected = args.map((arg) => Buffer.from(typeof arg === 'number' ? String(arg) : arg))
       expect(read(Buffer.from(encodeCommand(args)))).toEqual([expected])

@@ -51,7 +51,7 @@ port.on('message', (posted: PostedJob) => {
   const response = runPostedJob(posted)
   // A hash index is moved, because copying a large one would stall the main thread.
   const index = posted.job.type === 'hash-index' ? (response.result as HashIndexData | undefined) : undefined
-  port.postMessage(response, index && [index.cells.buffer as ArrayBuffer])
+  port.postMessage(response, index ? [index.cells.buffer as ArrayBuffer] : [])
   // Increment the counter only after posting, so that a thread waiting on the counter finds the response in its port.
   Atomics.add(done, 0, 1)
   Atomics.notify(done, 0)

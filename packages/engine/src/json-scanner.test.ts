@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { JsonScanner, JsonSyntaxError, jsonDepthMax, textOf, utf8Of } from './json-scanner.js'
 
@@ -10,8 +10,8 @@ const scan = (text: string) => {
 }
 
 describe('JsonScanner', () => {
-  test('accepts all output of JSON.stringify and finds its end', () => {
-    fc.assert(
+  test('accepts all output of JSON.stringify and finds its end', async () => {
+    await fc.assert(
       fc.property(fc.json({ maxDepth: 8 }), fc.constantFrom('', ' ', '\n\t '), (text, space) => {
         const slice = scan(space + text + space)
         expect([slice.start, slice.end]).toEqual([space.length, space.length + Buffer.byteLength(text)])
@@ -19,7 +19,7 @@ describe('JsonScanner', () => {
     )
   })
 
-  test('accepts a mutated text exactly if JSON.parse does', () => {
+  test('accepts a mutated text exactly if JSON.parse does', async () => {
     const mutated = fc
       .tuple(fc.json({ maxDepth: 3 }), fc.nat(), fc.constantFrom(...'{}[],:"\\0123-+.eEtfnu \n\u0001'))
       .map(([text, at, insert]) => {
@@ -44,7 +44,7 @@ describe('JsonScanner', () => {
         return false
       }
     }
-    fc.assert(
+    await fc.assert(
       fc.property(mutated, (text) => {
         expect(scans(text), text).toBe(parses(text))
       }),

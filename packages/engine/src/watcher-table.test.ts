@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isChangeUnder } from './scan-range.js'
 import type { Change } from './store.js'
@@ -10,9 +10,9 @@ const change = fc.oneof(
   fc.record({ type: fc.constant('deleteRange'), range: fc.record({ gte: bytes, lt: bytes }) }),
 ) as fc.Arbitrary<Change>
 
-test('the table finds the same watchers as a test of each prefix', () => {
+test('the table finds the same watchers as a test of each prefix', async () => {
   const steps = fc.array(fc.tuple(fc.oneof(bytes, fc.nat()), change), { maxLength: 60, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (steps) => {
       const table = new WatcherTable<{ prefix: Uint8Array; id: number }>()
       const created: { prefix: Uint8Array; id: number; isLive: boolean }[] = []

@@ -1,13 +1,13 @@
 import { compareBytes } from '@caskade/engine'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { levelKey, storedKey } from './stored-key.js'
 
 /** Short keys with only three byte values, so that zeros and near-equal keys are common. */
 const keys = fc.uint8Array({ maxLength: 5, max: 2 })
 
-test('is never empty, has an inverse, and keeps the order of all keys', () => {
-  fc.assert(
+test('is never empty, has an inverse, and keeps the order of all keys', async () => {
+  await fc.assert(
     fc.property(keys, keys, (a, b) => {
       expect(storedKey(a).length).toBeGreaterThan(0)
       expect(levelKey(storedKey(a))).toEqual(a)

@@ -242,7 +242,7 @@ export class Mapping implements Disposable {
  * @throws `EBADF` if the descriptor is not open.
  * @throws `EACCES` if the descriptor is not open for the requested `access`.
  * @throws `ENODEV` if the descriptor is not a regular file.
- * @throws `EOVERFLOW` if the range is longer than the largest typed array (4 GiB on Node 20).
+ * @throws `EOVERFLOW` if the range is longer than the largest typed array.
  * @throws `ENOMEM` if the process has too many mappings, or no address space is left.
  * @throws `ENOSYS` if this package is unavailable.
  * @example

@@ -40,7 +40,7 @@ export async function respTestServer(port = 0, store = new Map<string, Buffer>()
   const server = createServer({ noDelay: true }, (socket) => {
     let received: Buffer = Buffer.alloc(0)
     let tail = Promise.resolve()
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk])
       const replies: Buffer[] = []
       try {

@@ -1,6 +1,6 @@
 import { hiddenKeys } from '@caskade/cluster'
 import { databasePrefixes } from '@caskade/engine'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BucketTable, storeLayoutOf } from './bucket-table.js'
 import { isInRange, rangeUnder } from './keys.js'
@@ -23,9 +23,9 @@ function tableOf(...names: string[]) {
 }
 const under = (prefix: string) => rangeUnder(Buffer.from(prefix))
 
-test('a key belongs to its longest prefix, and lies in exactly one span of that bucket', () => {
+test('a key belongs to its longest prefix, and lies in exactly one span of that bucket', async () => {
   const text = (maxLength: number) => fc.string({ unit: fc.constantFrom('a', 'b', 'c', 'é', '\x7f'), maxLength })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(text(3), { maxLength: 12 }), text(5), (prefixes, name) => {
       const table = tableOf(...prefixes)
       const [longest] = prefixes.filter((each) => name.startsWith(each)).sort((a, b) => b.length - a.length)

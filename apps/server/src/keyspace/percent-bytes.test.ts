@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { decodePathKey, encodePathKey, parseQuery, percentDecode, percentEncode } from './percent-bytes.js'
 import { RequestError } from './request-error.js'
@@ -6,8 +6,8 @@ import { RequestError } from './request-error.js'
 const keyOf = (url: string) => decodePathKey(encodePathKey(url).slice('/api/v1/kv/'.length)).toString('latin1')
 
 describe('percent-encoded bytes', () => {
-  test('decode to the bytes that were encoded', () => {
-    fc.assert(
+  test('decode to the bytes that were encoded', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         expect([...percentDecode(percentEncode(bytes))]).toEqual([...bytes])
       }),

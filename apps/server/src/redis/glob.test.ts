@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Glob } from './glob.js'
 
@@ -38,10 +38,10 @@ describe('Glob', () => {
     expect(matches(pattern, text)).toBe(expected)
   })
 
-  test('matches like a simple recursive matcher', () => {
+  test('matches like a simple recursive matcher', async () => {
     const letters = (all: string, maxLength: number) =>
       fc.array(fc.constantFrom(...all), { maxLength }).map((found) => found.join(''))
-    fc.assert(
+    await fc.assert(
       fc.property(letters('ab?*', 8), letters('ab', 10), (pattern, text) => {
         expect(matches(pattern, text)).toBe(slowMatch(pattern, text))
       }),

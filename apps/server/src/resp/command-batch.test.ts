@@ -1,5 +1,5 @@
 import { encodeCommand } from '@caskade/loadgen/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { CommandBatch } from './command-batch.js'
 import { ReceiveBuffer } from './receive-buffer.js'
@@ -7,8 +7,8 @@ import { RespParser } from './resp-parser.js'
 
 const words = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLength: 4 })
 
-test('every command runs once and in order, however the bytes arrive and wherever a connection stops', () => {
-  fc.assert(
+test('every command runs once and in order, however the bytes arrive and wherever a connection stops', async () => {
+  await fc.assert(
     fc.property(
       fc.array(words, { maxLength: 80 }),
       fc.array(fc.nat(4000), { maxLength: 8 }),

@@ -1,5 +1,5 @@
 import { encodeCommand } from '@caskade/loadgen/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ReceiveBuffer } from './receive-buffer.js'
 import { RespParser } from './resp-parser.js'
@@ -47,8 +47,8 @@ const words = fc.array(fc.uint8Array({ maxLength: 40 }), { minLength: 1, maxLeng
 const cuts = fc.array(fc.nat(), { maxLength: 20 })
 
 describe('RespParser', () => {
-  test('any split of the stream gives the same commands', () => {
-    fc.assert(
+  test('any split of the stream gives the same commands', async () => {
+    await fc.assert(
       fc.property(fc.array(words, { maxLength: 6 }), cuts, fc.integer({ min: 1, max: 5 }), (sent, at, commandsMax) => {
         const bytes = Buffer.concat(sent.map(encodeCommand))
         const expected = sent.map((command) => command.map((word) => Buffer.from(word).toString('latin1')))
@@ -58,7 +58,7 @@ describe('RespParser', () => {
     )
   })
 
-  test('any split of any bytes gives the same commands and the same error', () => {
+  test('any split of any bytes gives the same commands and the same error', async () => {
     const piece = fc.oneof(
       words.map(encodeCommand),
       fc
@@ -85,7 +85,7 @@ describe('RespParser', () => {
         .map((text) => Buffer.from(text)),
       fc.uint8Array({ maxLength: 6 }).map((bytes) => Buffer.from(bytes)),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(piece, { maxLength: 30 }),
         cuts,

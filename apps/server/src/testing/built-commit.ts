@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { openStore } from '@caskade/engine'
@@ -35,9 +35,6 @@ export async function builtCommit(commit: string): Promise<string> {
     const { compilerOptions } = JSON.parse(readFileSync(settingsPath, 'utf8'))
     const unchecked = { ...compilerOptions, noCheck: true, declarationMap: false }
     writeFileSync(settingsPath, JSON.stringify({ compilerOptions: unchecked }))
-    // Saves fetching pnpm again, if the commit wants the same version.
-    const tools = '.tools/node_modules'
-    cpSync(join(root, tools), join(directory, tools), { recursive: true, verbatimSymlinks: true })
     // Installs and compiles what the server needs, with the compiler's settings of scripts/build.mjs.
     const env = { GOGC: '800', GOMEMLIMIT: '1GiB' }
     await run([process.execPath, 'scripts/run.mjs', 'caskade', '--version'], { cwd: directory, env })

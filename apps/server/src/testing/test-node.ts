@@ -77,7 +77,7 @@ export function rawExchange(port: number, ...chunks: (string | Buffer)[]): Promi
     socket.on('connect', () => {
       for (const chunk of chunks) socket.write(chunk)
     })
-    socket.on('data', (chunk) => received.push(chunk))
+    socket.on('data', (chunk: Buffer) => received.push(chunk))
     socket.on('error', (error: NodeJS.ErrnoException) => {
       // Ignore resets, because the node may close the connection while the test is still sending.
       if (error.code !== 'ECONNRESET' && error.code !== 'EPIPE') reject(error)

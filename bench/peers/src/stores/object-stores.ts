@@ -66,7 +66,7 @@ export const objectStores: Readonly<Record<string, ObjectStorePackage>> = {
   },
   keyv: {
     packages: ['keyv', 'better-sqlite3'],
-    settings: 'over the table of better-sqlite3, since the store of @keyv/sqlite needs a later Node',
+    settings: 'over the table of better-sqlite3',
     async load() {
       const [{ Keyv }, { default: Sqlite }] = await Promise.all([import('keyv'), import('better-sqlite3')])
       return async (directory) => {

@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Conflicts } from '../conflicts.js'
 import type { BatchOperation, Database, Key, ScanOptions } from '../database.js'
@@ -67,7 +67,7 @@ export function databaseSuite(
 
       test('any JSON value is returned as it was written', async () => {
         await fc.assert(
-          fc.asyncProperty(fc.jsonValue(), async (value) => {
+          fc.property(fc.jsonValue(), async (value) => {
             await db.put('key', value)
             expect(await db.get('key')).toEqual(JSON.parse(JSON.stringify(value)))
           }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
@@ -84,8 +84,8 @@ const anyScenario = fc.record({
   }),
 })
 
-test('there is one topology per epoch, epochs follow real time, and no acknowledged change is lost', () => {
-  fc.assert(
+test('there is one topology per epoch, epochs follow real time, and no acknowledged change is lost', async () => {
+  await fc.assert(
     fc.property(fc.integer(), anyScenario, (seed, each) => {
       expect(violations(run(seed, each))).toEqual([])
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { lww } from '../port/resolution.js'
 import type { Topology } from '../port/topology.js'
@@ -257,8 +257,8 @@ const anyChange: fc.Arbitrary<TopologyChange> = fc.oneof(
   }),
 )
 
-test('after any sequence of changes the topology is valid, and encoding it loses nothing', () => {
-  fc.assert(
+test('after any sequence of changes the topology is valid, and encoding it loses nothing', async () => {
+  await fc.assert(
     fc.property(fc.array(anyChange, { maxLength: 40 }), (changes) => {
       let topology = cluster(3, 8)
       const numbers = new Map(topology.members.map(({ number, life, id }) => [number, life + id]))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { MembershipWorld } from '../testing/membership-world.js'
 import { transmitLimit } from './broadcast-queue.js'
@@ -192,8 +192,8 @@ function leftNode(): Uint8Array {
 }
 
 describe('formulas', () => {
-  test('a suspicion stays within its bounds and gets shorter with each confirmation', () => {
-    fc.assert(
+  test('a suspicion stays within its bounds and gets shorter with each confirmation', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 2000 }),
         fc.integer({ min: 2, max: 9 }),
@@ -215,7 +215,7 @@ describe('formulas', () => {
     expect([1, 9, 10, 99, 100, 1000].map((nodes) => transmitLimit(nodes, 4))).toEqual([4, 4, 8, 8, 12, 16])
   })
 
-  test('nodes that have received the same rumours agree, whatever the order', () => {
+  test('nodes that have received the same rumours agree, whatever the order', async () => {
     const update: fc.Arbitrary<GossipUpdate> = fc.record({
       id: fc.constant('0000000000000001'),
       verdict: fc.constantFrom('alive' as const, 'suspect' as const, 'dead' as const, 'left' as const),
@@ -227,8 +227,8 @@ describe('formulas', () => {
       accuser: fc.constant('0000000000000000'),
     })
     const latest = (updates: readonly GossipUpdate[]) => updates.reduce((a, b) => (supersedes(b, a) ? b : a))
-    fc.assert(
-      fc.property(fc.array(update, { minLength: 1, maxLength: 8 }), fc.infiniteStream(fc.nat()), (updates, order) => {
+    await fc.assert(
+      fc.property(fc.array(update, { minLength: 1, maxLength: 8 }), fc.iterator(fc.nat()), (updates, order) => {
         const shuffled = updates.map((each) => [order.next().value as number, each] as const)
         const other = shuffled.sort((a, b) => a[0] - b[0]).map(([, each]) => each)
         expect(latest(other)).toEqual(latest(updates))

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { type Claim, loadsOf } from '../port/claim.js'
 import { describeClaim } from '../testing/describe-claim.js'
@@ -176,9 +176,9 @@ describe('a member joins or leaves', () => {
   })
 })
 
-test('with any members, every partition has n owners, spread as far as possible', () => {
+test('with any members, every partition has n owners, spread as far as possible', async () => {
   const labels = fc.record({ zone: fc.nat(4), host: fc.nat(5) })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(labels, { minLength: 1, maxLength: 14 }),
       fc.array(labels, { maxLength: 3 }),

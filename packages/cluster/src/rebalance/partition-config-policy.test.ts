@@ -1,5 +1,5 @@
 import { rounds, SeededRandom } from '@caskade/engine/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { ascending } from '../coordination/partition-config-changes.js'
@@ -227,8 +227,8 @@ function unevenness(world: World): number {
   return Math.max(...led) - Math.min(...led)
 }
 
-test('a partition of which a majority is alive gets a living leader, and the changes come to an end', () => {
-  fc.assert(
+test('a partition of which a majority is alive gets a living leader, and the changes come to an end', async () => {
+  await fc.assert(
     fc.property(worlds, fc.array(event, { maxLength: 20 }), (options, events) => {
       const world = new World(options)
       for (const each of events) happen(world, each)
@@ -363,7 +363,7 @@ test('the second of two nodes only learns, and does not vote. With a third one, 
 
 test.each(['leave', 'drain', 'replace'] as const)(
   '%s of a dead member never leaves two owners where three nodes remain',
-  (type) => {
+  async (type) => {
     const faults = fc.array(
       fc.record({
         kind: fc.constantFrom('look', 'look', 'look', 'end', 'start'),
@@ -372,7 +372,7 @@ test.each(['leave', 'drain', 'replace'] as const)(
       { maxLength: 30, size: 'max' },
     )
     const sizes = fc.integer({ min: type === 'replace' ? 3 : 4, max: 7 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), sizes, faults, (seed, members, events) => {
         const world = new World({ seed, members, partitions: 16 })
         world.settle()

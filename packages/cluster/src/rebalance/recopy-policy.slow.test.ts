@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createTopology } from '../coordination/create-topology.js'
 import { initialConfigs } from '../coordination/partition-config-changes.js'
@@ -305,7 +305,7 @@ const anyCluster = fc.record({
   used: fc.constantFrom(0, 0, 8400, 8470),
 })
 
-function checkAnyDecision(modules = { planRecopy, changeTopology }) {
+async function checkAnyDecision(modules = { planRecopy, changeTopology }) {
   let decisions = 0
   const property = fc.property(anyCluster, ({ zones, nodes, used }) => {
     const before = clusterOf(nodes.map(({ machine }) => `${machine}/${machine % zones}`).join(' '), 32)
@@ -342,12 +342,12 @@ function checkAnyDecision(modules = { planRecopy, changeTopology }) {
     const most = Math.max(...loadsOf([copies.map((member) => at(member).machine)]).values())
     expect(used + 10 * most).toBeLessThanOrEqual(8500)
   })
-  fc.assert(property, { numRuns: 600, seed: 1, endOnFailure: true })
+  await fc.assert(property, { numRuns: 600, seed: 1, endOnFailure: true })
   return decisions
 }
 
-test('in any cluster, a decision keeps all brakes and makes only the copies that are lacking', () => {
-  expect(checkAnyDecision()).toBeGreaterThan(50)
+test('in any cluster, a decision keeps all brakes and makes only the copies that are lacking', async () => {
+  expect(await checkAnyDecision()).toBeGreaterThan(50)
 })
 
 const [policy, placement] = [inFile('recopy-policy.js'), inFile('replacement-policy.js')]

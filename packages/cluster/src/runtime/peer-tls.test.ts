@@ -39,7 +39,7 @@ async function relayTo(target: Address) {
       [caller, called],
       [called, caller],
     ] as const) {
-      from.on('data', (chunk) => chunks.push(chunk)).on('error', () => to.destroy())
+      from.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', () => to.destroy())
       from.pipe(to)
     }
   })

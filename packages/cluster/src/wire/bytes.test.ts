@@ -1,13 +1,13 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
 
-test('values are read back as they were written, while the buffer grows', () => {
+test('values are read back as they were written, while the buffer grows', async () => {
   const u53 = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
   const bytes = fc.uint8Array({ maxLength: 300 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(255), fc.nat(65535), fc.nat(), u53, bytes)), (rows) => {
       const writer = new ByteWriter(1)
       for (const [a, b, c, d, e] of rows) {

@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { viewOf } from './bytes.js'
 import { copyWide, ownedCopy, SliceCopier, wideBytes } from './copy-bytes.js'
 
-test('copyWide copies the slice, and changes nothing before it or more than `wideBytes` after it', () => {
-  fc.assert(
+test('copyWide copies the slice, and changes nothing before it or more than `wideBytes` after it', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(20), fc.nat(40), (slice, before, after) => {
       const source = Buffer.concat([Buffer.alloc(before, 1), slice, Buffer.alloc(after, 2)])
       const target = Buffer.alloc(8 + slice.length + wideBytes + 8, 3)
@@ -16,11 +16,11 @@ test('copyWide copies the slice, and changes nothing before it or more than `wid
   )
 })
 
-test('a SliceCopier copies each slice, and changes nothing around it', () => {
+test('a SliceCopier copies each slice, and changes nothing around it', async () => {
   const copier = new SliceCopier()
   const slice = fc.tuple(fc.nat(1), fc.nat(700), fc.nat(600))
   const sources = [3, 7].map((factor) => Uint8Array.from({ length: 1305 }, (_, i) => i * factor).subarray(5))
-  fc.assert(
+  await fc.assert(
     fc.property(slice, ([which, start, length]) => {
       const source = sources[which]!
       const target = Buffer.alloc(length + 40, 3)

@@ -3,10 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { requireSpareFiles } from './open-files.js'
 
 const canRequireModules =
-  'require_module' in process.features &&
-  process.features.require_module === true &&
-  process.versions.bun === undefined &&
-  process.versions.deno === undefined
+  process.features.require_module && process.versions.bun === undefined && process.versions.deno === undefined
 
 /**
  * Returns a function that loads a module on first use, and tries again at the next call if that fails. Use it for every

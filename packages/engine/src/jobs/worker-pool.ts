@@ -190,7 +190,7 @@ export class WorkerPool {
     const thread: Thread = { queue, worker, port: port1, runner: undefined, idle: undefined }
     // Jobs catch their own errors, so this event means that the thread has died, for example from running out of
     // memory.
-    worker.on('error', (error) => this.#onThreadLost(thread, error))
+    worker.on('error', (error: Error) => this.#onThreadLost(thread, error))
     worker.on('exit', () => this.#onThreadLost(thread, new Error('the worker thread exited')))
     port1.on('message', (response: JobResponse) => this.#onResponse(thread, response))
     port1.unref()
@@ -369,7 +369,7 @@ class PooledRunner implements JobRunner {
   wait(timeoutMs: number): void {
     const deadline = performance.now() + timeoutMs
     // Track the timeout separately, because under fake timers the clock never reaches the deadline.
-    for (let hasTimedOut = false; ; ) {
+    for (let hasTimedOut = false; ;) {
       const { completedCount } = this.#pool
       this.#pool.drain()
       const leftMs = deadline - performance.now()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MemoryStore } from '../memory-store.js'
 import type { Snapshot, Store } from '../store.js'
@@ -86,7 +86,7 @@ function performBatch({ steps, fails }: Step & { type: 'batch' }, run: Run): unk
 
 test('scans that jump over deleted keys find what the model finds', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), async (steps) => {
       const [model, subject] = [
         new MemoryStore(),
         await openInline(new PowerCutStorage({ mapped: true }), { emptyKeysMin: 1 }),

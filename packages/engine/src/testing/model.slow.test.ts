@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { CaskadeError } from '../errors.js'
 import { runPostedJob } from '../job-run.js'
@@ -73,7 +73,7 @@ const sizedStores = [lsm({ ...sized, memtableBytes: 64 << 10 }), bitcask({ ...si
 
 test.each(sizedStores)('random operations have the same results with pauses between them: $name', async (subject) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(operation, { minLength: 200, maxLength: 300, size: 'max' }), async (operations) => {
+    fc.property(fc.array(operation, { minLength: 200, maxLength: 300, size: 'max' }), async (operations) => {
       const { run, disk } = await subjectRun(subject)
       await compare(operations, modelRun(subject), run, async (i) => {
         if (i % 10 < 2) disk.passSecond()
@@ -86,13 +86,13 @@ test.each(sizedStores)('random operations have the same results with pauses betw
 
 test("the model finds the deliberate bug that a run's put does not link to its key's previous record", async () => {
   const check = () =>
-    fc.check(
-      fc.asyncProperty(fc.array(operation, { minLength: 200, maxLength: 200 }), async (operations) =>
+    fc.assert(
+      fc.property(fc.array(operation, { minLength: 200, maxLength: 200 }), async (operations) =>
         compare(operations, modelRun(lsm()), (await subjectRun(lsm({ memtableBytes: 1 << 20 }))).run),
       ),
       { numRuns: 5, seed: 1, endOnFailure: true },
     )
-  expect((await check()).failed).toBe(false)
+  await check()
   const writer = SegmentWriter.prototype as unknown as {
     appendPut(run: PutRun, i: number, sequence: number, previous: number): number
   }
@@ -101,7 +101,7 @@ test("the model finds the deliberate bug that a run's put does not link to its k
     return appendPut.call(this, run, i, sequence, 0)
   })
   onTestFinished(() => bug.mockRestore())
-  expect((await check()).failed).toBe(true)
+  await expect(check()).rejects.toThrow('Property failed')
 })
 
 const scarce = [true, false].flatMap((mapped) => [lsm({ retryMs }, mapped), bitcask({ retryMs }, mapped)])
@@ -110,7 +110,7 @@ test.each(scarce)(
   'random operations have the same results as in the model, also with little disk space or few descriptors: $name',
   async (subject) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(operation, { maxLength: 300, size: 'max' }),
         shortages,
         async (operations, { diskBytes, freeFiles, manySnapshots }) => {
@@ -143,7 +143,7 @@ test('random operations on four stores that share one thread have the same resul
     { deletesByKey: true, options: { mmap, store: 'bitcask', dataFileBytes: 64 << 10 } as const },
   ])
   await fc.assert(
-    fc.asyncProperty(fc.array(operation, { minLength: 200, maxLength: 300, size: 'max' }), async (operations) => {
+    fc.property(fc.array(operation, { minLength: 200, maxLength: 300, size: 'max' }), async (operations) => {
       const parent = mkdtempSync(join(memoryDirectory(), 'caskade-threads-'))
       try {
         await Promise.all(
@@ -235,7 +235,7 @@ test.each([
 ])('random operations have the same results with all options of $name', async ({ subjects }) => {
   expect(subjects.length).toBeGreaterThanOrEqual(20)
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(operation, { minLength: 100, maxLength: rounds(300, 150), size: 'max' }),
       async (operations) => {
         for (const subject of subjects) {

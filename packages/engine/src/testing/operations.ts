@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes } from '../bytes/bytes.js'
 import { versionMin } from '../bytes/hybrid-time.js'
 import { PutRun } from '../put-run.js'

@@ -58,19 +58,7 @@ const scenarios: Record<string, () => unknown> = {
   transferred() {
     const mapping = openMapping()
     const { bytes } = mapping
-    const { transfer } = bytes.buffer as { transfer?: () => ArrayBuffer }
-    let moved: Uint8Array | undefined
-    if (transfer) moved = new Uint8Array(transfer.call(bytes.buffer))
-    else {
-      const stream = new ReadableStream({ type: 'bytes', start: (controller) => controller.enqueue(bytes) })
-      return stream
-        .getReader()
-        .read()
-        .then(({ value }) => {
-          mapping.close()
-          return value?.[0]
-        })
-    }
+    const moved = new Uint8Array((bytes.buffer as ArrayBuffer).transfer())
     mapping.close()
     return moved[0]
   },

@@ -195,7 +195,7 @@ describe('a flipped bit in a log that a running node writes reaches no client', 
     await using cluster = await filled()
     const directory = join(cluster.node(2).server.store.directory, 'cluster/node')
     const path = join(directory, readdirSync(directory).findLast((name) => name.endsWith('.log'))!)
-    const at = readFileSync(path).lastIndexOf('\xff\xfftopology', undefined, 'latin1')
+    const at = readFileSync(path).lastIndexOf('\xff\xfftopology', 'latin1')
     const file = openSync(path, 'r+')
     writeSync(file, 'T', at + 2)
     closeSync(file)

@@ -40,8 +40,6 @@ async function targetOptions(
     throw usage(
       `with --s3-endpoint the target must be s3://BUCKET/PATH, got ${JSON.stringify(withoutCredentials(args[0]!))}`,
     )
-  // Silence the AWS SDK's Node version warning, which concerns later SDK releases that this program does not install.
-  process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED ??= 'true'
   const path = config.optionalText('key-file')
   const key =
     path === undefined

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { parse } from 'csv-parse/sync'
 import { stringify } from 'csv-stringify/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RowReader } from './csv-rows.js'
 import { openText } from './input-text.js'
@@ -15,11 +15,11 @@ const chunksOf = (bytes: Buffer, size: number) =>
 const size = fc.integer({ min: 1, max: 20 })
 const text = fc.string({ unit: fc.constantFrom(...'a é😀",\\{}[]\r\n'), maxLength: 6 })
 
-test('the items of JSON, with their lines', () => {
+test('the items of JSON, with their lines', async () => {
   const document = fc.dictionary(text, fc.oneof(text, fc.array(fc.dictionary(text, text), { maxLength: 2 })), {
     maxKeys: 3,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(document, { maxLength: 4 }),
       fc.constantFrom(undefined, 0, 2),
@@ -42,9 +42,9 @@ test('the items of JSON, with their lines', () => {
   )
 })
 
-test('the rows of CSV, with their lines, also after broken ones', () => {
+test('the rows of CSV, with their lines, also after broken ones', async () => {
   const row = fc.option(fc.tuple(text, text), { freq: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { maxLength: 6 }), fc.constantFrom('\n', '\r\n', '\r'), size, (rows, end, cut) => {
       let file = ''
       const expected = rows.map((cells) => {
@@ -64,10 +64,10 @@ test('the rows of CSV, with their lines, also after broken ones', () => {
   )
 })
 
-test('any text has the rows that csv-parse finds, up to the same broken cell', () => {
+test('any text has the rows that csv-parse finds, up to the same broken cell', async () => {
   const anyText = fc.string({ unit: fc.constantFrom(...'aé \t\u00a0\ufeff",,;\r\n', '""', ',"', '",'), maxLength: 14 })
   const isFilled = (row: string[] | number) => String(row) !== ''
-  fc.assert(
+  await fc.assert(
     fc.property(anyText, fc.constantFrom(',', ';', '\t'), fc.boolean(), size, (file, delimiter, isSpaced, cut) => {
       const expected: (string[] | number)[] = []
       try {

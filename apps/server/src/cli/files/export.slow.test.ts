@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { valueTag } from '@caskade/engine'
 import { parse } from 'csv-parse/sync'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { encodingOf } from '../../http/data/record-json.js'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
@@ -172,7 +172,10 @@ test('cells of CSV that a spreadsheet would run or change begin with an apostrop
 
 test('no formula begins where a spreadsheet splits a cell at semicolons, tabs or line breaks', async () => {
   const unit = fc.constantFrom(...';;\t\r\n"\' ,=+-@a', '007')
-  const texts = new Set(['a;=1+1;b', ...fc.sample(fc.string({ unit, minLength: 1 }), { numRuns: 1000, seed: 1 })])
+  const texts = new Set([
+    'a;=1+1;b',
+    ...(await fc.sample(fc.string({ unit, minLength: 1 }), { numRuns: 1000, seed: 1 })),
+  ])
   const server = await nodeWith(
     [...texts].flatMap((text, i) => [
       { key: text, value: text },

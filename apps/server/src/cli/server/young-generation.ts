@@ -7,8 +7,8 @@ import { isNode } from '../../node-flags.js'
  * generation has two semi-spaces.
  */
 const semiSpaceBytes = 32 << 20
-/** The V8 version of Node 24. Later versions are not tuned, because V8 prints an error for an unknown flag. */
-const lastKnownV8 = 13
+/** The V8 version of Node 26. Later versions are not tuned, because V8 prints an error for an unknown flag. */
+const lastKnownV8 = 14
 
 /**
  * Under a small memory limit, stops V8's young generation from growing beyond 1/32 of the limit. V8 sizes the young

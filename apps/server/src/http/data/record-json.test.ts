@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { type Entry, valueTag } from '@caskade/engine'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import { responseBytesMax } from '../../routing/request/response-limits.js'
@@ -46,7 +46,7 @@ const record: fc.Arbitrary<BucketEntry> = fc
     ),
   )
   .map(([entry, more]) => ({ ...entry, ...more }))
-const pages = fc.sample(fc.array(record, { maxLength: 12 }), { numRuns: 80, seed: 1 })
+const pages = await fc.sample(fc.array(record, { maxLength: 12 }), { numRuns: 80, seed: 1 })
 
 function textOf(bytes: Uint8Array): string | undefined {
   const decoded = Buffer.from(bytes).toString()

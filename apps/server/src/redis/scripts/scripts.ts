@@ -27,9 +27,6 @@ const interpreterPath = fileURLToPath(new URL('./interpreter.js', import.meta.ur
  * because a command cannot await `import()`.
  */
 let loaded: typeof import('./interpreter.js') | undefined
-// Node 21 to 22.11 cannot `require` an ES module, so import the interpreter in advance there.
-if (!('require_module' in process.features && process.features.require_module))
-  void import('./interpreter.js').then((module) => (loaded = module))
 
 /**
  * Runs the Lua scripts of a node, or of the worker thread for offloaded commands. Owns the script cache, the scheduler

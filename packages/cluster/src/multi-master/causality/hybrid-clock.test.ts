@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareStamps, HybridClock, logicalMax, stampMsMax } from './hybrid-clock.js'
 
@@ -24,12 +24,12 @@ test('when the logical part is full, the stamp moves to the next millisecond', (
   expect([clock.stampMs, clock.stampLogical]).toEqual([101, 0])
 })
 
-test('every stamp is later than all earlier and all observed stamps', () => {
+test('every stamp is later than all earlier and all observed stamps', async () => {
   const step = fc.record({
     wallMs: fc.nat(50),
     seen: fc.option(fc.record({ ms: fc.nat(60), logical: fc.nat(logicalMax) })),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (all) => {
       const clock = new HybridClock(100)
       let last = { ms: -1, logical: 0 }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { actorOf, epochOfActor, memberNumberMax, memberOfActor, mintingEpochMax } from './actor.js'
 import {
@@ -40,8 +40,8 @@ test('an actor encodes its member and its minting epoch', () => {
 })
 
 describe('laws', () => {
-  test('descends is a partial order', () => {
-    fc.assert(
+  test('descends is a partial order', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, vectors, (a, b, c) => {
         expect(descends(a, a)).toBe(true)
         if (descends(a, b) && descends(b, a)) expect(a).toEqual(b)
@@ -52,8 +52,8 @@ describe('laws', () => {
     )
   })
 
-  test('the join is the smallest vector that descends from both', () => {
-    fc.assert(
+  test('the join is the smallest vector that descends from both', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, vectors, (a, b, c) => {
         const join = joinVectors(a, b)
         expect(descends(join, a) && descends(join, b)).toBe(true)
@@ -65,8 +65,8 @@ describe('laws', () => {
     )
   })
 
-  test('adding a dot covers it', () => {
-    fc.assert(
+  test('adding a dot covers it', async () => {
+    await fc.assert(
       fc.property(vectors, fc.constantFrom(...actors), (vector, actor) => {
         const counter = counterOf(vector, actor) + 1
         expect(covers(vector, actor, counter)).toBe(false)
@@ -77,8 +77,8 @@ describe('laws', () => {
     )
   })
 
-  test('encoded vectors compare like decoded ones', () => {
-    fc.assert(
+  test('encoded vectors compare like decoded ones', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, (a, b) => {
         const left = encode(a)
         const right = encode(b)

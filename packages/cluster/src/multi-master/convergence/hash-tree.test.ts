@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { singleRecord } from '../../testing/single-record.js'
 import type { Sibling } from '../record/record-state.js'
@@ -45,8 +45,8 @@ const writes = fc.array(fc.tuple(fc.nat(30).map(String), fc.option(fc.nat(3), { 
 })
 
 describe('hash tree', () => {
-  test('a tree updated on each write equals one built from the present records, in any order', () => {
-    fc.assert(
+  test('a tree updated on each write equals one built from the present records, in any order', async () => {
+    await fc.assert(
       fc.property(writes, (all) => {
         const kept = new Partition()
         for (const [key, record] of all) kept.write(key, record)
@@ -57,8 +57,8 @@ describe('hash tree', () => {
     )
   })
 
-  test('a comparison finds exactly the leaves with differences', () => {
-    fc.assert(
+  test('a comparison finds exactly the leaves with differences', async () => {
+    await fc.assert(
       fc.property(writes, writes, (ours, theirs) => {
         const a = new Partition()
         const b = new Partition()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import {
@@ -77,8 +77,8 @@ test('truncated and too long messages are refused', () => {
   }
 })
 
-test('random bytes are decoded, or refused with MalformedFrameError', () => {
-  fc.assert(
+test('random bytes are decoded, or refused with MalformedFrameError', async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...cases), fc.uint8Array({ maxLength: 100 }), ({ decode }, bytes) => {
       try {
         decode(bytes)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { KeyResult } from '../../port/result.js'
 import { SmallCluster, siblingsBucket, text, valuesOf } from '../../testing/small-cluster.js'
@@ -57,7 +57,7 @@ test('an epoch is not folded before repair has brought back what its crash lost'
   expect(valuesOf(of.get(2, 'key', { bucket, level: 'all' }))).toEqual(['new', 'lost here', 'first'])
 })
 
-test('vectors with folds are joined and compared as the sets of dots that they cover', () => {
+test('vectors with folds are joined and compared as the sets of dots that they cover', async () => {
   const actors = [1, 2].flatMap((member) => [0, 1, 2, 3].map((epoch) => actorOf(member, epoch)))
   const vectors = fc
     .array(fc.tuple(fc.constantFrom(...actors), fc.integer({ min: 1, max: 3 })), { maxLength: 6 })
@@ -69,7 +69,7 @@ test('vectors with folds are joined and compared as the sets of dots that they c
   }
   const knowsMore = (a: VersionVector, b: VersionVector) =>
     actors.some((each) => counterOf(a, each) > counterOf(b, each))
-  fc.assert(
+  await fc.assert(
     fc.property(vectors, vectors, (a, b) => {
       const joined = joinVectors(a, b)
       for (const each of actors)

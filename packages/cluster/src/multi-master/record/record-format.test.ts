@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { actorOf, memberNumberMax, mintingEpochMax } from '../causality/actor.js'
 import { counterMax } from '../causality/vector-bytes.js'
@@ -92,12 +92,12 @@ describe('record format', () => {
     }
   })
 
-  test('the check of random bytes either accepts a canonical record or throws CASKADE_CORRUPTION', () => {
+  test('the check of random bytes either accepts a canonical record or throws CASKADE_CORRUPTION', async () => {
     const anything = fc.oneof(
       fc.uint8Array({ maxLength: 100 }),
       fc.uint8Array({ maxLength: 100 }).map((tail) => Uint8Array.from([0xc1, 0, 1, 0, 1, ...tail])),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(anything, (bytes) => {
         if (accepts(bytes)) expect(hex(encodeRecord(decodeRecord(bytes)))).toBe(hex(bytes))
       }),
@@ -105,8 +105,8 @@ describe('record format', () => {
     )
   })
 
-  test('two states have equal bytes if and only if they are equal', () => {
-    fc.assert(
+  test('two states have equal bytes if and only if they are equal', async () => {
+    await fc.assert(
       fc.property(states, states, (a, b) => {
         expect(hex(encodeRecord(a)) === hex(encodeRecord(b))).toBe(
           JSON.stringify(plain(a)) === JSON.stringify(plain(b)),

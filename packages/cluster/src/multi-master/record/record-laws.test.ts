@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Resolution } from '../../port/resolution.js'
 import { actorOf } from '../causality/actor.js'
@@ -186,8 +186,8 @@ describe.each(rules)('%s', (_, resolution) => {
         picks.map((pick) => records[pick % records.length]!) as [Uint8Array, Uint8Array, Uint8Array],
     )
 
-  test('merge is associative, commutative and idempotent', () => {
-    fc.assert(
+  test('merge is associative, commutative and idempotent', async () => {
+    await fc.assert(
       fc.property(threeRecords, ([a, b, c]) => {
         expect(hex(join(join(a, b), c))).toBe(hex(join(a, join(b, c))))
         expect(hex(join(a, b))).toBe(hex(join(b, a)))
@@ -198,8 +198,8 @@ describe.each(rules)('%s', (_, resolution) => {
     )
   })
 
-  test('a merge covers both records, and returns the record itself if one covers the other', () => {
-    fc.assert(
+  test('a merge covers both records, and returns the record itself if one covers the other', async () => {
+    await fc.assert(
       fc.property(threeRecords, ([a, b]) => {
         const merged = join(a, b)
         for (const part of [a, b]) {
@@ -211,8 +211,8 @@ describe.each(rules)('%s', (_, resolution) => {
     )
   })
 
-  test('mergeRecords gives the same canonical bytes as mergeByRule', () => {
-    fc.assert(
+  test('mergeRecords gives the same canonical bytes as mergeByRule', async () => {
+    await fc.assert(
       fc.property(threeRecords, ([a, b]) => {
         const merged = join(a, b)
         checkRecord(merged)
@@ -223,8 +223,8 @@ describe.each(rules)('%s', (_, resolution) => {
     )
   })
 
-  test('a dot is never minted twice', () => {
-    fc.assert(
+  test('a dot is never minted twice', async () => {
+    await fc.assert(
       fc.property(steps, (script) => {
         const { dots } = new KeyWorld(resolution).run(script)
         expect(new Set(dots).size).toBe(dots.length)
@@ -232,8 +232,8 @@ describe.each(rules)('%s', (_, resolution) => {
     )
   })
 
-  test('a context has the history and the latest stamp of its record', () => {
-    fc.assert(
+  test('a context has the history and the latest stamp of its record', async () => {
+    await fc.assert(
       fc.property(threeRecords, ([record]) => {
         const { history, stampMs, stampLogical } = decodeContext(contextOf(key, record))
         const state = decodeRecord(record)
@@ -247,8 +247,8 @@ describe.each(rules)('%s', (_, resolution) => {
   })
 })
 
-test('siblings: exactly those writes remain that no other known write has seen', () => {
-  fc.assert(
+test('siblings: exactly those writes remain that no other known write has seen', async () => {
+  await fc.assert(
     fc.property(steps, (script) => {
       const world = new KeyWorld(keepAll).run(script)
       for (const { record, known, overwritten } of world.replicas) {
@@ -262,8 +262,8 @@ test('siblings: exactly those writes remain that no other known write has seen',
   )
 })
 
-test('lww: the write with the latest stamp of all known writes remains, and it was never overwritten', () => {
-  fc.assert(
+test('lww: the write with the latest stamp of all known writes remains, and it was never overwritten', async () => {
+  await fc.assert(
     fc.property(steps, (script) => {
       const world = new KeyWorld({ rule: 'lww' }).run(script)
       for (const { record, known, overwritten } of world.replicas) {
@@ -280,8 +280,8 @@ test('lww: the write with the latest stamp of all known writes remains, and it w
 
 const compareTriples = (a: readonly number[], b: readonly number[]) => a[0]! - b[0]! || a[1]! - b[1]! || a[2]! - b[2]!
 
-test('with retries, replicas that exchange their records converge', () => {
-  fc.assert(
+test('with retries, replicas that exchange their records converge', async () => {
+  await fc.assert(
     fc.property(stepsWithRetries, (script) => {
       const world = new KeyWorld(keepAll).run(script)
       if (world.replicas.every(({ record }) => record === undefined)) return

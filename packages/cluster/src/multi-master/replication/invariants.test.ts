@@ -1,5 +1,5 @@
 import { rounds, takeBrokenInvariants } from '@caskade/engine/testing'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { defaultBucket, SmallCluster, siblingsBucket, text } from '../../testing/small-cluster.js'
@@ -105,7 +105,7 @@ const records = fc.tuple(vectors, dots).map(([history, drawn]) => {
 
 test.each([defaultBucket, siblingsBucket])(
   'no record or context breaks an invariant with $resolution.rule',
-  (bucket) => {
+  async (bucket) => {
     const cluster = new SmallCluster({ nodes: 1 })
     const { local, epoch } = cluster.nodes[1]!
     for (let i = 0; i < 2; i++) epoch.raise()
@@ -131,6 +131,6 @@ test.each([defaultBucket, siblingsBucket])(
       }
       expect(takeBrokenInvariants()).toEqual([])
     })
-    fc.assert(property, { numRuns: rounds(3000, 100) })
+    await fc.assert(property, { numRuns: rounds(3000, 100) })
   },
 )

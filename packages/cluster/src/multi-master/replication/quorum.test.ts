@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { canReachQuorum, countBits, intersectsReadQuorums, isQuorum, majority, responsesNeeded } from './quorum.js'
 
@@ -13,19 +13,19 @@ test('a quorum needs enough members of each set', () => {
 
 const mask = fc.integer({ min: 0, max: 2 ** 30 - 1 })
 
-test('count is the number of bits', () => {
-  fc.assert(fc.property(mask, (m) => countBits(m) === m.toString(2).replaceAll('0', '').length))
+test('count is the number of bits', async () => {
+  await fc.assert(fc.property(mask, (m) => countBits(m) === m.toString(2).replaceAll('0', '').length))
 })
 
-test('two majorities overlap, and a read overlaps with the holders that met() accepts', () => {
+test('two majorities overlap, and a read overlaps with the holders that met() accepts', async () => {
   const replicaCount = fc.integer({ min: 1, max: 9 })
-  fc.assert(
+  await fc.assert(
     fc.property(replicaCount, mask, mask, (n, a, b) => {
       const set = [(1 << n) - 1]
       if (isQuorum(set, a, majority(n)) && isQuorum(set, b, majority(n))) expect(a & b & set[0]!).not.toBe(0)
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(replicaCount, replicaCount, mask, mask, (n, r, held, queried) => {
       fc.pre(r <= n)
       const set = [(1 << n) - 1]

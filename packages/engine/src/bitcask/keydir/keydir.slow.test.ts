@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { slotCount } from '../../bytes/key-slot.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
@@ -100,8 +100,8 @@ const step = fc.record({
   remove: fc.boolean(),
 })
 
-test('behaves as a map after any changes', () => {
-  fc.assert(
+test('behaves as a map after any changes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 300, size: 'max' }), (steps) => {
       const model = new Model()
       const next = offsets()
@@ -120,8 +120,8 @@ test('behaves as a map after any changes', () => {
   )
 })
 
-test('a read view shows the entries that were there when it was opened', () => {
-  fc.assert(
+test('a read view shows the entries that were there when it was opened', async () => {
+  await fc.assert(
     fc.property(
       fc.array(
         fc.oneof({ weight: 8, arbitrary: step }, { weight: 1, arbitrary: fc.constantFrom('open', 'close', 'clear') }),

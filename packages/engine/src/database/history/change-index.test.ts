@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { HistoryChange } from '../../store-history.js'
 import { indexesUnder } from './change-index.js'
@@ -17,10 +17,10 @@ test('a list is indexed from its 17th reader on, unless it has changes without a
     expect(ask([...changes, change('', 5, true, type)], 'a')).toEqual(Array(18).fill(undefined))
 })
 
-test('a selection with the index equals one that scans', () => {
+test('a selection with the index equals one that scans', async () => {
   const key = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 3 })
   const span = fc.array(fc.tuple(key, fc.boolean()), { maxLength: 14 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(span, span), key, fc.nat(4), fc.nat(12), (lists, prefix, first, limit) => {
       const [scanning, indexed] = [false, true].map((isIndexed) => {
         const selection = new ChangeSelection({ prefix: Buffer.from(`a${prefix}`), limit }, { time: 0, order: 0 })

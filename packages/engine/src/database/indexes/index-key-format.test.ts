@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { slotOfKey } from '../../bytes/key-slot.js'
 import type { IndexValue } from '../../store-indexes.js'
@@ -42,8 +42,8 @@ function keyOf(values: readonly IndexValue[], key: Uint8Array, number = 5): Buff
 
 const key = fc.uint8Array({ minLength: 1, min: 0x7a, max: 0x7e })
 
-test('keys sort as their values do, whatever records they are of', () => {
-  fc.assert(
+test('keys sort as their values do, whatever records they are of', async () => {
+  await fc.assert(
     fc.property(pair, pair, key, key, (a, b, first, second) => {
       const order = compare(a[0], b[0]) || compare(a[1], b[1])
       if (order === 0) expect(encodeAll(a)).toBe(encodeAll(b))
@@ -53,8 +53,8 @@ test('keys sort as their values do, whatever records they are of', () => {
   )
 })
 
-test('an entry has the slot of its record, and tells its key and its values', () => {
-  fc.assert(
+test('an entry has the slot of its record, and tells its key and its values', async () => {
+  await fc.assert(
     fc.property(pair, key, fc.maxSafeNat(), (values, recordKey, number) => {
       const entry = keyOf(values, recordKey, number % 2 ** 48)
       expect(slotOfKey(entry, 0, entry.length)).toBe(slotOfKey(recordKey, 0, recordKey.length))
@@ -67,8 +67,8 @@ test('an entry has the slot of its record, and tells its key and its values', ()
 const shape = IndexShape.of({ name: 'i', number: 5, prefix: '', paths: ['a.é', 'b'] })
 const entriesOf = (json: string) => shape.entriesOf(1, Buffer.from(json), 0)
 
-test('a record gives the values that JSON.parse finds in it', () => {
-  fc.assert(
+test('a record gives the values that JSON.parse finds in it', async () => {
+  await fc.assert(
     fc.property(pair, fc.jsonValue(), fc.constantFrom(0, 2), ([first, second], other, indent) => {
       expect(entriesOf(JSON.stringify({ other, b: second, a: { é: first, b: other } }, null, indent))).toEqual([
         encodeAll([first, second]),

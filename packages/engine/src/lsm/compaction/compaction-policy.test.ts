@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { rounds } from '../../testing/rounds.js'
@@ -294,7 +294,7 @@ test('compactRange takes what overlaps at every level, and nothing else', () => 
   expect(chooseManualCompaction(levels, () => false)).toBeUndefined()
 })
 
-test('for any tree: newer records stay above older ones, nothing lies below the bottom, and compaction ends', () => {
+test('for any tree: newer records stay above older ones, nothing lies below the bottom, and compaction ends', async () => {
   const disjoint = fc.array(
     fc.record({
       width: fc.nat(20),
@@ -305,7 +305,7 @@ test('for any tree: newer records stay above older ones, nothing lies below the 
     }),
     { maxLength: 8 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(disjoint, fc.array(disjoint, { minLength: 6, maxLength: 6 }), (level0, sorted) => {
       const run = (made: typeof level0) => {
         let at = 0

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { RecordView } from '../../log/record.js'
 import { noRangeTombstones } from '../range/range-tombstones.js'
@@ -12,8 +12,8 @@ const record = (key: string, sequence: number) =>
 const write = fc.record({ key: fc.constantFrom('a', 'b', 'long key '.repeat(40)), range: fc.boolean() })
 const snapshots = fc.uniqueArray(fc.nat(14), { maxLength: 4 }).map((all) => all.sort((a, b) => a - b))
 
-test('keeps exactly the records that are visible, at some snapshot or without one', () => {
-  fc.assert(
+test('keeps exactly the records that are visible, at some snapshot or without one', async () => {
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 14 }), snapshots, (writes, snapshots) => {
       let rangeTombstones = noRangeTombstones
       const records: RecordView[] = []

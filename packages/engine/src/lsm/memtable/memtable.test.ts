@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
@@ -76,14 +76,14 @@ test('finds the newest record of a key at or below a sequence', () => {
   expect([memtable.keys, memtable.smallestSequence, memtable.largestSequence]).toEqual([10, 1, 301])
 })
 
-test('cursors are in order, however often they are made, with keys that are hard to sort', () => {
+test('cursors are in order, however often they are made, with keys that are hard to sort', async () => {
   const key = fc.oneof(
     fc.uint8Array({ minLength: 1, maxLength: 12 }),
     fc.array(fc.constantFrom(0, 1, 255), { minLength: 1, maxLength: 9 }).map((parts) => Uint8Array.from(parts)),
     fc.nat(40).map((n) => new Uint8Array(n + 1)),
     fc.nat(40).map((n) => bytes(`${'same start '.repeat(10)}${n}`)),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.boolean()), { maxLength: 300, size: 'max' }), (puts) => {
       const { memtable } = create()
       const expected: [string, string, number][] = []

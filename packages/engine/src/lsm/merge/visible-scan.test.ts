@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes, viewOf } from '../../bytes/bytes.js'
 import { kindDelete, kindPut, RecordView } from '../../log/record.js'
@@ -82,8 +82,8 @@ const version = fc.record({
 })
 const bound = fc.option(key, { nil: undefined })
 
-test('returns the newest visible version of each key, in both directions, and releases once', () => {
-  fc.assert(
+test('returns the newest visible version of each key, in both directions, and releases once', async () => {
+  await fc.assert(
     fc.property(
       fc.array(version, { maxLength: 60, size: 'max' }),
       fc.record({

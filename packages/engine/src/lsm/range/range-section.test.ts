@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeRangeTombstones, encodeRangeTombstones } from './range-section.js'
 import { noRangeTombstones } from './range-tombstones.js'
@@ -12,8 +12,8 @@ const built = (list: readonly (readonly [Uint8Array, Uint8Array | undefined])[])
     noRangeTombstones,
   )
 
-test('ranges are decoded as they were encoded', () => {
-  fc.assert(
+test('ranges are decoded as they were encoded', async () => {
+  await fc.assert(
     fc.property(deletions, (list) => {
       const ranges = built(list)
       expect(decodeRangeTombstones(encodeRangeTombstones(ranges))).toEqual(ranges)
@@ -21,7 +21,7 @@ test('ranges are decoded as they were encoded', () => {
   )
 })
 
-test('bytes that were cut off or changed are refused, or are other valid ranges', () => {
+test('bytes that were cut off or changed are refused, or are other valid ranges', async () => {
   const bytes = encodeRangeTombstones(
     built([
       [Uint8Array.of(1), Uint8Array.of(5)],
@@ -34,7 +34,7 @@ test('bytes that were cut off or changed are refused, or are other valid ranges'
     if (decoded === undefined) expect(validLengths).not.toContain(length)
     else expect(encodeRangeTombstones(decoded)).toEqual(bytes.subarray(0, length))
   }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.nat(255), (at, byte) => {
       const changed = new Uint8Array(bytes)
       changed[at] = byte

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { isSnapshotBetween, noRangeTombstones, RangeTombstones, visibleSequences } from './range-tombstones.js'
 
@@ -38,8 +38,8 @@ function expectLookups(ranges: RangeTombstones, deletions: readonly Deletion[], 
 }
 
 describe('range tombstones', () => {
-  test('find the newest deletion of every key, at each snapshot and without one', () => {
-    fc.assert(
+  test('find the newest deletion of every key, at each snapshot and without one', async () => {
+    await fc.assert(
       fc.property(fc.array(deletion, { maxLength: 12 }), snapshots, (deletions, snapshots) => {
         const ranges = built(deletions, snapshots)
         expectLookups(ranges, deletions, [...snapshots, Infinity])
@@ -51,8 +51,8 @@ describe('range tombstones', () => {
     )
   })
 
-  test('are the same after merging and cutting', () => {
-    fc.assert(
+  test('are the same after merging and cutting', async () => {
+    await fc.assert(
       fc.property(
         fc.array(deletion, { maxLength: 12 }),
         snapshots,
@@ -74,8 +74,8 @@ describe('range tombstones', () => {
     )
   })
 
-  test('hide a record exactly when every read that could see it also sees a newer deletion', () => {
-    fc.assert(
+  test('hide a record exactly when every read that could see it also sees a newer deletion', async () => {
+    await fc.assert(
       fc.property(
         fc.array(deletion, { maxLength: 12 }),
         snapshots,
@@ -90,8 +90,8 @@ describe('range tombstones', () => {
     )
   })
 
-  test('cover a range of keys only if each of its keys is hidden', () => {
-    fc.assert(
+  test('cover a range of keys only if each of its keys is hidden', async () => {
+    await fc.assert(
       fc.property(
         fc.array(deletion, { maxLength: 12 }),
         snapshots,

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BlockCache } from './block-cache.js'
 
@@ -21,13 +21,13 @@ function read(cache: BlockCache, fileNumber: number, block: number, length: numb
   return false
 }
 
-test('returns the blocks that were kept, stays within its size, and drops the blocks of removed files', () => {
+test('returns the blocks that were kept, stays within its size, and drops the blocks of removed files', async () => {
   const operation = fc.record({
     file: fc.nat(3),
     block: fc.nat(60),
     drop: fc.integer({ min: 0, max: 30 }).map((n) => n === 0),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 300 }), fc.constantFrom(0, 4096, 20_000), (operations, bytesMax) => {
       const cache = new BlockCache(bytesMax)
       const kept = new Set<string>()

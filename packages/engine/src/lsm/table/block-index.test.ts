@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { bytes } from '../../testing/memory-table.js'
@@ -33,8 +33,8 @@ const alphabets = [
 ]
 const keys = fc.oneof(...alphabets)
 
-test('finds the same block as a linear search, for any separators', () => {
-  fc.assert(
+test('finds the same block as a linear search, for any separators', async () => {
+  await fc.assert(
     fc.property(fc.array(keys, { maxLength: 60 }), fc.array(keys), fc.array(fc.nat(60)), (any, others, flagged) => {
       const separators = any.toSorted(compareBytes)
       const continues = new Set(flagged.map((i) => i + 1))
@@ -67,8 +67,8 @@ test('finds the block of keys that are spread unevenly, and of keys without the 
     expect(index.locate(bytes(key), 0, key.length)).toBe(block)
 })
 
-test('a search ends even if the separators are out of order', () => {
-  fc.assert(
+test('a search ends even if the separators are out of order', async () => {
+  await fc.assert(
     fc.property(fc.array(keys, { maxLength: 60 }), keys, (separators, key) => {
       const block = indexOf(separators).locate(full(key), 0, key.length + 2)
       expect(block).toBeGreaterThanOrEqual(0)

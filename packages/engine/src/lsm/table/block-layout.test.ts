@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { getDifference, putDifference, putVarint } from './block-layout.js'
 
@@ -8,8 +8,8 @@ const difference = fc
   .tuple(fc.oneof(edge, fc.maxSafeNat()), fc.boolean())
   .map(([size, negative]) => (negative ? 0 - size : size))
 
-test('any difference of two numbers up to 2^53 - 1 is stored exactly, in at most 8 bytes', () => {
-  fc.assert(
+test('any difference of two numbers up to 2^53 - 1 is stored exactly, in at most 8 bytes', async () => {
+  await fc.assert(
     fc.property(difference, (value) => {
       const bytes = new Uint8Array(12).fill(0xff)
       const end = putDifference(bytes, 1, value)

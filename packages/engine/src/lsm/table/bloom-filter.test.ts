@@ -1,13 +1,13 @@
 import { BloomFilter } from 'bloom-filters'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { hashOf } from '../../testing/memory-table.js'
 import { buildFilter, filterMayContain, filterProbes } from './bloom-filter.js'
 
 const keyOf = (i: number) => Buffer.from(`key:${i}`)
 
-test('every key that was added is found', () => {
-  fc.assert(
+test('every key that was added is found', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array().map(hashOf),
       fc.array(fc.nat(2 ** 32 - 1)),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { versionMax, versionMin } from '../../bytes/hybrid-time.js'
@@ -78,8 +78,8 @@ const options = fc.record({
 const patterns = fc.constantFrom<AccessPattern>('random', 'sequential', 'once')
 
 describe.each([true, false])('a table, mapped: %s', (mapped) => {
-  test('has the records that were added, in order, and a summary of them', () => {
-    fc.assert(
+  test('has the records that were added, in order, and a summary of them', async () => {
+    await fc.assert(
       fc.property(records, options, patterns, (model, tableOptions, pattern) => {
         const table = buildTable(model, tableOptions)
         const reader = openTable(table.bytes, mapped)
@@ -105,8 +105,8 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
     )
   })
 
-  test('finds the newest version at or below a sequence', () => {
-    fc.assert(
+  test('finds the newest version at or below a sequence', async () => {
+    await fc.assert(
       fc.property(records, options, fc.array(key, { maxLength: 20 }), (model, tableOptions, others) => {
         const reader = openTable(buildTable(model, tableOptions).bytes, mapped, new BlockCache(8192))
         for (const searchKey of [...model.map((r) => r.key), ...others]) {
@@ -120,9 +120,9 @@ describe.each([true, false])('a table, mapped: %s', (mapped) => {
     )
   })
 
-  test('cursors seek and change direction anywhere', () => {
+  test('cursors seek and change direction anywhere', async () => {
     const step = fc.oneof(fc.constantFrom('first', 'last', 'next', 'previous', 'next', 'previous'), key)
-    fc.assert(
+    await fc.assert(
       fc.property(
         records,
         options,

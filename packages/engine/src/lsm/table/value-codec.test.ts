@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compressSync } from 'lz4-napi'
 import { expect, test, vi } from 'vitest'
 import { viewOf } from '../../bytes/bytes.js'
@@ -41,8 +41,8 @@ const content = fc
   .map((pieces) => Buffer.concat(pieces))
   .filter((bytes) => bytes.length > 0)
 
-test('a compressed value is decoded to the same bytes, and refused for any other size', () => {
-  fc.assert(
+test('a compressed value is decoded to the same bytes, and refused for any other size', async () => {
+  await fc.assert(
     fc.property(content, fc.array(content, { minLength: 1, maxLength: 6 }), (dictionary, values) => {
       const compressor = new ValueCompressor(dictionary)
       // Some values contain the dictionary, so that matches refer into it.
@@ -61,8 +61,8 @@ test('a compressed value is decoded to the same bytes, and refused for any other
   )
 })
 
-test('the decoder reads LZ4 blocks as lz4-napi writes them', () => {
-  fc.assert(
+test('the decoder reads LZ4 blocks as lz4-napi writes them', async () => {
+  await fc.assert(
     fc.property(content, (bytes) => {
       expect(Buffer.compare(decode(none, compressSync(bytes).subarray(4), bytes.length)!, bytes)).toBe(0)
     }),
@@ -70,7 +70,7 @@ test('the decoder reads LZ4 blocks as lz4-napi writes them', () => {
   )
 })
 
-test('the kernel decodes and refuses the same long values as JavaScript', () => {
+test('the kernel decodes and refuses the same long values as JavaScript', async () => {
   // A thread decodes its first 256 KiB of long values in JavaScript, so decode more than that to make it switch to
   // WebAssembly.
   const zeros = Buffer.alloc(compressedValueBytesMax)
@@ -81,7 +81,7 @@ test('the kernel decodes and refuses the same long values as JavaScript', () => 
 
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 2 })
   const outcomes = new Set<boolean>()
-  fc.assert(
+  await fc.assert(
     fc.property(content, content, damage, (dictionary, bytes, changes) => {
       const value = Buffer.concat([
         dictionary.subarray(-20),
@@ -108,8 +108,8 @@ test('the kernel decodes and refuses the same long values as JavaScript', () => 
   expect(outcomes.size).toBe(2)
 })
 
-test('any bytes are refused, or decoded to exactly the size asked for, within both ranges', () => {
-  fc.assert(
+test('any bytes are refused, or decoded to exactly the size asked for, within both ranges', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.uint8Array({ maxLength: 100 }), fc.nat(300), (d, bytes, size) => {
       const result = decode(d, bytes, size)
       if (result !== undefined) expect(result.length).toBe(size)
@@ -152,8 +152,8 @@ test('a compressor can be used for any number of values: offsets in earlier ones
   for (const { bytes, value } of stored) expect(Buffer.compare(decode(none, bytes, value.length)!, value)).toBe(0)
 })
 
-test('a dictionary is small, absolutely and relative to the values that it was made from', () => {
-  fc.assert(
+test('a dictionary is small, absolutely and relative to the values that it was made from', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 3000 }), { maxLength: 100 }), (values) => {
       const sampled = values.reduce((sum, value) => sum + value.length, 0)
       const dictionary = makeDictionary(values)

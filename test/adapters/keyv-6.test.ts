@@ -1,13 +1,11 @@
-import { createRequire } from 'node:module'
-import { installed } from './installed.js'
+import Keyv from 'keyv'
 import { keyvSuite } from './keyv-suite.js'
-
-const { Keyv } = createRequire(`${await installed('keyv@6.2.0')}/`)('./keyv/dist/index.cjs')
 
 const encode = (text: string) => Buffer.from(text).toString('base64')
 const decode = (text: string) => Buffer.from(text, 'base64').toString()
 
-keyvSuite(6, Keyv, {
+// The suite has the types of Keyv 5.
+keyvSuite(6, Keyv as never, {
   serializer: { serialization: JSON },
   'no serializer': { serialization: false, namespace: 'cache' },
   compression: { compression: { compress: encode, decompress: decode } },
