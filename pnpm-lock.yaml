@@ -442,8 +442,8 @@ catalogs:
       specifier: ^5.1.2
       version: 5.1.2
     wasmoon-lua5.1:
-      specifier: 1.18.13
-      version: 1.18.13
+      specifier: 1.18.10
+      version: 1.18.10
     yaml:
       specifier: ^2.9.1
       version: 2.9.1
@@ -561,7 +561,7 @@ importers:
         version: 8.14.1
       wasmoon-lua5.1:
         specifier: 'catalog:'
-        version: 1.18.13
+        version: 1.18.10
       yaml:
         specifier: 'catalog:'
         version: 2.9.1
@@ -2712,6 +2712,9 @@ packages:
 
   '@types/deep-eql@4.0.2':
     resolution: {integrity: sha512-c9h9dVVMigMPc4bwTvC5dxqtqJZwQPePsWjPlpSOnojbor6pGqdk541lfA7AqFQr5pB1BRdq0juY9db81BwyFw==}
+
+  '@types/emscripten@1.41.6':
+    resolution: {integrity: sha512-uN+9i8bFT5CUcZfyIEYDrSueACEyKGbUs5kC/72DGlZZoinh84sJfVV0i8UOJD1asdzkvLPBRrKs41kZ8MdEXg==}
 
   '@types/estree@1.0.11':
     resolution: {integrity: sha512-YBdNe5JcjYR0sPhJW1QIeRCmI11YhYvaRuGCs9+WCeTTb+Yhb2BE2XMe5/wAqF10FK5g3+q1PDhQABfT7aX0gg==}
@@ -6207,8 +6210,8 @@ packages:
     resolution: {integrity: sha512-3hu+tD8YzSLGuFYtPRb48vdhKMi0KQV5sn+uWr8+7dMEq/2G/dtLrdDinkLjqq5TIbIBjYJ4Ax/n3YiaW7QM8A==}
     engines: {node: 20 || >=22}
 
-  wasmoon-lua5.1@1.18.13:
-    resolution: {integrity: sha512-e6YOATUAc2dFtbnQr63y+3+p3Bc5KQYQSmvqiA5dTfBKhmv64aHyzxdjKBnAbM4vyASXZO6OD2pascFeD9cvjQ==}
+  wasmoon-lua5.1@1.18.10:
+    resolution: {integrity: sha512-7ZLYj7FQgqzJOTJOLXqnIYYIUSRgG/Dw+uDMKnTor5G1Q9ykzRRPBomC3XgS0If+dbj+a8/Hj3+lA2URwKF0BA==}
     hasBin: true
 
   weak-lru-cache@1.2.3:
@@ -7946,6 +7949,8 @@ snapshots:
       '@types/node': 26.6.13
 
   '@types/deep-eql@4.0.2': {}
+
+  '@types/emscripten@1.41.6': {}
 
   '@types/estree@1.0.11': {}
 
@@ -11865,8 +11870,9 @@ snapshots:
 
   walk-up-path@4.0.0: {}
 
-  wasmoon-lua5.1@1.18.13:
+  wasmoon-lua5.1@1.18.10:
     dependencies:
+      '@types/emscripten': 1.41.6
       lodash: 4.18.1
 
   weak-lru-cache@1.2.3: {}

@@ -96,8 +96,9 @@ catalog:
   verdaccio: ^6.10.4
   vite: ^8.3.8
   vitest: ^5.1.2
-  # Exactly: the server uses its WebAssembly file without its JavaScript.
-  wasmoon-lua5.1: 1.18.13
+  # Exactly: the server uses its WebAssembly file without its JavaScript. Later builds copy memory without calling an
+  # import, so the time limit of a script would not count that work.
+  wasmoon-lua5.1: 1.18.10
   yaml: ^2.9.1
 
 catalogs:

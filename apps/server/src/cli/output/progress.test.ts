@@ -1,4 +1,5 @@
 import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { createProgress } from './progress.js'
 
@@ -16,7 +17,7 @@ test('lines of progress have the time left, without counting the work of an earl
     progress.update(done, total, 10 * done)
     nowMs += 2000
   }
-  expect(String(err.read()).trimEnd().split('\n')).toEqual([
+  expect((await text(err.end())).trimEnd().split('\n')).toEqual([
     'restore: 60 %, 6,000 records, 500/s, 8 s left',
     'restore: 0 %, 7,000 records, 500/s, 2 h 13 min left',
     'restore: 8,000 records, 500/s',
