@@ -194,7 +194,7 @@ class SimulationRun {
     this.#changes = plan.changes && new ChangeLoad(world, plan)
     this.#clocks = plan.clocks && new ClockLoad(world, plan)
     const hasStrongLoad = plan.strong !== undefined && plan.conditions === undefined && plan.changes === undefined
-    const strong = hasStrongLoad ? new StrongLoad(world, partitions) : undefined
+    const strong = hasStrongLoad ? new StrongLoad(world, partitions, plan.setsStrongKeys) : undefined
     this.#strong = strong
     // Over longer ways leaders are still in recovery when the clients begin, and messages are repeated before their answers come.
     const isQuick = plan.faults.length === 0 && plan.latencyMs[1] <= 30

@@ -46,6 +46,7 @@ export { isMissingData, toleratedFailures } from './rebalance/tolerance-policy.j
 export { reservationKeys } from './runtime/engine-strong-store.js'
 export type { StoredBucketRecord } from './runtime/stored-buckets.js'
 export { byPartition, sortedByPartition } from './strong/commands/by-partition.js'
+export type { DirectPut, EncodePut } from './strong/commands/direct-put.js'
 export { deferAsLarge, type ExecutedCommand, executedWrite, sharedVersionOf } from './strong/journal/command-view.js'
 export type { PageFilter } from './strong/listing/page-format.js'
 export type { CompilePattern, KeyFilter } from './strong/listing/page-reader.js'

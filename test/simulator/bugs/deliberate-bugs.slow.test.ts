@@ -1,5 +1,6 @@
 import { multiMasterBugs, withMultiMasterBug } from '@caskade/cluster/testing'
-import { expect, test } from 'vitest'
+import { PutRun } from '@caskade/engine/internal'
+import { expect, test, vi } from 'vitest'
 import { caskadeCluster, clusterOf } from '../clusters/caskade-cluster.js'
 import { aimedPlan, bugCases } from '../plans/aimed-plans.js'
 import { simulationRun } from '../simulation-run.js'
@@ -35,3 +36,19 @@ test.each([...bugCases.map((each) => ({ ...each, disks: {} })), overEngine])(
     expect.fail(`no violation in ${seedsMax} seeds`)
   },
 )
+
+test('a run of puts that the engine stores without its last one is found', { timeout: 600_000 }, async () => {
+  const bugCase = bugCases.find(({ bug }) => bug === 'run-ignores-exceptions')!
+  const violationsOf = async (seed: number) =>
+    (await simulationRun(aimedPlan(bugCase, seed), { makeDisk: engineDisk, cluster: caskadeCluster })).violations
+  const { writeTo } = PutRun.prototype
+  for (let seed = 1; seed <= seedsMax; seed++) {
+    const bug = vi.spyOn(PutRun.prototype, 'writeTo').mockImplementation(function (this: PutRun, store) {
+      if (this.count > 1) this.count--
+      return writeTo.call(this, store)
+    })
+    const violations = await violationsOf(seed).finally(() => bug.mockRestore())
+    if (violations.length > 0) return expect(await violationsOf(seed), `seed ${seed}`).toEqual([])
+  }
+  expect.fail(`no violation in ${seedsMax} seeds`)
+})

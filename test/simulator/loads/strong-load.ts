@@ -12,6 +12,7 @@ import {
   valueAfter,
 } from '@caskade/cluster/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
+import type { Here } from '../world/command-paths.js'
 import { randomStream } from '../world/random-stream.js'
 import type { SimulatedNode } from '../world/simulated-node.js'
 import type { World } from '../world/world.js'
@@ -39,6 +40,24 @@ export function runCommand(store: CommandStore, bytes: Uint8Array): Uint8Array {
   return Buffer.from(JSON.stringify(result))
 }
 
+const encode = (sent: Sent): Uint8Array => Buffer.from(JSON.stringify(sent), 'latin1')
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
+
+function directPutOf(key: string, command: KeyCommand): Here['put'] {
+  if (command.kind !== 'set') return undefined
+  const bytes = Uint8Array.from(Buffer.from(`<${key} ${command.value}>`, 'latin1'))
+  return {
+    bytes,
+    keyStart: 1,
+    keyEnd: 1 + key.length,
+    valueStart: 2 + key.length,
+    valueEnd: bytes.length - 1,
+    ttlMs: 0,
+    encode: (key, value) => encode({ key: textOf(key), command: { kind: 'set', value: textOf(value) } }),
+    reply: Buffer.from(JSON.stringify(execute(null, command).result)),
+  }
+}
+
 /** What a client has seen of a partition. */
 interface Seen {
   /** As the nodes say it. */
@@ -54,6 +73,7 @@ interface Seen {
 export class StrongLoad {
   readonly #world: World
   readonly #partitions: number
+  readonly #onlySets: boolean
   readonly #random: SeededRandom
   readonly #keys: readonly string[]
   readonly #operations: KeyOperation[] = []
@@ -72,11 +92,12 @@ export class StrongLoad {
   #written = 0
 
   /** The first character of a key is its partition. */
-  constructor(world: World, partitions: number) {
+  constructor(world: World, partitions: number, onlySets = false) {
     this.#world = world
+    this.#onlySets = onlySets
     this.#partitions = partitions
     this.#random = randomStream(world.options.seed, 'strong load')
-    const count = this.#random.pick([1, 3, 12])
+    const count = onlySets ? 200 : this.#random.pick([1, 3, 12])
     this.#keys = Array.from({ length: count }, (_, i) => String.fromCharCode(this.#random.below(partitions)) + i)
   }
 
@@ -84,7 +105,7 @@ export class StrongLoad {
   start(isCalm: boolean): void {
     this.#isCalm = isCalm
     if (isCalm) this.#world.onFrame = (frame) => this.#costs.record(frame)
-    for (let client = this.#random.between(2, 6); client > 0; client--) this.#next(client)
+    for (let client = this.#onlySets ? 30 : this.#random.between(2, 6); client > 0; client--) this.#next(client)
   }
 
   stop(): void {
@@ -141,7 +162,7 @@ export class StrongLoad {
   }
 
   #command(): KeyCommand {
-    const kind = this.#random.pick(kinds)
+    const kind = this.#random.pick(this.#onlySets ? (['set', 'get'] as const) : kinds)
     if (kind === 'get' || kind === 'delete') return { kind }
     if (kind === 'increment') return { kind, by: 1 }
     const value = `v${++this.#written};`
@@ -211,7 +232,7 @@ export class StrongLoad {
     const invokedAt = this.#world.nowMs
     const operation = { client, key, command, invokedAt }
     const partition = key.charCodeAt(0)
-    const bytes = Buffer.from(JSON.stringify({ key, command }), 'latin1')
+    const bytes = encode({ key, command })
     const answer = (outcome: string | undefined, reply: Uint8Array | undefined, version: number) => {
       this.#running--
       const answeredAt = this.#world.nowMs
@@ -227,7 +248,7 @@ export class StrongLoad {
       ended(outcome === 'ok')
     }
     this.#running++
-    const here = { key: Buffer.from(key, 'latin1'), run: runCommand }
+    const here = { key: Buffer.from(key, 'latin1'), run: runCommand, put: directPutOf(key, command) }
     for (const node of nodes)
       if (node.command(partition, bytes, command.kind !== 'get', timeoutMs, answer, here)) return
     this.#running--

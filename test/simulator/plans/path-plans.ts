@@ -107,3 +107,11 @@ export const readingUnsynced = (plan: Plan): Plan =>
       cutOff(1, 2400, 3000),
     ],
   )
+
+/** One node after another is cut off just long enough to lose its partitions, with entries that it cannot commit. */
+export const replacedLeaders = (plan: Plan): Plan => ({
+  ...plan,
+  setsStrongKeys: true,
+  faults: Array.from({ length: 6 }, (_, i) => cutOff(i % 3, 1000 + 4000 * i, 2600)),
+  healAtMs: 28_000,
+})

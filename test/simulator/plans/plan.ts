@@ -139,6 +139,8 @@ export interface Plan {
   readonly pageRecordsMax?: number
   /** The nodes that do not use the packed path for their own requests. Absent: none. */
   readonly unpackedNodes?: 'all' | 'odd' | undefined
+  /** The clients of strong partitions are many, and mostly set and get their keys. */
+  readonly setsStrongKeys?: true
   /** A client lists the buckets through quorum scans. */
   readonly hasListings?: boolean
   /** Nodes run the health verdict. Plans that aim at a bug leave it out, so that its messages do not shift their timing. */

@@ -1,4 +1,4 @@
-import type { Asker, CommandOutcome, RunCommand, Transaction } from '@caskade/cluster'
+import type { Asker, CommandOutcome, Transaction } from '@caskade/cluster'
 import { ClusterClock } from '@caskade/cluster/internal'
 import {
   type ChangeResult,
@@ -18,7 +18,7 @@ import {
 } from '@caskade/cluster/testing'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { ProcessHost } from '@caskade/server/simulated'
-import { runOrForward } from './command-paths.js'
+import { type Here, runOrForward } from './command-paths.js'
 import type { After, Disk } from './disk.js'
 import type { NodeFactory, NodeProcess } from './node-process.js'
 import type { StrongDisk } from './strong-disk.js'
@@ -292,7 +292,7 @@ export class SimulatedNode {
     writes: boolean,
     timeoutMs: number,
     answered: CommandAnswered,
-    here?: { readonly key: Uint8Array; readonly run: RunCommand },
+    here?: Here,
     client = 0,
   ): boolean {
     return this.#submit(timeoutMs, answered, (strong, asker, id, deadlineMs) => {
@@ -303,7 +303,7 @@ export class SimulatedNode {
       const request = new Command({ ...asker, client }, id, partition, command, writes, deadlineMs)
       if (reply !== undefined) asker.answered(id, 'ok', reply, strong.status(partition)!.appliedTime)
       else if (here === undefined || id % 4 === 0) strong.submit(request, this.#now())
-      else runOrForward(strong, request, here.run, this.#now())
+      else runOrForward(strong, request, here, this.#now())
     })
   }
 

@@ -127,9 +127,12 @@ test.each(seeds)('random pipelines get the same replies from leaders, seed %i', 
     config: { ...config, clusterSecret: { secrets: ['a secret that only the nodes know'] } },
   })
   onTestFinished(() => cluster.close())
+  const { server } = cluster.leaderOf('a')
   const direct = vi.spyOn(ReplyWriter.prototype, 'bulkFound')
-  await compareWithReference(cluster.leaderOf('a').server, seed)
+  const puts = vi.spyOn(server.partitions!, 'putHere')
+  await compareWithReference(server, seed)
   expect(direct.mock.calls.length).toBeGreaterThan(300)
+  expect(puts.mock.results.filter(({ value }) => value === 'ran').length).toBeGreaterThan(300)
 })
 
 test.each(seeds)('random pipelines get the same replies in a multi-master bucket, seed %i', async (seed) => {

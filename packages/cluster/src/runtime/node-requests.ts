@@ -13,6 +13,7 @@ import type { ErrorResult } from '../port/result.js'
 import type { Topology } from '../port/topology.js'
 import { type Asker, Command, type EncodedCommand, type HereOutcome } from '../strong/commands/command.js'
 import { waitingBytesMax } from '../strong/commands/command-router.js'
+import type { DirectPut } from '../strong/commands/direct-put.js'
 import type { ListedPage } from '../strong/listing/listing.js'
 import type { PageRange } from '../strong/listing/page-format.js'
 import type { StrongPartitions } from '../strong/partitions/strong-partitions.js'
@@ -208,6 +209,19 @@ export abstract class NodeRequests {
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()
     return this.strong!.endHere(asker, replySlot, command, writes, timeoutMs)
+  }
+
+  /** See `StrongPartitions.putHere`. This node must lead the partition. */
+  putHere(
+    asker: Asker,
+    replySlot: number,
+    partition: number,
+    put: DirectPut,
+    now: Now,
+    timeoutMs: number,
+  ): HereOutcome {
+    this.wake()
+    return this.strong!.putHere(asker, replySlot, partition, put, timeoutMs, now)
   }
 
   /**

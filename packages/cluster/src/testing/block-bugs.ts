@@ -151,3 +151,9 @@ export const blockHistories: Record<string, (modules?: StrongModules) => void> =
     if (history.answered === 0) throw new Violation('only blocks are lost, but the write is not answered')
   },
 }
+
+/** Only the simulator has direct puts. */
+export const directPutBug: StrongBug = inFile('direct-put.js')(
+  'bytes.subarray(valueStart, valueEnd)',
+  'bytes.subarray(valueStart, valueEnd - 1)',
+)

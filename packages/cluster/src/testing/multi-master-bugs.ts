@@ -9,10 +9,7 @@ const packedReads = inFile('packed-reads.js')
 export const multiMasterBugs = {
   'ack-before-write': local('this.#unsynced.lsnOf(partition, leaf)', '0'),
   'hint-counts-strictly': minter('write.sloppy ? [', 'true ? ['),
-  'epoch-unchecked': inFile('replica.js')(
-    'if (message.replicaEpoch > route.replicaEpoch)',
-    'return replyStatus.ok; if (false)',
-  ),
+  'epoch-unchecked': inFile('replica.js')('if (replicaEpoch > ownEpoch)', 'return replyStatus.ok; if (false)'),
   'quorum-in-new-set-only': inFile('route.js')('[mask(current), mask(next)]', '[mask(next)]'),
   'wall-clock-stamps': inFile('hybrid-clock.js')(
     'if (!isAccepted)',

@@ -17,6 +17,7 @@ import { commandRefusal } from '../sessions/command-refusal.js'
 import { type RespNode, type Session, writeState } from '../sessions/session.js'
 import { blockingMs } from './blocking/waiter.js'
 import { loadCommand, runLoaded } from './command-loading.js'
+import { setAtLeader } from './direct-set.js'
 import { InFlightScripts } from './in-flight-scripts.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { prepareAtQuorum } from './quorum-command.js'
@@ -80,8 +81,10 @@ export function submitCommand(
   if (request.writes) session.writeStates[destination] = writeState.acknowledged
   const isPlain = asker === replies && command.script === undefined && !isSilent
   // The fast path does not tell the leader which client writes, as NOLOOP requires.
-  if (isPlain && session.tracking?.noLoop !== true && runAtLeader(session, request, destination, replies, out, now))
-    return true
+  if (isPlain && session.tracking?.noLoop !== true) {
+    if (setAtLeader(session, request, destination, replies, out, now)) return true
+    if (runAtLeader(session, request, destination, replies, out, now)) return true
+  }
   const isRedirected = !isSilent && session.redirects?.shouldRedirect(command, destination) === true
   if (isPlain && !isRedirected) {
     const encoded = encodeArguments(session.protocol, request.database, args)

@@ -7,6 +7,7 @@ import type {
   RunningNode,
   Transaction,
 } from '@caskade/cluster'
+import type { DirectPut } from '@caskade/cluster/internal'
 import type { LocalMember } from '../member/local-member.js'
 import { partitionError } from '../request/partition-error.js'
 import type { Deadline } from '../request/request-timeouts.js'
@@ -38,7 +39,10 @@ export const responseTo = (submit: (asker: Asker) => void, client = 0): Promise<
   })
 
 interface PartitionsDeps {
-  readonly localMember: Pick<LocalMember, 'node' | 'isClustered' | 'partitionCount' | 'partitionOf' | 'timeouts'>
+  readonly localMember: Pick<
+    LocalMember,
+    'node' | 'isClustered' | 'partitionCount' | 'partitionOf' | 'timeouts' | 'buckets'
+  >
   readonly leader: Pick<LeaderExecutor, 'enterCommand'>
 }
 
@@ -117,6 +121,22 @@ export class Partitions {
   /** Finishes a command that was begun with `beginHere`. See `StrongPartitions.endHere`. */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, deadline: Deadline): HereOutcome {
     return this.#localMember.node.endHere(asker, replySlot, command, writes, deadline.timeoutMs)
+  }
+
+  /** Writes a put straight into its entry, if this node leads the partition. See `StrongPartitions.putHere`. */
+  putHere(
+    asker: Asker,
+    replySlot: number,
+    partition: number,
+    put: DirectPut,
+    now: Now,
+    deadline: Deadline,
+  ): HereOutcome {
+    const { node } = this.#localMember
+    if (deadline.isOverdue || node.strong?.isLeader(partition) !== true) return 'submit'
+    // A bucket may refuse the key, or give it a default TTL.
+    if (this.#localMember.buckets?.of(put.bytes, put.keyStart, put.keyEnd) !== undefined) return 'submit'
+    return node.putHere(asker, replySlot, partition, put, now, deadline.timeoutMs)
   }
 
   /** Like `submit`, but returns a promise, which rejects with a `RequestError` if the command gets no reply. */

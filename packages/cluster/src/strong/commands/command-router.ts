@@ -1,3 +1,4 @@
+import { valueTag } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
@@ -34,6 +35,7 @@ import {
   readResponse,
   writeCommand,
 } from './command-format.js'
+import { commandOfEntry, type DirectPut, directValueBytesMax } from './direct-put.js'
 import { type PendingCommandHost, PendingCommands } from './pending-commands.js'
 import { ResponseOutbox } from './response-outbox.js'
 import { SentCommands } from './sent-commands.js'
@@ -98,6 +100,7 @@ const retryMs = 10
 /** Memory limit for unanswered commands. Above it, a command that would have to wait fails with `unavailable`. */
 export const waitingBytesMax = 512 << 20
 const noReply = new ByteRange()
+const noCommand: EncodedCommand = { bytes: noBytes, start: 0, end: 0 }
 const noAsker: Asker = { answered: () => {} }
 
 const isLong = ({ start, end }: Command) => end - start > forwardedBytesMax
@@ -333,8 +336,8 @@ export class CommandRouter implements PendingCommandHost {
 
   /** Ends a command that was begun with `beginHere`. See `StrongPartitions.endHere`. */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
-    const { view, isHealing } = this.#strong
-    const mustWait = view.blockedBy !== undefined || isHealing
+    const { view } = this.#strong
+    const mustWait = this.#mustWait()
     const { isTooLong } = view
     if (mustWait || isTooLong) {
       this.#strong.abort()
@@ -349,7 +352,45 @@ export class CommandRouter implements PendingCommandHost {
     }
     run.effect = view.effect
     const refusal = this.#pendingCommands.end(run, 0)
+    return refusal ?? this.#awaitCommit(run)
+  }
+
+  /** Writes a put straight into an entry of a partition that this node leads. See `StrongPartitions.putHere`. */
+  putHere(
+    asker: Asker,
+    replySlot: number,
+    partition: number,
+    put: DirectPut,
+    timeoutMs: number,
+    now: Now,
+  ): HereOutcome {
+    const { bytes, keyStart, keyEnd, valueStart, valueEnd, ttlMs } = put
+    const { view } = this.#strong
+    if (valueEnd - valueStart > directValueBytesMax || view.hasIndexes || view.hasHistory) return 'submit'
+    if (this.beginHere(partition, now) === undefined) return 'submit'
+    view.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, ttlMs && view.nowMs + ttlMs, valueTag.raw)
+    if (this.#mustWait()) {
+      this.#strong.abort()
+      return 'submit'
+    }
+    const run = this.#commandOf(asker, replySlot, partition, noCommand, true, timeoutMs)
+    const refusal = this.#pendingCommands.end(run, 0)
     if (refusal !== undefined) return refusal
+    const { sealed } = view
+    run.bytes = sealed.bytes
+    run.start = sealed.start
+    run.end = sealed.end
+    run.encodePut = put.encode
+    return this.#awaitCommit(run)
+  }
+
+  /** Whether the command that has just run must be discarded, and run again later. */
+  #mustWait(): boolean {
+    return this.#strong.view.blockedBy !== undefined || this.#strong.isHealing
+  }
+
+  /** Counts a command that its caller has executed directly as in flight. */
+  #awaitCommit(run: Command): 'ran' {
     this.#admit(run)
     const route = this.#routeAt(run.partition, false)
     route.leader = this.#self
@@ -363,9 +404,17 @@ export class CommandRouter implements PendingCommandHost {
    * already has it.
    */
   answeredHere(run: Command, status: CommitOutcome): void {
-    const { effect } = run
+    const { effect, encodePut } = run
     run.effect = undefined
+    run.encodePut = undefined
     if (status === 'ok') effect?.()
+    if (status === 'elsewhere' && encodePut !== undefined) {
+      this.#bytes -= run.memory
+      run.bytes = commandOfEntry(run.bytes, run.start, run.end, encodePut)
+      run.start = 0
+      run.end = run.bytes.length
+      this.#bytes += run.memory
+    }
     this.finish(run, status, noReply, 0)
   }
 
@@ -529,6 +578,7 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   #requeue(route: Route, command: Command): void {
+    invariant(command.encodePut === undefined, 'a direct put must be encoded before it is sent again')
     const after = route.waiting.findLastIndex(({ id }) => id < command.id)
     route.waiting.splice(after + 1, 0, command)
     this.#enqueue(route)

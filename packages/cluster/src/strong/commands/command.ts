@@ -1,6 +1,7 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
 import type { ForwardedCommand } from './command-format.js'
+import type { EncodePut } from './direct-put.js'
 
 export const noBytes = new Uint8Array()
 /** Estimated memory of a command or a pending reply, excluding its bytes. */
@@ -117,6 +118,8 @@ export class Command implements EncodedCommand {
    * directly (`beginHere`).
    */
   effect: (() => void) | undefined
+  /** Set while the command is a `DirectPut` that awaits its commit. `bytes` then has the writes of its entry instead. */
+  encodePut: EncodePut | undefined
 
   constructor(
     asker: Asker,

@@ -357,7 +357,7 @@ export class CommandView implements PartitionStore {
 
   writtenKeys(): string[] {
     const keys: string[] = []
-    for (const cursor = this.#cursor.begin(this.#writes.bytes, 0, this.#writes.length); cursor.next(); )
+    for (const cursor = this.#cursor.begin(this.#writes.bytes, 0, this.#writes.length); cursor.next();)
       keys.push(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))
     return keys
   }
@@ -386,6 +386,11 @@ export class CommandView implements PartitionStore {
     sealed.term = term
     sealed.time = this.version
     return this.#writes.seal(commit, this.wroteHidden)
+  }
+
+  /** The entry that `seal` has returned last. */
+  get sealed(): SealedEntry {
+    return this.#writes.sealed
   }
 
   /**
@@ -620,7 +625,7 @@ export class CommandView implements PartitionStore {
 
   /** Adds a transaction's writes for another partition to this entry's history record. */
   addToHistory(writes: Uint8Array): void {
-    for (const cursor = this.#cursor.begin(writes); cursor.next(); ) {
+    for (const cursor = this.#cursor.begin(writes); cursor.next();) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, isDelete } = cursor
       if (!isDelete && !tagIs.inHistory(tag)) continue
       this.addsValues ||= !isDelete

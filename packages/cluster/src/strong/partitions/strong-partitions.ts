@@ -30,6 +30,7 @@ import type {
   RunInPlace,
 } from '../commands/command.js'
 import { CommandRouter } from '../commands/command-router.js'
+import type { DirectPut } from '../commands/direct-put.js'
 import type { ReadSharing } from '../commands/shared-reads.js'
 import { StallWatch } from '../commands/stall-watch.js'
 import type { BacklogStorage } from '../journal/backlog-storage.js'
@@ -435,6 +436,21 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
    */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     return this.#router.endHere(asker, replySlot, command, writes, timeoutMs)
+  }
+
+  /**
+   * Does the work of `beginHere`, a command body and `endHere` for a put. The outcome is also `submit` for a long value,
+   * and if the cluster has indexes or a history.
+   */
+  putHere(
+    asker: Asker,
+    replySlot: number,
+    partition: number,
+    put: DirectPut,
+    timeoutMs: number,
+    now: Now,
+  ): HereOutcome {
+    return this.#router.putHere(asker, replySlot, partition, put, timeoutMs, now)
   }
 
   /**
