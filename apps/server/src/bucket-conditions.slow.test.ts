@@ -349,6 +349,8 @@ test('conditional writes, small quorums and nested buckets wait for upgrade fini
   expect((await client.ask('GET', '/api/v1/buckets')).text).toBe(buckets)
   expect((await caskade(['del', 'm:old', '--url', url])).code).toBe(0)
   expect(await client.keys('prefix=m:')).toEqual([])
+  await client.create('lww:', { rule: 'lww' })
+  for (const key of ['lww:a', 'lww:b', 'm:b']) expect(await all(`SET ${key} 1`)).toEqual(['+OK'])
 
   expect((await caskade(['upgrade', 'finish', '--url', url])).code).toBe(0)
   expect(await all('INCR m:a')).toEqual([':1'])

@@ -93,6 +93,10 @@ export class PartitionTrees implements RecordObserver, LeafSource {
     return this.#isReady[partition] === 1
   }
 
+  isCurrent(partition: number, tree: PartitionTree): boolean {
+    return this.#trees[partition] === tree
+  }
+
   #tableOf(n: number): LeafTable {
     this.#tables[n] ??= new LeafTable(this.#isReady.length)
     return this.#tables[n]

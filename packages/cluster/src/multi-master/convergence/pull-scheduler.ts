@@ -13,7 +13,7 @@ import { type ReplyStatus, replyStatus } from '../replication/reply-status.js'
 import { bitOf } from '../replication/route.js'
 import { bucketOfKey } from '../replication/stored-key.js'
 import { type DeletedValueRemover, PullFindings } from './deleted-value-remover.js'
-import type { PartitionTrees } from './partition-trees.js'
+import type { PartitionTree, PartitionTrees } from './partition-trees.js'
 import { type PullPass, pullPass } from './pull-pass.js'
 import { decodePullResponse, encodePullRequest, type PullQuery, type PullResponse } from './repair-format.js'
 import { otherReplicas } from './replica-poll.js'
@@ -81,8 +81,10 @@ interface PassState extends PullSource {
   isPartial?: boolean
   /** The running search for resurrected values in the key range of the last response. */
   deletionCheck?: { pages: Generator<Uint8Array[], void>; response: PullResponse; bucket: Bucket } | undefined
+  /** The trees from which `steps` takes its hashes. */
+  tree?: PartitionTree
   steps?: PullPass
-  query?: PullQuery
+  query?: PullQuery | undefined
   /** Id of the request in flight, if any. */
   requestId: number | undefined
   wakeAtMs: number
@@ -267,13 +269,14 @@ export class PullScheduler {
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
     else if (pass.query === undefined) {
       pass.wakeAtMs = nowMs + busyRetryMs
-      const tree = this.#trees.of(partition)?.of(n)
+      const tree = this.#trees.of(partition)
       if (tree === undefined) return
       const isWanted = (bucket: Bucket): boolean =>
         bucket.n === n && !(pass.purpose === 'fill' && dropsBucket(routes.topology, bucket, partition, this.#deps.self))
       const buckets = routes.topology.buckets.filter(isWanted).map(({ number }) => number)
-      pass.steps = pullPass(tree, buckets)
-      this.#advance(pass, pass.steps.next())
+      pass.tree = tree
+      pass.steps = pullPass(tree.of(n), buckets)
+      this.#advance(pass)
     } else if (this.#waitsForStore(pass, nowMs)) pass.wakeAtMs = nowMs + busyRetryMs
     else {
       // A resent request keeps its id, so that a slow response to the first attempt still counts.
@@ -291,9 +294,15 @@ export class PullScheduler {
     return waits
   }
 
-  #advance(pass: PassState, step: IteratorResult<PullQuery, void>): void {
+  #advance(pass: PassState, response?: PullResponse): void {
     pass.wakeAtMs = 0
     pass.deadlineMs = undefined
+    // A rebuild clears the leaves of the old tree, so a pass that still compares hashes must begin again.
+    if (pass.query?.hashes.length && !this.#trees.isCurrent(pass.partition, pass.tree!)) {
+      pass.query = undefined
+      return
+    }
+    const step = pass.steps!.next(response!)
     if (step.done) this.#end(pass, pass.isPartial !== true)
     else pass.query = step.value
   }
@@ -332,7 +341,7 @@ export class PullScheduler {
     }
     const shouldCompare = query!.hashes.length === 0 && query!.level > 0 && this.#shouldCompare(pass, response)
     if (!shouldCompare && newKeys.length === 0) {
-      this.#advance(pass, pass.steps!.next(response))
+      this.#advance(pass, response)
       return
     }
     const throughMs =
@@ -375,7 +384,7 @@ export class PullScheduler {
       this.#end(pass, false)
     } else if (page.done) {
       pass.deletionCheck = undefined
-      this.#advance(pass, pass.steps!.next(response))
+      this.#advance(pass, response)
     } else if (page.value.length > 0) {
       const hides = purpose === 'refetch' && protocolOf(this.#deps.routes.topology) >= gates.refetchWithoutDead.protocol
       pass.wakeAtMs = Number.POSITIVE_INFINITY

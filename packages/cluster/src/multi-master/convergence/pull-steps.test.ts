@@ -256,6 +256,21 @@ describe('the pull scheduler', () => {
     expect([rig.outcomes, rig.pulls.wakeAtMs]).toEqual([[true, true], Number.POSITIVE_INFINITY])
   })
 
+  test('begins a pass again at the root if its hash tree is rebuilt meanwhile', () => {
+    const rig = new Rig().put({ [a]: x }).pull('scrub')
+    rig.run()
+    rig.respond({}, 'ok', { differing: [0] })
+    rig.store.sortStepsLeft = 1000
+    rig.trees.rebuild(0)
+    expect(rig.respond({}, 'ok', { differing: [leavesOf(a)[0]! >> 8] })).toEqual([])
+    rig.store.sortStepsLeft = 0
+    rig.trees.build()
+    rig.run(rig.nowMs + 50)
+    expect(rig.requests.map(({ level }) => level)).toEqual([0, 1, 0])
+    expect(rig.requests[2]!.hashes).toEqual(rig.requests[0]!.hashes)
+    expect([rig.respond(), rig.outcomes]).toEqual([[], [true]])
+  })
+
   test('asks for the buckets of one n, merges the records, and advances the clock', () => {
     const rig = new Rig({ changedAt: [7], buckets: [{ ...defaultBucket, n: 2 }, siblingsBucket] }).pull('repair')
     expect([rig.run(), rig.respond({ [a]: x }, 'ok', { hasMore: true }), rig.outcomes.length]).toEqual([[2], [2], 0])

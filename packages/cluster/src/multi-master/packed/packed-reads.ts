@@ -105,10 +105,10 @@ export class PackedReads {
 
   /** Begins the reads of this turn, and hedges or gives up those whose replicas are late. */
   onTimer(now: Now): void {
-    const queued = this.#queued
-    if (queued.length > 0) this.#queued = []
     for (const run of this.#runs) if (run.wakeAtMs <= now.monotonicMs) this.#wake(run, now)
+    const queued = this.#queued
     if (queued.length === 0) return
+    this.#queued = []
     const run = new ReadRun(now.monotonicMs, Math.ceil(now.monotonicMs + this.#gets.hedgeDelayMs))
     this.#runs.push(run)
     run.wakeAtMs = run.hedgeAtMs
