@@ -66,7 +66,7 @@ async function start(subject: string): Promise<ServerProcess> {
 
 /** Updates `most` each second. */
 async function watch(server: ServerProcess, forSeconds: number): Promise<void> {
-  for (const endMs = performance.now() + 1000 * forSeconds; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + 1000 * forSeconds; performance.now() < endMs;) {
     await delay(Math.min(1000, 1000 * forSeconds))
     const turnMs = 1000 * (await metricOf(server, 'event_loop_delay_max_seconds'))
     most.longestTurnMs = Math.max(most.longestTurnMs, rounded(turnMs))

@@ -21,7 +21,7 @@ export function tokensBefore(source: string): Int32Array {
   /** For each open brace, whether it starts an expression in a template literal. */
   const braces: boolean[] = []
   let previous = ''
-  for (let offset = 0; offset < source.length; ) {
+  for (let offset = 0; offset < source.length;) {
     const character = source[offset]
     const isTemplate = character === '`' || (character === '}' && braces.pop() === true)
     const mayBeExpression = character === '/' && !operandEnd.test(previous)

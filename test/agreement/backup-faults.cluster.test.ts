@@ -59,7 +59,7 @@ async function fill({ client }: Served, count: number, bucketCount = 100): Promi
 
 async function siblingsOf({ client }: Served): Promise<string[]> {
   const found: string[] = []
-  for (let after = 'Lz'; after !== '' && after < 'O'; ) {
+  for (let after = 'Lz'; after !== '' && after < 'O';) {
     const [last, page] = (await client.rawCommand(['CASKADE.DUMP', after], call)) as [Buffer, Buffer]
     for (const { kind, key, value } of decodeRecords(page))
       if (kind === 'sibling') found.push(`${latin1(key)} ${latin1(value.subarray(0, 3))}`)

@@ -84,7 +84,7 @@ export class OperationMaker {
       ? [this.#key(0, keysPerWriter)]
       : random.shuffled(isSpanning ? keys : keys.filter((key) => key.endsWith('}')))
     const writes: Write[] = []
-    for (const count = routeInfo.isAtomic ? random.between(1, 5) : 1; writes.length < count; ) {
+    for (const count = routeInfo.isAtomic ? random.between(1, 5) : 1; writes.length < count;) {
       const key = routeInfo.isRedis ? random.pick(chosen) : chosen[writes.length]!
       const write = this.#write(routeInfo, key, random.pick(chosen), mark, model)
       if (write === undefined) continue

@@ -84,7 +84,7 @@ test.each(['strong', 'multi-master'] as const)(
     )
     const nextKeys = (name: string) =>
       streams.map(async (changes, i) => {
-        for (let key: string | undefined; key !== `user:${i}:${name}`; ) key = (await changes.next()).value.key
+        for (let key: string | undefined; key !== `user:${i}:${name}`;) key = (await changes.next()).value.key
       })
     const putAll = (name: string) => streams.map((_, i) => eventually(() => db.put(`user:${i}:${name}`, i)))
     await Promise.all([...nextKeys('first'), ...putAll('first')])

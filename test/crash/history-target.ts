@@ -15,7 +15,7 @@ class Reader {
   /** Goes back to a random cursor. Then it reads until the connection ends, or without `blocks` until nothing follows. */
   async read(client: RespClient, random: SeededRandom, blocks: boolean): Promise<void> {
     const seen = this.#seen
-    for (let at = Math.max(0, seen.length - random.pick([0, 1, 10, 1000])); ; ) {
+    for (let at = Math.max(0, seen.length - random.pick([0, 1, 10, 1000])); ;) {
       const since = seen[at - 1]?.[0] ?? '0'
       const reply = await client.call('XREAD', ...(blocks ? ['BLOCK', '0'] : []), 'STREAMS', '__changes__:', since)
       if (reply === '' && blocks) return

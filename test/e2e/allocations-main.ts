@@ -28,7 +28,7 @@ async function runClient({ port, keys }: Target): Promise<void> {
     socket.write(
       Array.from({ length: pipeline }, () => commandOf(keys[Math.floor(Math.random() * keys.length)]!)).join(''),
     )
-    for (let replies = ''; (replies.match(/(\+OK|\$-1|v)\r\n/g)?.length ?? 0) < pipeline; ) {
+    for (let replies = ''; (replies.match(/(\+OK|\$-1|v)\r\n/g)?.length ?? 0) < pipeline;) {
       replies += (await chunks.next()).value
       if (/^-/m.test(replies)) throw new Error(replies)
     }

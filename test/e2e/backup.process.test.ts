@@ -60,7 +60,7 @@ test.each(ciCases(['lsm', 'bitcask'], 0))(title, async (store) => {
   })()
   const backups: { name: string; acknowledged: number }[] = []
   for (const name of ['one', 'two']) {
-    for (const enoughWrites = acknowledged + 50; acknowledged < enoughWrites; ) await sleep(10)
+    for (const enoughWrites = acknowledged + 50; acknowledged < enoughWrites;) await sleep(10)
     backups.push({ name, acknowledged })
     await backUp(server, name)
   }

@@ -54,7 +54,7 @@ describe('the time of a write', () => {
       server = await start()
       expect(await timestamps()).toEqual(first)
 
-      for (let compactions = 0; compactions === 0; ) {
+      for (let compactions = 0; compactions === 0;) {
         await fill()
         const metrics = await (await fetch(`http://127.0.0.1:${server.httpPort}/metrics`)).text()
         compactions = Number(metrics.match(/^caskade_store_lsm_compactions\S* (\d+)/m)?.[1])

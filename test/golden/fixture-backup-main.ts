@@ -23,7 +23,7 @@ const runs = Object.entries(targets).map(([name, options], i) =>
   }),
 )
 process.on('message', async () => {
-  for (const nowMs = Date.now(); Math.min(...reachedMs) < nowMs + 1000; ) await sleep(20)
+  for (const nowMs = Date.now(); Math.min(...reachedMs) < nowMs + 1000;) await sleep(20)
   process.send!('reached')
 })
 process.once('disconnect', () => stop.abort())

@@ -38,7 +38,7 @@ describe.skipIf(!canRunMachines)('runbooks (need root and loop devices)', () => 
     }
 
     const keys: string[] = []
-    for (let refusals = 0; refusals < 3; ) {
+    for (let refusals = 0; refusals < 3;) {
       const answer = await reply('SET', `${prefix}${keys.length}`, randomBytes(512 << 10))
       refusals = answer === '+OK' ? 0 : refusals + 1
       if (answer === '+OK') keys.push(`${prefix}${keys.length}`)

@@ -58,7 +58,7 @@ export class PipelineClient {
     items: readonly Item[],
     commandOf: (item: Item) => KnownCommand,
   ): Promise<void> {
-    for (let left = items; left.length > 0; ) {
+    for (let left = items; left.length > 0;) {
       const outcomes = await this.run(node, left.map(commandOf))
       left = left.filter((_, i) => outcomes[i] !== 'succeeded')
     }

@@ -49,7 +49,7 @@ describe.each(bucketKinds)('with a $name default bucket', (kind) => {
     const work = (job: Job, instance: number) =>
       Promise.all(
         users.map(async (user) => {
-          for (let done = 0; done < 2; )
+          for (let done = 0; done < 2;)
             await job.step(instance, user).then(
               () => done++,
               () => delay(500),

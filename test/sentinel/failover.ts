@@ -45,7 +45,7 @@ async function workThrough(name: string, client: Client, prefix: string): Promis
   const hang = setTimeout(() => {
     throw new Error(`${name} does not go on`, { cause: lastError })
   }, waitMsMax)
-  for (let i = 0; i < keyCount; ) {
+  for (let i = 0; i < keyCount;) {
     try {
       await client.work(`${prefix}:${i ** 3}`)
       i++

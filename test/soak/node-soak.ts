@@ -100,7 +100,7 @@ async function runLoad(options: NodeSoakOptions, servers: readonly ServerProcess
   ]
   const startedMs = performance.now()
   let [operations, steps, dueMs] = [0, 0, startedMs]
-  for (let shouldContinue = true; shouldContinue; ) {
+  for (let shouldContinue = true; shouldContinue;) {
     // New connections for each sample show what a closed one leaves behind.
     const clients = servers.map(({ respPort }) => new Redis(respPort, '127.0.0.1', { retryStrategy: null }))
     for (let i = 0; i < options.stepsPerSample; i++) {

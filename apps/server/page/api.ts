@@ -284,7 +284,7 @@ export async function followChanges(
       const { body } = await request('GET', `api/v1/changes?${query}`, undefined, signal)
       onStatus('Waiting for changes.')
       const reader = body!.pipeThrough(new TextDecoderStream()).getReader()
-      for (let rest = '', count = 0, second = 0; count < countMax; ) {
+      for (let rest = '', count = 0, second = 0; count < countMax;) {
         const { value } = await reader.read()
         if (value === undefined) break
         const lines = value.split('\n')

@@ -44,7 +44,7 @@ async function cpuUs(times: number, run: (i: number) => unknown): Promise<number
 
 /** Processor time is that of all threads. So what a load has left to flush and compact must end before the next measurement. */
 async function untilIdle(): Promise<void> {
-  for (let quiet = 0; quiet < 3; ) {
+  for (let quiet = 0; quiet < 3;) {
     const { cpuUs, us } = await timed(() => sleep(200))
     quiet = cpuUs < us / 20 ? quiet + 1 : 0
   }

@@ -183,7 +183,7 @@ export class RecordCursor {
 
 /** Decodes a list of records. Keys and values are views of `list`. Throws a `RangeError` if the list is malformed. */
 export function* decodeRecords(list: Uint8Array): Generator<BackupRecord, undefined> {
-  for (const cursor = new RecordCursor(list); cursor.next(); ) {
+  for (const cursor = new RecordCursor(list); cursor.next();) {
     const { kind, key, bytes, keyEnd, end, tag, expiresAt, stamp, time } = cursor
     yield { kind, key, value: bytes.subarray(keyEnd, end), tag, expiresAt, stamp, time }
   }
@@ -196,7 +196,7 @@ export function splitRecords(
 ): [passed: Uint8Array, others: Uint8Array] {
   const [passed, others] = [Buffer.allocUnsafe(list.length), Buffer.allocUnsafe(list.length)]
   let [passedEnd, othersEnd] = [0, 0]
-  for (const cursor = new RecordCursor(list); cursor.next(); )
+  for (const cursor = new RecordCursor(list); cursor.next();)
     if (test(cursor)) passedEnd = copyBytes(list, cursor.start, cursor.end, passed, passedEnd)
     else othersEnd = copyBytes(list, cursor.start, cursor.end, others, othersEnd)
   return [passed.subarray(0, passedEnd), others.subarray(0, othersEnd)]

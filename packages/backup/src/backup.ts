@@ -60,7 +60,7 @@ export async function backup(database: Database, target: string, options: Backup
   const source = sourceOf(database, signal)
   using repository = await Repository.open(target, options)
   const report = new RunnerReport(source, onEvent)
-  for (let hasBegun = false; ; ) {
+  for (let hasBegun = false; ;) {
     try {
       const run = new BackupRun(source, repository, report, tuning, options)
       await run.begin()

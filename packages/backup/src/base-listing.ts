@@ -171,7 +171,7 @@ class ClusterScan {
     limit: Uint8Array | undefined,
     gaps: readonly Uint8Array[],
   ): AsyncGenerator<ScannedWindow, Uint8Array> {
-    for (let after = start; ; ) {
+    for (let after = start; ;) {
       const leaders = this.#cluster.leaders()
       const groups = groupsOf(leaders.length > 0 ? leaders : [0])
       const reads = groups.map(({ partitions, slot }) => {
@@ -234,7 +234,7 @@ class ClusterScan {
    * reached.
    */
   async *#scanBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, Uint8Array> {
-    for (let after = start; ; ) {
+    for (let after = start; ;) {
       const page = await this.#dump(0, 1, after)
       if (page.last === undefined || compareToPrefix(page.last, prefix) > 0) return after
       after = page.last

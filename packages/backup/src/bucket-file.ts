@@ -78,7 +78,7 @@ async function* readBlocks(path: string): BucketBlocks {
     if (offset + length > size) throw new CorruptionError(path, offset, 'the file is truncated')
     return (await file.read(Buffer.alloc(length), 0, length, offset)).buffer
   }
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const block = await read(offset, headerBytes + (await read(offset, headerBytes)).readUInt32LE(4))
     if (block.readUInt32LE() !== checksumOf(block))
       throw new CorruptionError(path, offset, 'a block does not match its checksum')

@@ -45,7 +45,7 @@ export const rangesOfRunStart = ({ records }: DumpPage): DeletedRange[] =>
 
 export function encodeRunBlocks(records: Uint8Array, key: Uint8Array): Uint8Array {
   const blocks: Uint8Array[] = []
-  for (let start = 0, cursor = new RecordCursor(records); cursor.next(); ) {
+  for (let start = 0, cursor = new RecordCursor(records); cursor.next();) {
     if (cursor.end - start < blockBytes && cursor.end < records.length) continue
     blocks.push(sealBlock(records.subarray(start, cursor.end), cursor.key, key))
     start = cursor.end

@@ -34,7 +34,7 @@ function newDirectory(): string {
  */
 async function merged(reader: ChangeRunReader, base: readonly BackupRecord[]): Promise<string[][]> {
   const found: string[][] = []
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const window = await reader.take(1)
     const list = mergeWindow({ ...window, layers: [{ lists: [encodeRecords(base)] }, ...window.layers] })
     for (const each of decodeRecords(list)) found.push([text(each.key), text(each.value).trimEnd()])

@@ -106,7 +106,7 @@ export class ChangeRuns {
       await reader.open(group.map(this.#pathOf), key, new Uint8Array())
       await append(encodeRunStart(mergeRanges(reader.ranges.flat()), key))
       await using merges = new OrderedTasks(pool.size + 1)
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         signal?.throwIfAborted()
         const window = await reader.take(jobBytes)
         const merge = () => pool.run('mergeRuns', { window, key }, bytesOfWindow(window))

@@ -21,7 +21,7 @@ export function sortChanges(pieces: readonly PieceChanges[]): { records: Uint8Ar
   const changes: Change[] = []
   const ranges: (DeletedRange & { start: number })[] = []
   for (const { records, from, to } of pieces)
-    for (const pieceEnd = cursor.end + records.length; cursor.end < pieceEnd && cursor.next(); ) {
+    for (const pieceEnd = cursor.end + records.length; cursor.end < pieceEnd && cursor.next();) {
       const { kind, time, start, keyStart, keyEnd, end } = cursor
       if (kind === 'settings' || time <= from || time > to) continue
       if (kind === 'deleteRange') ranges.push({ gte: cursor.key, lt: bytes.subarray(keyEnd, end), start })

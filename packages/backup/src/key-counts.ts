@@ -28,7 +28,7 @@ export function countKeys(list: Uint8Array, { pointMs, nowMs }: CountTimes): Key
     else if (endMs > pointMs) [records, expiredRecords] = [records + 1, expiredRecords + 1]
     endMs = Number.NEGATIVE_INFINITY
   }
-  for (const cursor = new RecordCursor(list); cursor.next(); ) {
+  for (const cursor = new RecordCursor(list); cursor.next();) {
     if (siblingKey === undefined || cursor.compareKey(siblingKey) !== 0) countKey()
     siblingKey = cursor.kind === 'sibling' ? cursor.key : undefined
     if (cursor.isCounted && cursor.compareKey(restoreKeyBytes) !== 0)

@@ -49,11 +49,11 @@ export class MultiMasterMerge {
     await using reader = new ChangeRunReader()
     await reader.open(this.#changes.paths, key, noKey)
     this.bytes = reader.bytes
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       signal?.throwIfAborted()
       const { layers, last } = await reader.take(jobBytes)
       for (const list of layers.flatMap(({ lists }) => lists))
-        for (const cursor = new RecordCursor(list); cursor.next(); ) {
+        for (const cursor = new RecordCursor(list); cursor.next();) {
           const bit = bitOf(cursor)
           this.#bitmap[bit >>> 3]! |= 1 << (bit & 7)
         }
@@ -69,7 +69,7 @@ export class MultiMasterMerge {
     const kept = Buffer.allocUnsafe(part.length)
     const asides: { key: Uint8Array; siblings: Uint8Array[] }[] = []
     let length = 0
-    for (const cursor = new RecordCursor(part); cursor.next(); ) {
+    for (const cursor = new RecordCursor(part); cursor.next();) {
       const { kind, bytes, start, end } = cursor
       if (kind !== 'sibling' || !this.#mayHaveChanged(cursor) || isOmitted(filter, cursor))
         length = copyBytes(bytes, start, end, kept, length)
@@ -109,7 +109,7 @@ export class MultiMasterMerge {
     await this.#asides.add(this.#unsorted.splice(0))
     await using reader = new ChangeRunReader()
     await reader.open([...this.#asides.paths, ...this.#changes.paths], key, after)
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       signal?.throwIfAborted()
       const window = await reader.take(jobBytes)
       isDone = window.last === undefined

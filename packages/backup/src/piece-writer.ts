@@ -81,7 +81,7 @@ export class PieceWriter {
     await this.#deps.repository.raiseFormatFor(settings)
     let since = lineage.cursorOf(this.written)
     this.#setBuffered([])
-    for (let targetTime: number | undefined; ; ) {
+    for (let targetTime: number | undefined; ;) {
       const page = await source.history.read({ since, limit: 10_000, multiMaster: multiMaster.isFollowing, signal })
       const clockMs = source.clockMs()
       targetTime ??= page.latest

@@ -6,7 +6,7 @@ export async function* readAhead<Item, Result>(
 ): AsyncGenerator<Result, undefined> {
   const pending: Promise<Result>[] = []
   try {
-    for (let next = 0; next < items.length || pending.length > 0; ) {
+    for (let next = 0; next < items.length || pending.length > 0;) {
       while (next < items.length && pending.length < count) {
         pending.push(fetch(items[next++]!))
         // Prevent an unhandled rejection. The error is thrown when the promise is awaited below.

@@ -228,7 +228,7 @@ export class RecoveryPointReader {
     let done = start.slices
     for await (const { records: part, limit } of this.#read(slices.slice(done))) {
       const records = (await this.#merge?.withoutChanged(done, part, this.#siblingFilter)) ?? part
-      for (let isSliceDone = false; !isSliceDone; ) {
+      for (let isSliceDone = false; !isSliceDone;) {
         signal?.throwIfAborted()
         const { layers, after, last } = await changes.take(jobBytes, limit)
         isSliceDone = last === limit

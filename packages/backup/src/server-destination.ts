@@ -64,7 +64,7 @@ export class ServerDestination implements Destination {
     const plan = String(await this.#request(['GETRANGE', restoreKey, 0, -1]))
     if (plan !== '') return JSON.parse(plan)
     const source = clientSource(this.#client, this.#signal)
-    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+    for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
       const page = await source.dump(after)
       if (!decodeRecords(page.records).next().done)
         throw new BackupError(

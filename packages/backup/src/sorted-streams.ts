@@ -35,7 +35,7 @@ const isBefore = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean
  * thread would copy its entire buffer.
  */
 function splitAt(records: Uint8Array, key: Uint8Array | undefined): [Uint8Array, Uint8Array] {
-  for (const cursor = new RecordCursor(records); key !== undefined && cursor.next(); )
+  for (const cursor = new RecordCursor(records); key !== undefined && cursor.next();)
     if (cursor.compareKey(key) > 0) return [cursor.bytes.slice(0, cursor.start), records.subarray(cursor.start)]
   return [records, noRecords]
 }
@@ -71,7 +71,7 @@ export class SortedStreams implements AsyncDisposable {
    */
   async take(bytesMax: number, limit?: Uint8Array): Promise<MergeWindow> {
     const endOf = (stream: Stream | undefined) => stream?.pages.at(-1)?.last
-    for (let bytes = 0; ; ) {
+    for (let bytes = 0; ;) {
       let slowest = this.#streams[0]
       for (const stream of this.#streams) if (isBefore(endOf(stream), endOf(slowest))) slowest = stream
       if (slowest === undefined || !isBefore(endOf(slowest), limit)) return this.#cut(limit)

@@ -91,7 +91,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
 
   /** Each record is decoded only when the loop reaches it. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Entry<T, K>, undefined> {
-    for (let query: IndexQuery | undefined = this.#query; query !== undefined; ) {
+    for (let query: IndexQuery | undefined = this.#query; query !== undefined;) {
       const { entries, cursor } = await this.#indexes.query(this.#name, query)
       await this.#yieldIfDue(undefined, entries.length)
       for (const record of entries) yield this.#decoder.entry(record, this.#encodings) as Entry<T, K>
@@ -101,7 +101,7 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
 
   async #readAll<R>(resultOf: (entries: Entry<T, K>[], last: ResultPage<unknown>) => R): Promise<R> {
     let entries: Entry<T, K>[] | undefined
-    for (let query = this.#query; ; ) {
+    for (let query = this.#query; ;) {
       const page = this.#readDirectly(query) ?? (await this.#fetchPage(query))
       const next = this.#nextQuery(query, page)
       if (entries === undefined) entries = page.entries

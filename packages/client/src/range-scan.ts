@@ -96,7 +96,7 @@ export class RangeScan {
       return
     }
     let rest: KeyRange = options
-    for (let isInOrder = true; isInOrder; ) {
+    for (let isInOrder = true; isInOrder;) {
       const next = await pages.next().catch(ignoreRefusal)
       if (next === undefined) break
       if (next.done) return
@@ -162,7 +162,7 @@ export class RangeScan {
     const { keysOnly, atMajority } = this.#options
     const bounds = boundsOf(range)
     const form = [reverse ? 'reverse' : 'forward', keysOnly ? 'keys' : 'values', ...(atMajority ? ['MAJORITY'] : [])]
-    for (let after: Argument = '', left = limit; bounds !== undefined && left > 0; ) {
+    for (let after: Argument = '', left = limit; bounds !== undefined && left > 0;) {
       const count = Math.min(left, pageLimit, pageRecordsMax)
       const reply = await this.#send(['CASKADE.SCAN', ...bounds, after, count, ...form, ...(selection?.() ?? [])], slot)
       const [last, ...entries] = reply as [Buffer, ...[Buffer, Reply][]]

@@ -51,7 +51,7 @@ export function stringsIn(reply: string): (string | null)[] {
   const bytes = Buffer.from(reply, 'latin1')
   const reader = new RespReader()
   const strings: (string | null)[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     at = reader.next(bytes, at, bytes.length)
     if (at < 0) throw new Error(`incomplete RESP reply: ${reply.slice(0, 100)}`)
     if (reader.type === respBulk || reader.type === respNull)

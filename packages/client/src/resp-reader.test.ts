@@ -5,7 +5,7 @@ function readAll(text: string): string[] {
   const bytes = Buffer.from(text)
   const reader = new RespReader()
   const seen: string[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     at = reader.next(bytes, at, bytes.length)
     if (at < 0) return [...seen, 'incomplete']
     const type = String.fromCharCode(reader.type)

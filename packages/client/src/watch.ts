@@ -54,7 +54,7 @@ export class Watches {
 
   async #begin(watcher: Watcher, timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs
-    for (let isShared = true; !watcher.queue.hasEnded; ) {
+    for (let isShared = true; !watcher.queue.hasEnded;) {
       try {
         await this.#connections(isShared, timeoutMs).add(watcher, this.#map.hello.epoch)
         return

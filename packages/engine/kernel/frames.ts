@@ -18,7 +18,7 @@ export function checkFrames(start: usize, length: i32, position: i32, salt: u32,
   const origin = start - position
   let records = 0
   let checksum = load<u32>(start)
-  for (let frame = start; frame < end; ) {
+  for (let frame = start; frame < end;) {
     const payloadBytes = load<u32>(frame, 4)
     let record = frame + frameHeaderBytes
     if (u64(record) + u64(payloadBytes) > u64(end)) return -1

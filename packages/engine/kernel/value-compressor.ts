@@ -68,7 +68,7 @@ export function compress(value: usize, size: i32): i32 {
   let literals = start
   let to = compressed
   epoch += size
-  for (let at = start; at + matchMin <= end; ) {
+  for (let at = start; at + matchMin <= end;) {
     const four = load<u32>(at)
     const cell = cellOf(four)
     const earlier = load<i32>(cell, 4)

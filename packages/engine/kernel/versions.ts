@@ -103,7 +103,7 @@ const none: i64 = i64.MAX_VALUE
 
 function firstAtLeast(sequences: usize, count: i32, least: i64): i64 {
   let low = 0
-  for (let high = count; low < high; ) {
+  for (let high = count; low < high;) {
     const middle = (low + high) >> 1
     if (load<f64>(sequences + 8 * middle) < f64(least)) low = middle + 1
     else high = middle

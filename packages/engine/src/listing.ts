@@ -211,7 +211,7 @@ export function* firstIn(store: ListableStore, range: ListRange): Steps<Entry | 
 /** Runs `steps` with a work budget. Abandons them and returns `undefined` once they have used `workMax`. */
 export function* withWorkBudget<T>(workMax: number, steps: Steps<T | undefined>): Steps<T | undefined> {
   try {
-    for (let work = 0; work < workMax; ) {
+    for (let work = 0; work < workMax;) {
       const step = steps.next()
       if (step.done) return step.value
       work += step.value.work
@@ -252,7 +252,7 @@ async function inLaterTurns<T>(runtime: TurnScheduler, steps: Steps<T>): Promise
 
 function runTurn<T>(runtime: TurnScheduler, steps: Steps<T>): IteratorResult<Pause, T> {
   const endMs = runtime.nowMs() + turnMs
-  for (let work = 0; ; ) {
+  for (let work = 0; ;) {
     const step = steps.next()
     if (step.done) return step
     work += step.value.work

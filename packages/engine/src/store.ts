@@ -53,8 +53,7 @@ export interface WriteOptions {
 
 /** One put or delete in an atomic batch. See `Store.write`. */
 export type BatchOperation =
-  | ({ type: 'put'; key: Uint8Array; value: Uint8Array } & WriteOptions)
-  | { type: 'delete'; key: Uint8Array }
+  ({ type: 'put'; key: Uint8Array; value: Uint8Array } & WriteOptions) | { type: 'delete'; key: Uint8Array }
 
 /** A range of keys, compared bytewise. A key must satisfy every bound that is given, so `{}` matches all keys. */
 export interface KeyRange {

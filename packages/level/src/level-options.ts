@@ -142,8 +142,7 @@ export interface ExpiryOptions {
 
 /** One operation of `CaskadeLevel.batch`: a `put`, optionally with a `ttl` in milliseconds, or a `del`. */
 export type BatchOperation<TDatabase, K, V> =
-  | (AbstractBatchPutOperation<TDatabase, K, V> & ExpiryOptions)
-  | AbstractBatchDelOperation<TDatabase, K>
+  (AbstractBatchPutOperation<TDatabase, K, V> & ExpiryOptions) | AbstractBatchDelOperation<TDatabase, K>
 
 /** Options of `CaskadeLevel.get` and `CaskadeLevel.getSync`. */
 export interface GetOptions<K, V> extends AbstractGetOptions<K, V>, ReadOptions {}

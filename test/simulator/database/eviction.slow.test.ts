@@ -103,7 +103,7 @@ async function withHeldSteps(deployment: Deployment): Promise<() => Promise<void
     const { partitions } = clusterParts!
     const ask = partitions.execute.bind(partitions)
     partitions.execute = async (...request) => {
-      for (held++; isHolding; ) await clusterParts!.localMember.runtime.sleep(10)
+      for (held++; isHolding;) await clusterParts!.localMember.runtime.sleep(10)
       return ask(...request)
     }
   }

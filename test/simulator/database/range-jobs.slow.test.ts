@@ -40,7 +40,7 @@ describe('a listing at ten nodes', () => {
       // The simulator would shorten the pages.
       const { node } = clusterParts!.localMember
       node.list = Object.getPrototypeOf(node).list
-      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
         const page: Awaited<ReturnType<Router['list']>> = await clusterParts!.listing.page({
           limit: 500,
           after,

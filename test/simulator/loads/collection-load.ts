@@ -142,7 +142,7 @@ export class CollectionLoad {
   async check(): Promise<string[]> {
     const world = this.#world
     // Large commands of one key take turns. With small pages and a slow network, each needs many seconds.
-    for (let before = Number.POSITIVE_INFINITY; this.#running > 0 && this.#running < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; this.#running > 0 && this.#running < before;) {
       before = this.#running
       await world.run(world.nowMs + 20_000, () => this.#running < before)
     }
@@ -152,7 +152,7 @@ export class CollectionLoad {
     if (world.strongLog.lost.size > 0 || world.events['only-copy-damaged']) return []
     this.#counts.checkedAtEnd++
     // Nobody wakes the collector now.
-    for (const untilMs = world.nowMs + collectedMs; this.#garbage() > 0 && world.nowMs < untilMs; )
+    for (const untilMs = world.nowMs + collectedMs; this.#garbage() > 0 && world.nowMs < untilMs;)
       await world.run(world.nowMs + 1000)
     const garbage = this.#garbage()
     await world.run(world.nowMs + 3000)

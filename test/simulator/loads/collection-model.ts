@@ -32,7 +32,7 @@ export class CollectionRecords {
   /** Returns whether the entry has changed anything here. */
   apply({ writes }: Entry): boolean {
     let hasChanged = false
-    for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+    for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
       const value = Buffer.from(bytes.subarray(valueStart, valueEnd))
       const record = { bytes: value, valueStart: 0, valueEnd: value.length, expiresAt, tag, stamp, sequence: 0 }

@@ -74,7 +74,7 @@ export class IndexModel {
   /** `indexes`: of the newest catalog. */
   committed(partition: number, { writes, time }: Entry, indexes: readonly CatalogIndex[]): void {
     const records = this.partitions[partition]!
-    for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+    for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
       const key = textOf(bytes.subarray(keyStart, keyEnd))
       if (isDelete) records.delete(key)

@@ -16,7 +16,7 @@ export class UnlockModel {
 
   /** `records`: of the partition, after the entry. */
   committed(partition: number, { writes, time }: Entry, records: ModelRecords): void {
-    for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+    for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
       const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, tag } = cursor
       const kind = bytes[keyStart + kindAt]
       const id = textOf(bytes.subarray(keyStart + kindAt + 1, keyEnd))
@@ -33,7 +33,7 @@ export class UnlockModel {
 }
 
 function hasAll(records: ModelRecords, writes: Uint8Array, nowMs: number): boolean {
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete } = cursor
     const record = records.get(textOf(bytes.subarray(keyStart, keyEnd)))
     const found = record === undefined || hasExpired(record, nowMs) ? undefined : record.value

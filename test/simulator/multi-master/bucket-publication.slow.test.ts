@@ -33,7 +33,7 @@ async function follow(deployment: Deployment, prefix = '') {
     expect(ages(deployment).filter(Boolean)).toEqual([])
     const events: HistoryChange[] = []
     const now = hybridTimeOf(world.nodes[0]!.wallMs)
-    for (let time = 0; time <= now; ) {
+    for (let time = 0; time <= now;) {
       const page = await use(({ history }) => history.read({ ...selection, since, waitMs: 100 }))
       events.push(...page.changes)
       since = cursorOf(page.id, page.end)

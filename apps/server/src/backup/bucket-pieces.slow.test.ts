@@ -127,7 +127,7 @@ test('each moment has its values, siblings, deletions and expiry times, in every
   const [to, workDirectory] = [await emptyCluster(), await temporaryDirectory()]
   const client = await connectTo(to)
   const folders = new Set<string>()
-  for (let records = 0, isDone = false; !isDone; ) {
+  for (let records = 0, isDone = false; !isDone;) {
     const stop = new AbortController()
     const onProgress: RestoreOptions['onProgress'] = (progress) => {
       if (progress.records > records) stop.abort()

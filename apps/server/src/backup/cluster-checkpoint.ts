@@ -146,7 +146,7 @@ export class ClusterCheckpoint {
     let after: Uint8Array | undefined = new Uint8Array()
     while (after !== undefined) {
       const records: Entry[] = []
-      for (let bytes = 0; bytes < ingestBytes && after !== undefined; ) {
+      for (let bytes = 0; bytes < ingestBytes && after !== undefined;) {
         signal?.throwIfAborted()
         const page = await rawPage(this.#router, after, false)
         for (const entry of page.entries) {
@@ -166,7 +166,7 @@ export class ClusterCheckpoint {
       if (ingested.length > 0) await store.ingest(ingested, { signal })
       if (after !== undefined) await this.#checkSpace(store, after)
       const { latest } = await history.read({ signal })
-      for (let isCaughtUp = false; !isCaughtUp; ) {
+      for (let isCaughtUp = false; !isCaughtUp;) {
         const page = await history.read({ since, limit: 10_000, signal })
         // After the scan's last page (`after` is `undefined`), apply changes only up to the commit time `latest`, which
         // is the backup's point in time. Before that, every change can be applied.

@@ -84,11 +84,11 @@ export async function partitionsPage(
   })
   const cursor = new WriteCursor()
   let bytes = 0
-  for (cursor.begin(page.records); cursor.next(); ) if (tagIs.copied(cursor.tag)) bytes += bytesOfPut(cursor)
+  for (cursor.begin(page.records); cursor.next();) if (tagIs.copied(cursor.tag)) bytes += bytesOfPut(cursor)
   const records = Buffer.allocUnsafe(bytes)
   const view = viewOf(records)
   cursor.begin(page.records)
-  for (let at = 0; cursor.next(); )
+  for (let at = 0; cursor.next();)
     if (tagIs.copied(cursor.tag)) at = writePut(cursor, sharedVersionOf(cursor), records, view, at)
   return { records, last: page.last }
 }

@@ -505,7 +505,7 @@ export function encodeEntries(keys: readonly Uint8Array[], entries: readonly (En
 export function decodeEntries(reply: Uint8Array): (Entry | undefined)[] {
   const entries: (Entry | undefined)[] = []
   throwIfFailed(reply)
-  for (const cursor = new WriteCursor().begin(reply, 1); cursor.next(); )
+  for (const cursor = new WriteCursor().begin(reply, 1); cursor.next();)
     entries.push(cursor.isDelete ? undefined : entryAt(cursor))
   return entries
 }

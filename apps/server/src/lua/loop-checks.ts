@@ -56,7 +56,7 @@ function readerOf(bytes: Uint8Array): ByteReader {
 const readSized = (reader: ByteReader) => reader.bytes(reader.varint())
 
 function skipNumbers(reader: ByteReader, count: number): void {
-  for (let left = count; left > 0; ) if (reader.u8() < 0x80) left--
+  for (let left = count; left > 0;) if (reader.u8() < 0x80) left--
 }
 
 /** Returns the index of the imported function `name`. Assumes that the module imports only functions. */

@@ -9,7 +9,7 @@ const lzfGrowthMax = 88
 function decompressLzf(compressed: Buffer, length: number): Buffer {
   const bytes = Buffer.allocUnsafe(length)
   let written = 0
-  for (let at = 0; at < compressed.length; ) {
+  for (let at = 0; at < compressed.length;) {
     const control = compressed[at++]!
     if (control < 32) {
       if (at + control >= compressed.length || written + control >= length) break
@@ -87,7 +87,7 @@ export class RdbInput {
   }
 
   #fill(chunk: Buffer, offset: number, filled: number): Buffer {
-    for (let at = filled; at < chunk.length; ) {
+    for (let at = filled; at < chunk.length;) {
       const read = this.#file!.read(chunk.subarray(at), offset + at)
       if (read === 0) throw new RdbError('it has become shorter while it was read')
       at += read

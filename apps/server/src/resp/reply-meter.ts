@@ -371,7 +371,7 @@ export class ReplyMeter {
     const nowMs = this.#node.monotonic()
     const rows = this.#rows
     const end = rowLength * written
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const number = rows[at + numberAt]!
       const arrivedMs = rows[at + arrivedAt]!
       let count = 0

@@ -356,7 +356,7 @@ export class StrongRoute implements Route {
 
   async visit(range: ListedRange, visit: (entry: Entry) => boolean, deadline?: Deadline): Promise<void> {
     let pageDeadline = deadline
-    for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined; ) {
+    for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined;) {
       const { entries, last }: EntryPage = await this.list({ ...range, after }, pageDeadline)
       pageDeadline = undefined
       if (!entries.every((entry) => visit(entry))) return

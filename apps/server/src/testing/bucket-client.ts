@@ -16,7 +16,7 @@ export function bucketClient({ server }: { server: Node }) {
     /** Lists the keys that match `query`, following the cursor through all pages. */
     async keys(query: string): Promise<string[]> {
       const keys: string[] = []
-      for (let cursor = ''; cursor !== undefined; ) {
+      for (let cursor = ''; cursor !== undefined;) {
         const { body } = await ask('GET', `/api/v1/kv?${query}${cursor && `&cursor=${cursor}`}`)
         keys.push(...body.items.map(({ key }: { key: string }) => key))
         cursor = body.cursor

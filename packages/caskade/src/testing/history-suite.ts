@@ -32,7 +32,7 @@ const isOf = (key: string) => (event: StreamChange) => 'key' in event && event.k
  * Waits for the clock to advance: in a cluster, commits on different keys within one millisecond have no fixed order.
  */
 async function nextMillisecond(): Promise<void> {
-  for (const nowMs = Date.now(); Date.now() <= nowMs + 1; ) await new Promise((resolve) => setTimeout(resolve, 1))
+  for (const nowMs = Date.now(); Date.now() <= nowMs + 1;) await new Promise((resolve) => setTimeout(resolve, 1))
 }
 
 const brief = (event: StreamChange) => `${event.type} ${'key' in event ? event.key : ''}${event.last ? '.' : ','}`

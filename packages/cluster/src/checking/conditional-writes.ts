@@ -130,7 +130,7 @@ class KeyHistory {
     }
     // A write with an unknown outcome can only have run while the values that it demands were there.
     const unknown = this.#writes.filter((write) => !isAcknowledged(write))
-    for (let hasChanged = true; hasChanged; ) {
+    for (let hasChanged = true; hasChanged;) {
       hasChanged = false
       for (const write of unknown)
         for (const earlier of this.#writesSeenBy(write)) if (offer(write, this.#removerOf(earlier))) hasChanged = true

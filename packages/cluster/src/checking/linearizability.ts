@@ -90,7 +90,7 @@ function minimizeConflict<T>(list: readonly T[], isConflict: (fewer: readonly T[
     chunkSize >= 1;
     chunkSize = chunkSize === 1 ? 0 : Math.ceil(chunkSize / 2)
   )
-    for (let start = 0; start < kept.length; ) {
+    for (let start = 0; start < kept.length;) {
       const fewer = kept.toSpliced(start, chunkSize)
       if (isConflict(fewer)) kept = fewer
       else start += chunkSize

@@ -8,7 +8,7 @@ test.for<[string, number, (second: number) => number]>([
   ['crawls', 900, (second) => 5e10 - second],
 ])('if the warm-up %s, the node counts as warm after %i s', ([, expected, bytesLeft]) => {
   let second = -1
-  for (let progress: WarmupProgress | undefined = progressAtStart; progress !== undefined; )
+  for (let progress: WarmupProgress | undefined = progressAtStart; progress !== undefined;)
     progress = nextProgress(progress, bytesLeft(++second), 1000 * second)
   expect(second).toBe(expected)
 })

@@ -17,7 +17,7 @@ export function prefetchKeys(store: ReplicaStore, frame: Uint8Array, from: numbe
   if (store.announce === undefined) return frame.length
   const { partitionAt, keyLengthAt, keyAt } = keyMessageLayout
   let at = from
-  for (let hasCapacity = true; hasCapacity && at + headBytes <= frame.length; ) {
+  for (let hasCapacity = true; hasCapacity && at + headBytes <= frame.length;) {
     const body = at + headBytes
     const keyEnd = body + keyAt + u16At(frame, body + keyLengthAt)
     if (hasKey(frame[at]!) && keyEnd <= frame.length)

@@ -171,7 +171,7 @@ function match(items: readonly Item[], replicaCount: number): void {
   }
   let free = items
   for (let phase = 0; phase < replicaCount; phase++) {
-    for (let before = -1; free.length !== before; ) {
+    for (let before = -1; free.length !== before;) {
       before = free.length
       visited.clear()
       free = free.filter((item) => !augment(item))

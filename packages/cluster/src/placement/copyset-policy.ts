@@ -150,7 +150,7 @@ function stepsTowards(from: Claim, ideal: Claim, shares: ReadonlyMap<MemberNumbe
   const steps: number[] = []
   let gaps = from.reduce((sum, replicas, partition) => sum + ideal[partition]!.length - replicas.length, 0)
   let spent = 0
-  for (let harmMax = -1; harmMax <= 2; ) {
+  for (let harmMax = -1; harmMax <= 2;) {
     const stepsBefore = steps.length
     for (const partition of open) {
       const [old, next] = [from[partition]!, ideal[partition]!]

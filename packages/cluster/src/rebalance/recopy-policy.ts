@@ -138,7 +138,7 @@ function planDead(
     return { statuses: members.map(({ number }) => ({ member: number, phase: 'held', brake })), full: [] }
   const heldIn = ({ statuses }: DeadMemberPlan) => statuses.filter(({ phase }) => phase === 'held').length
   let best: DeadMemberPlan | undefined
-  for (const withoutSpace = new Set<MemberNumber>(); ; ) {
+  for (const withoutSpace = new Set<MemberNumber>(); ;) {
     const full = [...withoutSpace]
     const plan = { statuses: planInOrder(topology, view, members, withoutSpace), full }
     if (best === undefined || heldIn(plan) < heldIn(best)) best = plan

@@ -107,7 +107,7 @@ test.for(Array.from({ length: rounds(30, 6) }, (_, i) => i + 1))(
       )
     const settings = { ...defaultSettings, replicas: random.pick([3, 3, 5]) }
     let topology = createTopology({ nodes: [draw(0)], partitions: 16, settings, strong: true })
-    for (let joined = 1; joined < size; ) {
+    for (let joined = 1; joined < size;) {
       const placed = topology.members.filter(isPlaced)
       const drained = topology.members.find(({ state }) => state === 'drained')
       const member = random.pick(placed).number

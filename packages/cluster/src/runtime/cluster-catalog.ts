@@ -41,7 +41,7 @@ export class ClusterCatalog {
   async change(edit: CatalogEdit): Promise<void> {
     const node = this.#node
     const { runtime } = node
-    for (const deadlineMs = runtime.nowMs() + 2 * changeTimeoutMs; runtime.nowMs() < deadlineMs && !node.isClosed; ) {
+    for (const deadlineMs = runtime.nowMs() + 2 * changeTimeoutMs; runtime.nowMs() < deadlineMs && !node.isClosed;) {
       const { revision, value: before = newCatalog(runtime) } = this
       const value = edit(before)
       if (revision > 0 && JSON.stringify(value) === JSON.stringify(before)) return

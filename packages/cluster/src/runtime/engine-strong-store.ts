@@ -184,14 +184,14 @@ export class EngineStrongStore implements StrongStore {
   #writeBlock(bytes: Uint8Array, start: number, end: number): void {
     const entry = this.#entries
     const cursor = this.#cursor
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const runEnd = this.onRecord === undefined ? this.#putRun(bytes, at, end) : at
       if (runEnd > at) {
         at = runEnd
         continue
       }
-      for (entry.begin(bytes, at, this.#prefetch(bytes, at, end)); entry.next(); )
-        for (cursor.begin(bytes, entry.start, entry.end); cursor.next(); ) this.#write(cursor, entry.time)
+      for (entry.begin(bytes, at, this.#prefetch(bytes, at, end)); entry.next();)
+        for (cursor.begin(bytes, entry.start, entry.end); cursor.next();) this.#write(cursor, entry.time)
       at = entry.to
     }
   }

@@ -75,7 +75,7 @@ export class HistoryTimes {
   }
 
   async #join(): Promise<void> {
-    for (const deadlineMs = this.#node.runtime.nowMs() + joinTimeoutMs; this.#node.runtime.nowMs() < deadlineMs; ) {
+    for (const deadlineMs = this.#node.runtime.nowMs() + joinTimeoutMs; this.#node.runtime.nowMs() < deadlineMs;) {
       const [revision, history] = [this.#catalog.revision, this.#history]
       if (history === undefined) return
       const newest = history.timelines?.at(-1)

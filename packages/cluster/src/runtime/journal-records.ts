@@ -55,7 +55,7 @@ export class JournalRecords {
       }
       this.#blocks.push(offset)
       this.#blocks.push(offsetAfter(offset, end - start))
-      for (let at = start + blockHeaderBytes; at < end; ) {
+      for (let at = start + blockHeaderBytes; at < end;) {
         reader.reset(bytes, at, end)
         const next = partEnd(reader)
         onRecord(reader, offsetAfter(offset, at - start))
@@ -133,7 +133,7 @@ export class JournalRecords {
   #firstEndingAfter(offset: number): number {
     const blocks = this.#blocks
     let low = 0
-    for (let high = blocks.length / 2; low < high; ) {
+    for (let high = blocks.length / 2; low < high;) {
       const middle = (low + high) >>> 1
       if (blocks.at(2 * middle + 1)! <= offset) low = middle + 1
       else high = middle

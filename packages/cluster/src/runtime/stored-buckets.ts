@@ -91,7 +91,7 @@ function hintScans(store: SalvagedStore, after: Uint8Array): Generator<StoredPai
     }
   }
   const scans: Generator<StoredPair, undefined>[] = []
-  for (let target = ''; ; ) {
+  for (let target = ''; ;) {
     // "0" is the character after "/", so this skips the hints of the previous target.
     const [first] = store.scan({ prefix: metaKey('hint/'), gte: metaKey(`hint/${target}0`) })
     if (first === undefined) return scans

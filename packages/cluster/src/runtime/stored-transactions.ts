@@ -51,13 +51,13 @@ export function endStoredTransactions(store: Store): void {
  * locked, only its root record.
  */
 function isMissing(writes: Uint8Array, locked: ReadonlySet<string>): boolean {
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); )
+  for (const cursor = new WriteCursor().begin(writes); cursor.next();)
     if (locked.has(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd))) return true
   return false
 }
 
 function writeAll(store: Store, writes: Uint8Array, version: number): void {
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag } = cursor
     if (isDelete) store.deleteFrom(bytes, keyStart, keyEnd)
     else store.putFrom(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, version)

@@ -195,7 +195,7 @@ export class EngineReplicaStore implements ReplicaStore {
   putAll(batch: RecordBatch): void {
     this.#checkOpen()
     this.atomic(() => {
-      for (let next = 0; next < batch.count; ) next = this.#putRun(batch, next)
+      for (let next = 0; next < batch.count;) next = this.#putRun(batch, next)
     })
     this.#lsn += batch.count
   }

@@ -173,7 +173,7 @@ export class BlockRig {
     const messages: string[] = []
     const [reader, body] = [new ByteReader(), new ByteReader()]
     for (const { to, frame } of this.cluster.sent.splice(0).sort((a, b) => a.to - b.to))
-      for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0; ) {
+      for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0;) {
         const type = reader.u8()
         body.reset(reader.longBytes())
         const message = this.#describe(to, type, body)

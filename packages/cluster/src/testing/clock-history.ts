@@ -85,7 +85,7 @@ class ClockCluster {
   }
 
   run(ms: number): void {
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs;) {
       this.#nowMs++
       for (const deliver of this.#arrivals.get(this.#nowMs) ?? []) deliver()
       this.#arrivals.delete(this.#nowMs)

@@ -112,7 +112,7 @@ export class CoordinationWorld {
   }
 
   run(ms: number): void {
-    for (let end = this.nowMs + ms; this.nowMs < end; ) {
+    for (let end = this.nowMs + ms; this.nowMs < end;) {
       this.nowMs++
       const due = this.#wire.filter(({ atMs }) => atMs <= this.nowMs)
       this.#wire = this.#wire.filter(({ atMs }) => atMs > this.nowMs)

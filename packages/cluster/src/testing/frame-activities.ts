@@ -20,7 +20,7 @@ export function activitiesIn(frame: Uint8Array, partitions: number, decodesStron
   const found: FrameActivity[] = []
   const reader = new ByteReader()
   let hasStrong = false
-  for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0; ) {
+  for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0;) {
     const type = reader.u8()
     const length = reader.u32()
     const start = reader.position

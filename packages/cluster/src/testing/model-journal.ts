@@ -44,7 +44,7 @@ type Change =
 
 function* entriesOf(bytes: Uint8Array, start: number, end: number) {
   const reader = new ByteReader()
-  for (const cursor = new BlockCursor().begin(bytes, start, end); cursor.next(); ) {
+  for (const cursor = new BlockCursor().begin(bytes, start, end); cursor.next();) {
     reader.reset(bytes, cursor.from + partHeaderBytes + 1, cursor.end)
     const { partition, number, term, time, commit } = readEntryHeader(reader)
     yield { partition, number, commit, entry: { term, time, writes: reader.bytes(reader.remaining) } }

@@ -216,7 +216,7 @@ export class ModelReplicaStore implements ReplicaStore {
     prefix: Uint8Array,
     visitor: RecordVisitor,
   ): Uint8Array | undefined {
-    for (let from = after; ; ) {
+    for (let from = after; ;) {
       const [next] = this.scan(partition, from, 1, prefix)
       if (next === undefined) return undefined
       from = copyOf(next.key)

@@ -68,7 +68,7 @@ export const replayingRunner = ({
       if (missed!.kind === 'listing') pages.set(JSON.stringify(missed!.range), { count, lists, last })
       for (const key of missed!.keys.slice(0, count)) known.set(nameIn(missed!, key), new Uint8Array())
       for (const list of lists)
-        for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+        for (const cursor = new WriteCursor().begin(list); cursor.next();) {
           const { bytes, keyStart, keyEnd, valueStart, valueEnd, expiresAt, tag, stamp } = cursor
           builder.put(bytes, keyStart, keyEnd, bytes, valueStart, valueEnd, expiresAt, tag, stamp)
           known.set(nameIn(missed!, bytes.subarray(keyStart, keyEnd)), builder.take())

@@ -227,7 +227,7 @@ export class ReplicaRig {
     deps.outbox.flush(store.durableTicket, {
       send: (peer, frame) => {
         const reader = new ByteReader()
-        for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0; )
+        for (reader.reset(frame, frameHeaderBytes); reader.remaining > 0;)
           messages.push(`${Number.parseInt(peer, 16)} ${this.#describe(reader)}`)
       },
     })

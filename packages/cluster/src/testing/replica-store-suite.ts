@@ -99,7 +99,7 @@ export function replicaStoreSuite(name: string, makeFixture: () => Promise<Repli
       expect(all).toEqual(keys.toSorted())
       for (const limit of [1, 3, 50, 107, 108]) {
         const paged: string[] = []
-        for (let after: Uint8Array | undefined; ; ) {
+        for (let after: Uint8Array | undefined; ;) {
           const page = store.scan(256, after, limit)
           expect(page.length).toBeLessThanOrEqual(limit)
           paged.push(...page.map(({ key }) => text(key)!))

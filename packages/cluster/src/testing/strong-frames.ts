@@ -14,7 +14,7 @@ interface DecodedMessage {
 export function strongMessagesIn(frame: Uint8Array): DecodedMessage[] {
   const reader = new ByteReader()
   const found: DecodedMessage[] = []
-  for (let start = frameHeaderBytes; start < frame.length; ) {
+  for (let start = frameHeaderBytes; start < frame.length;) {
     reader.reset(frame, start)
     const type = reader.u8()
     const length = reader.u32()

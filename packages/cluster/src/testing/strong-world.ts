@@ -232,7 +232,7 @@ export class StrongWorld extends StrongCluster {
 
   /** Advances time by `ms` milliseconds. Each node that is not paused gets one event loop turn per millisecond. */
   run(ms = 1): void {
-    for (const end = this.nowMs + ms; this.nowMs < end; ) {
+    for (const end = this.nowMs + ms; this.nowMs < end;) {
       this.nowMs++
       const due = this.#net.filter(({ atMs }) => atMs <= this.nowMs)
       this.#net.splice(0, this.#net.length, ...this.#net.filter(({ atMs }) => atMs > this.nowMs))

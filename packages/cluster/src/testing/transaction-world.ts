@@ -408,7 +408,7 @@ export class TransactionWorld implements ListCluster {
   // Running the simulation in virtual time, and its final checks
 
   run(ms: number): void {
-    for (const end = this.nowMs + ms; this.nowMs < end; ) {
+    for (const end = this.nowMs + ms; this.nowMs < end;) {
       this.nowMs++
       const due: Message[] = []
       const later: Message[] = []
@@ -432,7 +432,7 @@ export class TransactionWorld implements ListCluster {
   }
 
   play(ms: number): void {
-    for (const end = this.nowMs + ms; this.nowMs < end; ) {
+    for (const end = this.nowMs + ms; this.nowMs < end;) {
       if (this.random.chance(this.#faultChance)) this.#fail()
       this.run(1)
       this.#expectNoFailure()

@@ -34,7 +34,7 @@ export const keyText = (key: string): string => (key === endOfKeys ? '' : key.sl
 /** Returns writes in the notation of `writesOf`. */
 export function writeTexts(writes: Uint8Array): string[] {
   const texts: string[] = []
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
     const key = partitionText(writes[cursor.keyStart]!) + keyText(keyOf(writes, cursor.keyStart, cursor.keyEnd))
     texts.push(cursor.isDelete ? `-${key}` : `${key}=${keyOf(writes, cursor.valueStart, cursor.valueEnd)}`)
   }
@@ -43,7 +43,7 @@ export function writeTexts(writes: Uint8Array): string[] {
 
 export function blockTexts(bytes: Uint8Array, start = 0, end: number = bytes.length): string[] {
   const texts: string[] = []
-  for (const cursor = new BlockCursor().begin(bytes, start, end); cursor.next(); )
+  for (const cursor = new BlockCursor().begin(bytes, start, end); cursor.next();)
     texts.push(partitionText(cursor.partition) + idText(cursor))
   return texts
 }

@@ -157,7 +157,7 @@ export function readBlockReply(reader: ByteReader): BlockReply {
   const requester = reader.u8()
   const id = reader.u32()
   const exceptions: BlockException[] = []
-  for (let before = -1; reader.remaining > 0; ) {
+  for (let before = -1; reader.remaining > 0;) {
     const index = reader.u16()
     if (index <= before)
       throw new MalformedFrameError(reader.position, 'the results in the reply to a batch of requests are out of order')

@@ -193,7 +193,7 @@ export class BitcaskBackground extends BackgroundWork {
     try {
       while (this.#merging !== undefined) await this.progress()
       let remaining = new Set([...this.#finalized()].map(({ number }) => number))
-      for (let totalBytes = 0; ; ) {
+      for (let totalBytes = 0; ;) {
         while (this.#merging !== undefined) await this.progress()
         signal?.throwIfAborted()
         const candidates = this.#candidates().filter(({ number }) => remaining.has(number))

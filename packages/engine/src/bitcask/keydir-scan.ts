@@ -213,7 +213,7 @@ export class KeydirScan<T extends object> implements Iterator<T, undefined> {
     const order = new Float64Array(count)
     for (let i = 0; i < count; i++) order[i] = entryFingerprint(this.#entries, 2 * i) * sortKeyStride + i
     order.sort()
-    for (let start = 0; start < count; ) {
+    for (let start = 0; start < count;) {
       let end = start + 1
       while (end < count && fingerprintAt(order, end) === fingerprintAt(order, start)) end++
       if (end - start > 1) this.#sortByKey(order.subarray(start, end))

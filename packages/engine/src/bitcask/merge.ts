@@ -49,7 +49,7 @@ export class Merge {
   }
 
   #collect(): MergeAction {
-    for (let seen = 0; seen < collectedPerStep; ) {
+    for (let seen = 0; seen < collectedPerStep;) {
       const slot = this.#keydir.nextSlot(this.#slot, 1, 0)
       this.#slot = slot + 1
       if (slot >= slotCount) return 'copy'

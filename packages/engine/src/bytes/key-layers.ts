@@ -127,7 +127,7 @@ export function buildLayers({ bytes, starts, ends }: SortedKeys): BuiltLayers {
  */
 function lastBelow(numbers: Float64Array, first: number, count: number, word: number): number {
   let at = first
-  for (let left = count; left > 1; ) {
+  for (let left = count; left > 1;) {
     const half = left >> 1
     at = (at + Math.imul(half, +(numbers[(at + half) | 0]! < word))) | 0
     left -= half

@@ -167,7 +167,7 @@ export class StoreEnv implements DatabaseEnv {
   async work(work: IndexWork): Promise<Uint8Array[]> {
     const { plain } = this.#host!
     const found: Uint8Array[] = []
-    for (let { keys } = work; keys.length > 0; ) {
+    for (let { keys } = work; keys.length > 0;) {
       if (work.action === 'add') await this.store.backpressure()
       this.admit()
       const step = () => workOnIndex(plain, { ...work, keys })

@@ -66,7 +66,7 @@ export function decryptManifest(file: ReadFile, header: OpenedHeader | undefined
     header?.isIntact === true &&
     Buffer.compare(stored.subarray(0, encryptedManifestPrefix.length), encryptedManifestPrefix) === 0
   )
-    for (at = partsStart; at + partOverhead <= stored.length; ) {
+    for (at = partsStart; at + partOverhead <= stored.length;) {
       const length = view.getUint32(at + 4, true)
       if (at + length + partOverhead > stored.length || !header.cipher.open(end, length, stored, at, plain, end)) break
       end += length

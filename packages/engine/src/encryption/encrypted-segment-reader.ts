@@ -114,7 +114,7 @@ export class EncryptedSegmentReader implements ReadFile {
    * position follows all AES-GCM messages that start before `offset`.
    */
   positionOf(offset: number): PartPosition {
-    for (let position = this.#positionBefore(offset); ; ) {
+    for (let position = this.#positionBefore(offset); ;) {
       if (position.offset >= offset) return position
       const length = this.#lengthAt(position)
       if (length > 0 && this.#cachePart(position, length)) advancePastPart(position, length)
@@ -134,14 +134,14 @@ export class EncryptedSegmentReader implements ReadFile {
   #positionBefore(offset: number): PartPosition {
     const seekPoints = this.#seekPoints
     let low = 0
-    for (let high = seekPoints.length - 1; low < high; ) {
+    for (let high = seekPoints.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1
       if (seekPoints[middle]!.offset <= offset) low = middle
       else high = middle - 1
     }
     const position = { ...seekPoints[low]! }
     const next = { ...position }
-    for (let length = this.#lengthAt(position); length > frameHeaderBytes; ) {
+    for (let length = this.#lengthAt(position); length > frameHeaderBytes;) {
       advancePastPart(next, length)
       length = next.offset <= offset ? this.#lengthAt(next) : 0
       if (length === 0) break
@@ -223,7 +223,7 @@ export class EncryptedSegmentReader implements ReadFile {
   #search(from: PartPosition): Gap {
     const { size } = this.#file
     let usedEnd = from.at
-    for (let at = from.at; at + 4 <= size; ) {
+    for (let at = from.at; at + 4 <= size;) {
       const length = Math.min(windowBytes, size - at) & ~3
       const windowOffset = this.#load(at, length)
       const words = this.#window.slice(windowOffset, windowOffset + length)

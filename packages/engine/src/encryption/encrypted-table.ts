@@ -68,7 +68,7 @@ export class EncryptedTableWriter implements AppendFile {
 
   append(bytes: Uint8Array): void {
     if (this.#isEnded) throw new CaskadeError('CASKADE_IO', `cannot append to ${this.path}: it has been sealed`)
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const filled = this.length % partBytes
       const chunkBytes = Math.min(partBytes - filled, bytes.length - at)
       if (chunkBytes === partBytes) this.#seal(this.length, bytes, at, partBytes)
@@ -160,7 +160,7 @@ export class EncryptedTable implements ReadFile {
 
   #read(target: Uint8Array, start: number, length: number, offset: number, waits: boolean): boolean {
     const stored = scratch()
-    for (let at = offset, end = this.#endOf(offset, length); at < end; ) {
+    for (let at = offset, end = this.#endOf(offset, length); at < end;) {
       const to = Math.min(end, (Math.floor(at / partBytes) + partsMax) * partBytes)
       const from = storedStart(at)
       if (waits) this.#file.read(stored, 0, this.#storedEnd(to) - from, from)

@@ -89,7 +89,7 @@ function copySegment(source: Storage, from: string, target: Storage, to: string)
     file.bytes.set(plain.subarray(0, used))
     file.commit(0, framesStart)
     const salt = used < framesStart ? 0 : segment.view.getUint32(12, true)
-    for (let start = framesStart; start < used; ) {
+    for (let start = framesStart; start < used;) {
       const frame = frameEnd(segment.view, plain, salt, start) > 0 ? start : nextFrame(segment, salt, start + 8, used)
       const end = frame < used ? frameEnd(segment.view, plain, salt, frame) : Math.max(align8(used), start + sealBytes)
       file.commit(start, end)

@@ -10,7 +10,7 @@ export function bytesInUse(storage: Storage, path: string, from: number): number
   const file = storage.open(path, false)
   const read = new Uint8Array(zeros.length)
   try {
-    for (let end = file.size; end > from; ) {
+    for (let end = file.size; end > from;) {
       const start = Math.max(from, end - zeros.length)
       const block = read.subarray(0, end - start)
       file.read(block, 0, block.length, start)

@@ -53,7 +53,7 @@ export class Descriptor {
   write(bytes: Uint8Array, start: number, end: number, position: number): void {
     this.checkWritable()
     try {
-      for (let done = start; done < end; ) {
+      for (let done = start; done < end;) {
         const length = Math.min(end - done, bytesPerCallMax)
         const written = fs.writeSync(this.fd, bytes, done, length, position + done - start)
         if (written === 0) throw new Error(`write() made no progress: it wrote 0 of ${length} bytes`)
@@ -68,7 +68,7 @@ export class Descriptor {
   read(target: Uint8Array, start: number, length: number, position: number): void {
     this.#check('read')
     try {
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const callBytes = Math.min(length - done, bytesPerCallMax)
         const count = fs.readSync(this.fd, target, start + done, callBytes, position + done)
         if (count === 0) throw endOfFile(this.path, position, length, position + done)
@@ -84,7 +84,7 @@ export class Descriptor {
     this.#check('read')
     this.#pending++
     try {
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const count = await this.#readOnce(target, start + done, length - done, position + done)
         if (count === 0) throw endOfFile(this.path, position, length, position + done)
         done += count

@@ -53,7 +53,7 @@ export function readPastErrors(
     }
   }
   if (read(offset, offset + length)) return
-  for (let from = offset; from < offset + length; ) {
+  for (let from = offset; from < offset + length;) {
     const to = Math.min(offset + length, from - (from % pageBytes) + pageBytes)
     if (!read(from, to)) target.fill(0xff, start + from - offset, start + to - offset)
     from = to

@@ -68,7 +68,7 @@ export class ChangeFeed {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<Change, undefined> {
     let sequence = since
-    for (let left = limit; left > 0; ) {
+    for (let left = limit; left > 0;) {
       signal?.throwIfAborted()
       if (this.#closed) throw closedError()
       const newest = this.#source.sequence

@@ -115,7 +115,7 @@ export class LogChanges {
 
   *#read(since: number, upTo: number, limit: number): Generator<Change, undefined> {
     let sequence = since
-    for (let left = limit; left > 0 && sequence < upTo; ) {
+    for (let left = limit; left > 0 && sequence < upTo;) {
       const part = this.#partAfter(sequence)
       if (part === undefined) return
       const { segment, end, release } = part.open()

@@ -38,7 +38,7 @@ export function* segmentChanges(
     if (count > 0 && recordSequence(view, records) + count - 1 > since) {
       if (frameEnd(view, bytes, salt, frame) !== stop)
         throw new CorruptionError(path, frame, 'a frame does not match its checksum')
-      for (let offset = records; offset < stop; ) {
+      for (let offset = records; offset < stop;) {
         const next = recordEnd(view, offset)
         if (recordSequence(view, offset) > since) yield changeAt(segment, offset, next >= stop)
         offset = next

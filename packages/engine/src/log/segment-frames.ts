@@ -43,7 +43,7 @@ export function walkFrames(
     while (walk.end < Math.min(until, limit) && !walk.sealed) {
       const end = frameEnd(view, bytes, salt, walk.end)
       if (end === 0) return false
-      for (let record = walk.end + frameHeaderBytes; record < end; ) {
+      for (let record = walk.end + frameHeaderBytes; record < end;) {
         const next = record + recordHeaderBytes <= end ? recordEnd(view, record) : Infinity
         if (next > end || next <= record) throw new CorruptionError(file, record, 'a record extends beyond its frame')
         onRecord(record)
@@ -56,7 +56,7 @@ export function walkFrames(
     return walk.end < limit && !walk.sealed
   }
   const walkWindows = (kernel: Kernel): FrameWalk => {
-    for (const windows = new FrameWindows(kernel, segment, salt, limit); ; ) {
+    for (const windows = new FrameWindows(kernel, segment, salt, limit); ;) {
       const records = windows.records(walk.end)
       if (records !== undefined) {
         onHashed(records)
@@ -75,7 +75,7 @@ export function walkFrames(
  * harmless, because replay stops at the valid end.
  */
 export function endOfSequence({ bytes, view }: SegmentBytes, salt: number, limit: number, sequenceMax: number): number {
-  for (let position = framesStart; position + frameHeaderBytes + recordHeaderBytes <= limit; ) {
+  for (let position = framesStart; position + frameHeaderBytes + recordHeaderBytes <= limit;) {
     const end = position + frameHeaderBytes + view.getUint32(position + 4, true)
     if (end === position + frameHeaderBytes || end > limit) break
     // A frame's sequence numbers are consecutive, so the first one and the count give the last.
@@ -101,7 +101,7 @@ export function checkFramesOf(
   const { bytes, view } = segment
   let records = 0
   let next = 0
-  for (let position = framesStart; position < limit; ) {
+  for (let position = framesStart; position < limit;) {
     const end = position + frameHeaderBytes + view.getUint32(position + 4, true)
     if (end > limit || (next < offsets.length && offsets[next]! < end && frameEnd(view, bytes, salt, position) === 0))
       throw new CorruptionError(file, position, 'a frame is corrupt, although it was valid when it was written')

@@ -75,7 +75,7 @@ export class LsmQueryStep {
     const { prefixLength } = merge
     let scanned = 0
     this.#count = 0
-    for (let entry = merge.current; entry !== undefined && !this.#isFull(limit); ) {
+    for (let entry = merge.current; entry !== undefined && !this.#isFull(limit);) {
       const start = this.#starts[this.#count]!
       const end = start + entry.keyEnd - entry.keyStart
       copyWide(entry.keyView, entry.keyBytes.length, entry.keyStart, entry.keyEnd, this.#view, start)

@@ -639,7 +639,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   async #reclaimCleared(): Promise<void> {
     const { changesBytes, beforeFlush } = this.#options
     const areRecordsNeeded = this.#snapshots.oldest < Infinity || changesBytes > 0 || beforeFlush !== undefined
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       try {
         if (this.#commitHook !== undefined) await this.#compactAroundDerived()
         else if (areRecordsNeeded) await this.flush()

@@ -195,7 +195,7 @@ export class VersionSet {
     const { addTables = [] } = prepared.edit
     const { opened } = prepared
     try {
-      for (let bytes = 0; opened.length < addTables.length; ) {
+      for (let bytes = 0; opened.length < addTables.length;) {
         if (bytes >= bytesMax) return false
         const { index, byKernel: _, ...meta } = addTables[opened.length]!
         opened.push({ meta, reader: this.has(meta.number) ? undefined : this.#opener.open(meta, this.bytes, index) })
@@ -346,7 +346,7 @@ export class VersionSet {
    * no read is using. The remaining dropped tables are released in later event loop turns.
    */
   closeSome(bytesMax = closedBytesPerStep): void {
-    for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0; ) {
+    for (let bytes = 0; bytes < bytesMax && this.#closing.length > 0;) {
       const table = this.#closing.pop()!
       bytes += table.meta.fileBytes
       this.guard.contain(() => table.release())

@@ -336,7 +336,7 @@ export class StoredRecordLog implements RecordLog {
           ? { bytes: file.bytes, view: file.view }
           : this.#readWholeFile(file)
       const { bytes, view } = segment
-      for (let frame = framesStart; frame < this.#committedOffset(file); ) {
+      for (let frame = framesStart; frame < this.#committedOffset(file);) {
         const end = frame + frameHeaderBytes + view.getUint32(frame + 4, true)
         if (file.positionOf(end) > from) {
           if (frameEnd(view, bytes, salt, frame) !== end) {

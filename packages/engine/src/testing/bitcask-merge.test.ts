@@ -179,7 +179,7 @@ test.each(races)('a merge does not undo $name between any two of its steps', asy
     })
     over = false
     const run = async (count: number) => {
-      for (let stepsRun = 0; stepsRun < count && !over; ) {
+      for (let stepsRun = 0; stepsRun < count && !over;) {
         const next = due.shift()
         if (next !== undefined) stepsRun++
         next?.()

@@ -13,7 +13,7 @@ function flip(directory: string): void {
   for (const name of readdirSync(directory).filter((each) => /\.(sst|log)$/.test(each))) {
     const bytes = readFileSync(join(directory, name))
     const file = openSync(join(directory, name), 'r+')
-    for (let at = 0; bytes.includes(value.slice(0, -1), at); ) {
+    for (let at = 0; bytes.includes(value.slice(0, -1), at);) {
       at = bytes.indexOf(value.slice(0, -1), at) + value.length - 1
       writeSync(file, Buffer.of(bytes[at]! ^ 1), 0, 1, at)
     }

@@ -95,7 +95,7 @@ export class ReplicaComparison {
   async #digests(after: string, nodes: readonly number[]) {
     const livesUntilMs = this.#options.clock() + expiryMarginMs
     const silent = new Set<number>()
-    for (let upTo: string | undefined; ; ) {
+    for (let upTo: string | undefined; ;) {
       const responsive = nodes.filter((node) => !silent.has(node))
       const responses = new Map<number, Digests>()
       if (responsive.length === 0) return { range: { after, livesUntilMs }, responses }

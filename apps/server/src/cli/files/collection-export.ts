@@ -98,7 +98,7 @@ class CollectionReader {
    * previous page's last item.
    */
   async *#byId(argsOf: (start: string, count: string) => Argument[]): AsyncGenerator<RedisReply[][]> {
-    for (let start = '-'; ; ) {
+    for (let start = '-'; ;) {
       const page = (await this.#fetchPage((count) => argsOf(start, `${count}`))) as RedisReply[][]
       yield page
       if (page.length < this.#count) return

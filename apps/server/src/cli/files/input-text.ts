@@ -26,7 +26,7 @@ const chunkBytes = 64 * 1024
 async function peek(source: AsyncIterable<Buffer>): Promise<{ head: Buffer; rest: AsyncIterable<Buffer> }> {
   const iterator = source[Symbol.asyncIterator]()
   const parts: Buffer[] = []
-  for (let bytes = 0; bytes < chunkBytes; ) {
+  for (let bytes = 0; bytes < chunkBytes;) {
     const { done, value } = await iterator.next()
     if (done) break
     parts.push(value)

@@ -110,7 +110,7 @@ class BracketSplitter implements ItemSplitter {
   }
 
   *push(chunk: Buffer): Generator<JsonItem | BadLine> {
-    for (let from = 0; from < chunk.length; ) {
+    for (let from = 0; from < chunk.length;) {
       const isOpen = this.#depth > 0
       const to = isOpen ? this.#itemEnd(chunk, from) : from + 1
       if (isOpen && this.#depth === 0) yield { bytes: this.#partial.take(chunk.subarray(from, to)), ...this.#start }

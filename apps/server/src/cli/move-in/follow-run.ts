@@ -80,7 +80,7 @@ export class FollowRun {
   /** Reads the replication position that the node has stored for each source master. */
   async #storedPositions(node: RedisConnection): Promise<string[]> {
     const stored: string[] = []
-    for (await node.call('SELECT', '0'); ; ) {
+    for (await node.call('SELECT', '0'); ;) {
       const text = await node.call('GET', positionKey(stored.length))
       if (text === null) break
       stored.push(`${text}`)
@@ -222,7 +222,7 @@ export class FollowRun {
     const { report, retrier } = this.#deps
     const appliedNow = () => masters.map(({ replica }) => replica.position.offset)
     let [reportedAtMs, wasCaughtUp] = [performance.now(), false]
-    for (let last: number[] | undefined; !isDone(); ) {
+    for (let last: number[] | undefined; !isDone();) {
       const [isEnding, before] = [this.#isEnding, appliedNow()]
       const offsets = last ?? (await Promise.all(masters.map((master) => this.#offsetOf(master))))
       if (isEnding) last = offsets

@@ -69,7 +69,7 @@ const releaseExpiryScript = `local ms = redis.call('pexpiretime', KEYS[1]) if ms
  * shifted time, because a scan can miss a key that a client renames meanwhile.
  */
 export async function releaseExpiry(node: RedisConnection, onKeys: (count: number) => void): Promise<void> {
-  for (let [count, hasFound] = [0, true]; hasFound; ) {
+  for (let [count, hasFound] = [0, true]; hasFound;) {
     hasFound = false
     for await (const { keys } of scanKeys(node)) {
       const times = (await node.pipeline(keys.map((key) => ['PEXPIRETIME', key]))) as number[]

@@ -39,8 +39,7 @@ export class Spool {
 
   add(plain: Buffer): void {
     const bytes = this.#crypt(plain, this.size)
-    for (let at = 0; at < bytes.length; )
-      at += writeSync(this.#descriptor, bytes, at, bytes.length - at, this.size + at)
+    for (let at = 0; at < bytes.length;) at += writeSync(this.#descriptor, bytes, at, bytes.length - at, this.size + at)
     this.size += bytes.length
   }
 

@@ -31,7 +31,7 @@ async function* idPages<Item extends [Buffer, ...unknown[]]>(
   link: RedisConnection,
   argsOf: (first: string, count: string) => Argument[],
 ): AsyncGenerator<Item[], undefined> {
-  for (let first = '-'; ; ) {
+  for (let first = '-'; ;) {
     const items = (await link.call(...argsOf(first, `${membersPerPage}`))) as unknown as Item[]
     if (items.length > 0) yield items
     if (items.length < membersPerPage) return

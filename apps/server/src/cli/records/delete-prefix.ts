@@ -90,7 +90,7 @@ async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Del
 async function deletePageByPage({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<void> {
   const list = (cursor: string | undefined) =>
     client.ask({ path: listPath(prefix, pageRecords, cursor, false), headers: { accept: 'application/x-ndjson' } })
-  for (let page = await list(undefined), deleted = 0; ; ) {
+  for (let page = await list(undefined), deleted = 0; ;) {
     const cursor = page.headers['caskade-cursor'] as string | undefined
     // Fetch the next page of keys before deleting the current page. If the current page ends with a long key, its
     // cursor is valid only while that key exists.

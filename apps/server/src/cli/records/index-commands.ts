@@ -109,7 +109,7 @@ interface CheckStep {
 
 export const check: Command = withClient(async (context, client) => {
   const all = { records: 0, entries: 0, missing: 0, extra: 0, missingKeys: [] as unknown[], extraKeys: [] as unknown[] }
-  for (let query: string | undefined = ''; query !== undefined; ) {
+  for (let query: string | undefined = ''; query !== undefined;) {
     const step: CheckStep = await client.json(`${pathOf(context)}/check${query}`)
     all.records += step.records
     all.entries += step.entries

@@ -21,7 +21,7 @@ export const checkCluster: Command = async ({ config, args, out, err }) => {
   }
   try {
     let report = await request('POST', 'runs a release without this check: upgrade the cluster first')
-    for (let shown = { step: '', text: '', atMs: 0 }; report.step !== 'ended'; ) {
+    for (let shown = { step: '', text: '', atMs: 0 }; report.step !== 'ended';) {
       const next = { step: report.step, text: progressText(report), atMs: performance.now() }
       const isDue = next.step !== shown.step || (next.text !== shown.text && next.atMs - shown.atMs >= progressEveryMs)
       if (isDue && config.boolean('progress')) err.write(`${next.text}\n`)

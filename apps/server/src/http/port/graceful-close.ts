@@ -28,7 +28,7 @@ export async function untilAccepted(servers: readonly Server[], timeoutMs: numbe
   for (const server of servers) server.on('connection', onConnection)
   await nextTurn()
   const startMs = performance.now()
-  for (let turnStartMs = startMs; turnStartMs - startMs < timeoutMs; ) {
+  for (let turnStartMs = startMs; turnStartMs - startMs < timeoutMs;) {
     hasAccepted = false
     await nextTurn()
     const nowMs = performance.now()

@@ -37,7 +37,7 @@ function fieldAt(args: CommandArguments, at: number, bitsMax: number): Pick<Fiel
 function fieldsOf(args: CommandArguments, bitsMax: number): Field[] {
   const fields: Field[] = []
   let overflow: Field['overflow'] | undefined = 'wrap'
-  for (let i = 2; i < args.count; ) {
+  for (let i = 2; i < args.count;) {
     const action = (['get', 'set', 'incrby', 'overflow'] as const).find((word) => args.is(i, word))
     const length = action === 'overflow' ? 2 : action === 'get' ? 3 : 4
     if (action === undefined || i + length > args.count) throw syntaxError()

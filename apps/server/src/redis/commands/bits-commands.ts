@@ -127,7 +127,7 @@ function bitcount(context: CommandContext, args: CommandArguments, out: ReplyWri
 /** Returns the offset of the first bit in the range that equals `bit`, or -1. */
 function findBit(bytes: Uint8Array, base: number, { from, to }: BitRange, bit: number): number {
   const skipped = bit === 1 ? 0 : 0xff
-  for (let at = from; at <= to; ) {
+  for (let at = from; at <= to;) {
     if ((at & 7) === 0 && bytes[base + (at >>> 3)] === skipped) {
       at += 8
     } else {

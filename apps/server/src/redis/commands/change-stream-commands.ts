@@ -151,7 +151,7 @@ async function xrange(session: Session, args: CommandArguments): Promise<Reply> 
   const isCursor = isCursorOf(id, from)
   let since = after === undefined ? oldestCursor(session) : isCursor ? cursorOf(id, after) : from.split('-')[0]
   const changes: HistoryChange[] = []
-  for (let bytes = 0; changes.length < count && !session.closed; ) {
+  for (let bytes = 0; changes.length < count && !session.closed;) {
     const page = await readHistory(session, { ...selection, since, limit: Math.min(count - changes.length, limitMax) })
     for (const change of page.changes) {
       const isOtherLineage = isEndOfTime(change)

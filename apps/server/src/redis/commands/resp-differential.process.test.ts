@@ -167,7 +167,7 @@ describe.skipIf(!hasReference).each([
       }
       for (const client of [0, 1]) await run(client, [['HELLO', protocol]])
       await run(0, [['FLUSHALL']])
-      for (let done = 0; done < commandsPerSeed && differences.length < 10; ) {
+      for (let done = 0; done < commandsPerSeed && differences.length < 10;) {
         const batch: CommandArgs[] = []
         const client = commands.random.chance(0.2) ? 1 : 0
         if (commands.random.chance(0.1)) {

@@ -196,7 +196,7 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
     let moved = 0
     const move = async (port: number, from: string, to: string) => {
       const mover = await connect(port)
-      for (let done = 0; done < 8; ) {
+      for (let done = 0; done < 8;) {
         await mover.call('WATCH', from, to)
         const [left, right] = stringsIn(await mover.call('MGET', from, to)).map(Number)
         const [, , , exec] = await replies(

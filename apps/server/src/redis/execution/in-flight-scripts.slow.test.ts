@@ -35,7 +35,7 @@ test.each([
       const client = await redisClient(server)
       const key = `${round}:${number}`
       let count = 0
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         isLast = isDead
         const expected = Array.from({ length: 4 }, () => `:${++count}`)
         expect(await client.all(...expected.map(() => script(key)))).toEqual(expected)

@@ -24,7 +24,7 @@ test('a subscriber that reads nothing is closed, and another one gets every mess
   for (const client of [stuck, subscriber]) await client.last('SUBSCRIBE c')
   stuck.raw.socket.pause()
   const payload = 'x'.repeat(100_000)
-  for (let reply = ''; reply !== ':1'; ) {
+  for (let reply = ''; reply !== ':1';) {
     reply = await publisher.last(`PUBLISH c ${payload}`)
     expect(await subscriber.read(1)).toEqual([`*3 message c ${payload}`])
     expect(server.clientBytes).toBeLessThan(3 << 20)

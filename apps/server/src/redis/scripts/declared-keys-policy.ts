@@ -76,7 +76,7 @@ function afterExpression(tokens: Tokens, at: number): number {
 /** Splits the bracketed list that opens at `at` into the tokens of each item. */
 function listAt(tokens: Tokens, at: number): Tokens[] {
   const items: string[][] = [[]]
-  for (let from = at + 1, end = afterBrackets(tokens, at) - 1; from < end; ) {
+  for (let from = at + 1, end = afterBrackets(tokens, at) - 1; from < end;) {
     const to = afterBrackets(tokens, from)
     if (tokens[from] === ',') items.push([])
     else items.at(-1)!.push(...tokens.slice(from, to))

@@ -25,7 +25,7 @@ function simulate(commands: number[][]) {
     try {
       scheduler.run(commands[command]!, args, () => {
         attempts++
-        for (const end = now + neededMs; now++ < end; ) scheduler.check()
+        for (const end = now + neededMs; now++ < end;) scheduler.check()
       })
       return true
     } catch (error) {
@@ -112,7 +112,7 @@ test('the scripts that are compiled in one turn share the time limit', () => {
   })
   const compile = () =>
     scheduler.runOnce(() => {
-      for (const end = now + 150; now++ < end; ) scheduler.check()
+      for (const end = now + 150; now++ < end;) scheduler.check()
     })
   compile()
   for (let i = 0; i < 20; i++) expect(compile).toThrow(RangeError)

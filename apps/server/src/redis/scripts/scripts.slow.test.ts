@@ -295,7 +295,7 @@ describe('in a cluster', () => {
   test('SCRIPT KILL ends a script at another node', async () => {
     const [client, , other] = await clients()
     // Repeat until the kill succeeds, because the script may reach its time limit first.
-    for (let reply = ''; reply !== killed; ) {
+    for (let reply = ''; reply !== killed;) {
       reply = ''
       void client.call('EVAL', endless, '1', 'a').then((text) => (reply = text))
       while (reply === '') await other.call('SCRIPT', 'KILL')

@@ -323,7 +323,7 @@ describe.each(routes)('$route', ({ node, other }) => {
     const cache = new Map<string, string>()
     async function read(wanted: string[]): Promise<void> {
       client.raw.send(encodeCommands([...wanted.map((key) => ['GET', key]), ['PING']]))
-      for (let i = 0; i <= wanted.length; ) {
+      for (let i = 0; i <= wanted.length;) {
         const [text = ''] = await client.read(1)
         if (text.startsWith('>')) cache.delete(text.split(' ').at(-1)!)
         else if (i++ < wanted.length) cache.set(wanted[i - 1]!, text)

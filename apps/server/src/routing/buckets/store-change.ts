@@ -97,7 +97,7 @@ export class StoreChange {
         if (found !== undefined) return found.key
         continue
       }
-      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined; ) {
+      for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
         const page = await this.#deps.scans.list({ ...range, after })
         const cursor = new WriteCursor().begin(page.records)
         if (cursor.next()) return page.records.subarray(cursor.keyStart, cursor.keyEnd)

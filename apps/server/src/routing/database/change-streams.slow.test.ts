@@ -210,7 +210,7 @@ describe('multi-master keys', () => {
 
   /** Reads a stream up to the first change that satisfies `isWanted`, and returns that change. */
   async function first(url: string, query: string, isWanted: (line: Line) => boolean): Promise<Line> {
-    for (const next = await follow(url, query); ; ) {
+    for (const next = await follow(url, query); ;) {
       const line: Line = JSON.parse((await next(1))[0]!)
       if (isWanted(line)) return line
     }

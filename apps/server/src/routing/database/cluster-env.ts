@@ -120,7 +120,7 @@ export class ClusterEnv implements DatabaseEnv {
     }
     const { records, last } = await this.#deps.scans.list(range, deadline)
     const entries: Entry[] = []
-    for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
+    for (const cursor = new WriteCursor().begin(records); cursor.next();) entries.push(entryAt(cursor))
     return { entries, last }
   }
 

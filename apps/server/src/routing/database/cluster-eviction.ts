@@ -154,7 +154,7 @@ export class ClusterEviction implements EvictionTarget {
     const walkAt = async ([leader, partitions]: [number, number[]]): Promise<(Census | Error)[]> => {
       const request: RemoteWalkRequest = { about: 'eviction-walk', asker: node.member, id, order, partitions }
       const isAlive = () => leader === node.member || this.#localMember.livingOthers.includes(leader)
-      for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax; ) {
+      for (let respondedAtMs = beganMs; isAlive() && runtime.nowMs() < respondedAtMs + unresponsiveMsMax;) {
         const response = await this.#localMember.peers.callMember<WalkResponse>(leader, request)
         if (response !== undefined) respondedAtMs = runtime.nowMs()
         const { census, error } = response ?? {}

@@ -38,7 +38,7 @@ export class WriteSteps {
     write: (batch: readonly T[]) => Promise<unknown>,
     pause?: () => Promise<void>,
   ): Promise<void> {
-    for (let at = 0; at < items.length; ) {
+    for (let at = 0; at < items.length;) {
       const batch = items.slice(at, at + Math.min(this.#count, this.#countMax))
       const startMs = this.#runtime.nowMs()
       await writeOrSplit(batch, write)

@@ -61,7 +61,7 @@ export class BucketKeys {
     after: Uint8Array | undefined,
     limit: number,
   ): Promise<Uint8Array[]> {
-    for (let from = after && storedKey(bucket.replication.number, after); ; ) {
+    for (let from = after && storedKey(bucket.replication.number, after); ;) {
       const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
       const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.r)
       if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)

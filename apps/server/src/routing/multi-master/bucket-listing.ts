@@ -78,7 +78,7 @@ export class BucketListing {
       const page = await pageOf(current, range.after.length === 0 ? undefined : range.after)
       if (page !== undefined) return page
     }
-    for (let after: Uint8Array = current?.bytes ?? range.after; ; ) {
+    for (let after: Uint8Array = current?.bytes ?? range.after; ;) {
       const { entries, last } = hasStrongKeys ? await listStrong(after) : noEntries
       for (const bucket of buckets) {
         if (compareBytes(bucket.bytes, after) <= 0) continue
@@ -117,7 +117,7 @@ export class BucketListing {
       detail: keysOnly ? 'metadata' : 'values',
       atMajority,
     } as const
-    for (let from = after; ; ) {
+    for (let from = after; ;) {
       const { found, last } = await this.#deps.bucketPages.next(bucket, { ...scanned, after: from }, deadline)
       const entries = found.map(({ key, result }) => {
         const entry = entryOf(key, result!)!

@@ -90,7 +90,7 @@ export class BucketPages {
     const remaining = range.partitions.filter((partition) => partition >= first)
     const found: ListedKey[] = []
     let bytes = 0
-    for (let width = 1, done = 0; remaining.length > 0; ) {
+    for (let width = 1, done = 0; remaining.length > 0;) {
       const rest = {
         ...range,
         partitions: remaining.splice(0, width),

@@ -47,7 +47,7 @@ export class ClusterScans {
   async page(range: ListedRange, deadline?: Deadline): Promise<{ entries: Entry[]; last: Uint8Array | undefined }> {
     const { records, last } = await this.list(range, deadline)
     const entries: Entry[] = []
-    for (const cursor = new WriteCursor().begin(records); cursor.next(); ) entries.push(entryAt(cursor))
+    for (const cursor = new WriteCursor().begin(records); cursor.next();) entries.push(entryAt(cursor))
     const selection = { purpose: range.purpose ?? 'listed', database: range.database }
     return { entries: entries.filter((entry) => isListedIn(selection, entry)), last }
   }

@@ -78,7 +78,7 @@ export function writeConfirmation(writer: ByteWriter, cell: number, high: number
 }
 
 export function readConfirmations(body: Uint8Array, confirm: (cell: number, high: number, low: number) => void): void {
-  for (const reader = readerOf(body); reader.remaining > 0; ) confirm(reader.u16(), reader.u32() | 0, reader.u32() | 0)
+  for (const reader = readerOf(body); reader.remaining > 0;) confirm(reader.u16(), reader.u32() | 0, reader.u32() | 0)
 }
 
 function readerOf(bytes: Uint8Array): ByteReader {

@@ -309,7 +309,7 @@ describe('the sweep of spilled marks', () => {
     expect([rig.write('a=1@5'), rig.run(250)]).toEqual([[], queries('a=1@5', '250 ')])
     for (const member of [2, 3]) rig.receive(member, 'unmarked', 'a=1@5')
     const read: string[] = []
-    for (let key: string | undefined = 'b0'; key !== undefined; ) {
+    for (let key: string | undefined = 'b0'; key !== undefined;) {
       read.push(key)
       key = rig
         .found(`${key}=1@5`)

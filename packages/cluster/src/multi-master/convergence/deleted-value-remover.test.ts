@@ -49,7 +49,7 @@ describe.each([defaultBucket, siblingsBucket])('$resolution.rule', ({ name: buck
   }
 
   function expectNoneBack(of: SmallCluster, members: readonly number[], ms: number): void {
-    for (const untilMs = of.nowMs + ms; of.nowMs < untilMs; )
+    for (const untilMs = of.nowMs + ms; of.nowMs < untilMs;)
       for (const member of members)
         for (const level of levels)
           for (const key of ['gone', 'again']) expect(read(of, member, key, level)).not.toContain('old')

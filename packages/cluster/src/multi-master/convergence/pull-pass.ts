@@ -34,7 +34,7 @@ export function* pullPass(tree: HashTree, buckets: readonly number[]): PullPass 
 
 function* recordsUnder(level: number, indexes: readonly number[], buckets: readonly number[]): PullPass {
   for (const bucket of buckets)
-    for (let after: Uint8Array | undefined = noBytes; after !== undefined; ) {
+    for (let after: Uint8Array | undefined = noBytes; after !== undefined;) {
       const response: PullResponse = yield { level, indexes, hashes: [], bucket, after }
       const last = response.hasMore ? response.records.at(-1)?.key : undefined
       // Copy the key, because it is a view into the response.

@@ -64,7 +64,7 @@ function recordsFor(
   let bytes = 0
   for (const index of indexes) {
     const prefix = keyPrefix(bucket, level === 0 ? undefined : index)
-    for (let isFull = true; isFull; ) {
+    for (let isFull = true; isFull;) {
       const page = store.scan(partition, records.at(-1)?.key ?? after, pageSize, prefix)
       for (const each of page) {
         records.push(each)

@@ -30,7 +30,7 @@ export function* unmatchedKeys(
   let keys: Uint8Array[] = []
   let [index, work] = [0, 0]
   for (const prefix of indexes.map((leaf) => keyPrefix(bucket, leaf)))
-    for (let cursor: Uint8Array | undefined = after; cursor !== undefined && !isBeyond(cursor) && !isBeyond(prefix); ) {
+    for (let cursor: Uint8Array | undefined = after; cursor !== undefined && !isBeyond(cursor) && !isBeyond(prefix);) {
       const page = store.scan(partition, cursor, pageSize, prefix)
       for (const { key, record } of page) {
         while (index < records.length && Buffer.compare(records[index]!.key, key) < 0) index++

@@ -4,7 +4,7 @@ export const hash: Int32Array = new Int32Array(2)
 export function absorb(bytes: Uint8Array, start: number, end: number): void {
   let high = hash[0]!
   let low = hash[1]!
-  for (let i = start; i < end; ) {
+  for (let i = start; i < end;) {
     let word = bytes[i++]!
     if (i + 3 <= end) word |= (bytes[i++]! << 8) | (bytes[i++]! << 16) | (bytes[i++]! << 24)
     high = Math.imul(high ^ word, 0xcc9e2d51)

@@ -48,7 +48,7 @@ test('a cursor visits each entry of a range, also when it is reused', () => {
   const cursor = new BlockCursor().begin(Buffer.from(entryHex, 'hex'))
   cursor.next()
   const entries: object[] = []
-  for (cursor.begin(bytes, 8, 88).check(); cursor.next(); ) {
+  for (cursor.begin(bytes, 8, 88).check(); cursor.next();) {
     const { partition, term, number, time, hasHidden, from, start, end, to } = cursor
     entries.push({ partition, term, number, time, hasHidden, places: [from, start, end, to] })
   }

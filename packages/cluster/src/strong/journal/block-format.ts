@@ -120,7 +120,7 @@ export class BlockCursor {
    */
   check(): void {
     const view = this.#view
-    for (let at = this.to; at < this.#end; ) {
+    for (let at = this.to; at < this.#end;) {
       const left = this.#end - at
       const bytes = left < entryHeaderBytes ? 0 : partHeaderBytes + view.getUint32(at, true)
       const isEntry = bytes >= entryHeaderBytes && bytes <= left && paddedBytes(bytes) <= left

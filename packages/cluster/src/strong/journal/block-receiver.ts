@@ -99,7 +99,7 @@ export class BlockReceiver {
     let refused: Set<number> | undefined
     let accepted: ByteWriter | undefined
     let latestTime = 0
-    for (cursor.begin(entries); cursor.next(); ) {
+    for (cursor.begin(entries); cursor.next();) {
       const { partition, term, number } = cursor
       const line = partition * lineLength
       const follows = numbers[line + column.blockTerm] === term || this.#tryFollowTerm(partition, from, term)
@@ -174,7 +174,7 @@ export class BlockReceiver {
    */
   #rollBack(at: number, entries: Uint8Array, start: number, end: number): void {
     const { numbers } = this.#deps.table
-    for (const cursor = this.#undoCursor.begin(entries, start, end); cursor.next(); ) {
+    for (const cursor = this.#undoCursor.begin(entries, start, end); cursor.next();) {
       const line = cursor.partition * lineLength
       numbers[line + at] = Math.min(numbers[line + at]!, cursor.number - 1)
       if (at === column.commit) numbers[line + column.appliedTime] = 0
@@ -214,7 +214,7 @@ export class BlockReceiver {
     const cursor = this.#cursor
     let applied = 0
     let start = 0
-    for (cursor.begin(entries); cursor.next(); ) {
+    for (cursor.begin(entries); cursor.next();) {
       const { partition, term, number } = cursor
       const line = partition * lineLength
       const isCommitted = exceptions === undefined || !exceptions.has(partition)

@@ -61,7 +61,7 @@ function setUp(records: Partial<RecordReader & { clock: { latestMs: number } }> 
 /** Returns the writes as keys, with `-` before a deletion. Index entries and history records are named by their kind. */
 function namesOf(writes: Uint8Array): string[] {
   const names: string[] = []
-  for (const cursor = new WriteCursor().begin(writes); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(writes); cursor.next();) {
     const space = hiddenSpaceOf(writes, cursor.keyStart, cursor.keyEnd)
     const name =
       space === 0 ? keyText(writes, cursor.keyStart, cursor.keyEnd) : space === hiddenSpace.index ? 'index' : 'history'

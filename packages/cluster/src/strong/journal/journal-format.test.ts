@@ -173,7 +173,7 @@ test('a block has a header and padded parts, of which an entry follows one of th
   expect([isBlock(block, 0), isBlock(block, 8)]).toEqual([true, false])
   const found: string[] = []
   const reader = new ByteReader()
-  for (let at = blockHeaderBytes; at < block.length; ) {
+  for (let at = blockHeaderBytes; at < block.length;) {
     reader.reset(block, at)
     at = partEnd(reader)
     found.push(block.toString('hex', reader.position, reader.end))

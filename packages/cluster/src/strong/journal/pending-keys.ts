@@ -40,7 +40,7 @@ export class PendingKeys implements PendingFinder {
     const line = partition * lineLength
     let keyFilter =
       numbers[line + column.last] === numbers[line + column.commit] ? 0 : numbers[line + column.keyFilter]! | 0
-    for (const cursor = this.#cursor.begin(bytes, start, end); cursor.next(); )
+    for (const cursor = this.#cursor.begin(bytes, start, end); cursor.next();)
       keyFilter |= filterBitOf(bytes, cursor.keyStart, cursor.keyEnd)
     numbers[line + column.keyFilter] = keyFilter
   }
@@ -65,7 +65,7 @@ export class PendingKeys implements PendingFinder {
     let serial = numbers[line + column.packedLast]! | 0
     let compared = 0
     for (let left = numbers[line + column.last]! - numbers[line + column.commit]!; left > 0; left--) {
-      for (cursor.begin(ring.bytes(serial), ring.start(serial), ring.end(serial)); cursor.next(); )
+      for (cursor.begin(ring.bytes(serial), ring.start(serial), ring.end(serial)); cursor.next();)
         if (++compared > comparedMax || sameSlices(cursor.bytes, cursor.keyStart, cursor.keyEnd, source, start, end))
           return true
       serial = ring.previous(serial)

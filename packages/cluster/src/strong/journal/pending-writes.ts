@@ -65,7 +65,7 @@ export class PendingWrites {
   /** Removes the writes of an entry that has been committed and applied. */
   remove(number: number, entry: Entry): void {
     if (number > this.#keysIndexedUpTo && number > this.#pagesIndexedUpTo) return
-    for (cursor.beginEntry(entry); cursor.next(); ) {
+    for (cursor.beginEntry(entry); cursor.next();) {
       if (number > this.#pagesIndexedUpTo && isPage(cursor.bytes, cursor.keyStart, cursor.keyEnd)) continue
       const text = keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd)
       if (this.#byKey.get(text)?.number === number) this.#byKey.delete(text)

@@ -261,7 +261,7 @@ export class ReplicaData {
     const cursor = new WriteCursor()
     for (let later = number; later <= maybeAppliedIndex; later++) {
       const { writes, time } = journal.entry(later)!
-      for (cursor.begin(writes); cursor.next(); ) {
+      for (cursor.begin(writes); cursor.next();) {
         const record = this.#deps.store.records.borrow(cursor.bytes, cursor.keyStart, cursor.keyEnd)
         if (record !== undefined && versionOf(record) === (cursor.stamp || time)) return true
       }

@@ -69,7 +69,7 @@ test('entries that commit meanwhile are added with their times, and move the end
   replica.commit = 5
   sender.addNewEntries()
   const stamps: number[] = []
-  for (const cursor = new WriteCursor().begin(sender.chunkToSend(-1, 1)!.writes); cursor.next(); )
+  for (const cursor = new WriteCursor().begin(sender.chunkToSend(-1, 1)!.writes); cursor.next();)
     stamps.push(cursor.stamp)
   expect(stamps).toEqual([7, startTime + 3])
   expect(drain()).toEqual(['1 resume=(,,2,5/2) writes=[a=1 k3=2]', '2 resume=(,,3,5/2) writes=[k4=2 k5=2]'])

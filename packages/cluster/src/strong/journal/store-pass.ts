@@ -323,7 +323,7 @@ export class RangeDeleter implements PassReader {
 
   flush(): void {
     const { bytes, length } = this.#deletions
-    for (cursor.begin(bytes, 0, length); cursor.next(); ) this.#store.remove(bytes, cursor.keyStart, cursor.keyEnd)
+    for (cursor.begin(bytes, 0, length); cursor.next();) this.#store.remove(bytes, cursor.keyStart, cursor.keyEnd)
     this.#deletions.clear()
   }
 

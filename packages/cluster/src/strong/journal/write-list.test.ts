@@ -5,7 +5,7 @@ import { WriteCursor, WriteListBuilder } from './write-list.js'
 function writesOf(list: Uint8Array): object[] {
   const writes: object[] = []
   const text = (start: number, end: number) => Buffer.from(list.subarray(start, end)).toString()
-  for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(list); cursor.next();) {
     const { keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
     const key = text(keyStart, keyEnd)
     writes.push(isDelete ? { key } : { key, value: text(valueStart, valueEnd), expiresAt, tag, stamp })

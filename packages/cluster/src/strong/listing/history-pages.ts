@@ -44,7 +44,7 @@ export function historyPageOf(catalog: Catalog, after: HistoryPosition | undefin
   const changes: HistoryChange[] = []
   // Use a plain `Uint8Array`, because subarrays of a `Buffer` are slower to create.
   const bytes = new Uint8Array(page.records.buffer, page.records.byteOffset, page.records.length)
-  for (const cursor = new WriteCursor().begin(bytes); cursor.next(); )
+  for (const cursor = new WriteCursor().begin(bytes); cursor.next();)
     readHistoryRecord(bytes, cursor.keyStart, bytes, cursor.valueStart, cursor.valueEnd, changes)
   return { changes, end: endOfHistoryKey(page.last!, 0), latest, isNewest: !isCut }
 }

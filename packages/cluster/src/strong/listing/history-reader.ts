@@ -184,7 +184,7 @@ export class HistoryReader {
     const afterTime = timeOfHistoryKey(after, 0)
     for (const entry of entries) {
       const { time } = entry
-      for (cursor.beginEntry(entry); time <= closed && cursor.next(); ) {
+      for (cursor.beginEntry(entry); time <= closed && cursor.next();) {
         const { bytes, keyStart, keyEnd, valueEnd: end } = cursor
         if (!tagIs.derived(cursor.tag) || hiddenSpaceOf(bytes, keyStart, keyEnd) !== hiddenSpace.history) continue
         if (time === afterTime && compareBytes(bytes.subarray(keyStart, keyEnd), after) <= 0) continue

@@ -140,7 +140,7 @@ class Cluster {
       const before = new Map(this.changes)
       const { records, last } = this.#page({ after, ...range }, meanwhile)
       const keys: string[] = []
-      for (const cursor = new WriteCursor().begin(records); cursor.next(); ) {
+      for (const cursor = new WriteCursor().begin(records); cursor.next();) {
         const key = text(records.subarray(cursor.keyStart, cursor.keyEnd))
         if (found.has(key)) throw new Error(`${key} comes twice`)
         keys.push(key)

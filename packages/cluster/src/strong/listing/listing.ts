@@ -267,6 +267,6 @@ function limitFor(limit: number, share: number): number {
 
 function countOf(records: Uint8Array): number {
   let count = 0
-  for (const cursor = new WriteCursor().begin(records); cursor.next(); ) count++
+  for (const cursor = new WriteCursor().begin(records); cursor.next();) count++
   return count
 }

@@ -66,7 +66,7 @@ function list(reverse: boolean, remainingMs: number, meanwhile = () => {}) {
       meanwhile()
     }
     const page: PageResponse = answers[id]!
-    for (const cursor = new WriteCursor().begin(page.records); cursor.next(); )
+    for (const cursor = new WriteCursor().begin(page.records); cursor.next();)
       keys.push(Buffer.from(page.records.subarray(cursor.keyStart, cursor.keyEnd)).toString())
     after = page.last
   }

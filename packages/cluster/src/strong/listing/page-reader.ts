@@ -159,7 +159,7 @@ export class PageReader {
     for (const page of pages) this.#end(page, monotonicMs)
     // To bound memory, read no further records while an earlier response is still waiting to be sent.
     const isStalled = this.#pages.length > 0
-    for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled; ) {
+    for (let left = this.#perTurn; left > 0 && this.#queue.length > 0 && !isStalled;) {
       if (this.#mustWait(monotonicMs)) {
         this.wakeAtMs = monotonicMs + 1
         return

@@ -124,7 +124,7 @@ export class FetchedRecords {
     const { count, lists } = this.#fetch(request)
     for (const key of request.keys.slice(0, count)) this.#records.set(nameOf(key), undefined)
     for (const list of lists)
-      for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+      for (const cursor = new WriteCursor().begin(list); cursor.next();) {
         const { bytes, keyStart, keyEnd, valueStart, valueEnd } = cursor
         this.#records.set(keyText(bytes, keyStart, keyEnd), recordAt(cursor))
         this.#bytes += valueEnd - valueStart

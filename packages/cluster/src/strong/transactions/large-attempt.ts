@@ -245,7 +245,7 @@ export class LargeAttempt implements LongAttempt {
   }
 
   *#fetchAll(partition: number, keys: readonly Uint8Array[], lists: Uint8Array[]): Coroutine {
-    for (let at = 0; at < keys.length && this.outcome === 'ok'; ) {
+    for (let at = 0; at < keys.length && this.outcome === 'ok';) {
       at += yield* this.#fetch(partition, keys.slice(at, at + fetchedKeysMax), lists)
       this.#recordBytes += lists.at(-1)?.length ?? 0
       if (this.#recordBytes > recordBytesMax) this.#fail('too long')

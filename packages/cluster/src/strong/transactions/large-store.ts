@@ -59,7 +59,7 @@ export function runLarge(
   run: (store: PartitionStore) => Uint8Array,
 ): Exclude<LargeRunEvent, RecordRequest> {
   const fetched = new FetchedRecords(fetch, rules.bytesMax / 4)
-  for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ; ) {
+  for (let keys = job.keys, plan: KeyPlan = { awaited: 4, readsGuesses: false }; ;) {
     fetched.fetchKeys(keys)
     // Give each execution of the command a new, empty cache of range scan results (`ListedKeys`). The results of an
     // earlier execution could list a key that expired before its record was fetched.

@@ -73,7 +73,7 @@ export class ListedKeys {
   #read(range: RequestedRange): Page {
     const { lists, last } = this.#fetch({ kind: 'listing', keys: [], range })
     const entries: Entry[] = []
-    for (const cursor = new WriteCursor().begin(lists[0]!); cursor.next(); ) {
+    for (const cursor = new WriteCursor().begin(lists[0]!); cursor.next();) {
       const { bytes, keyStart, keyEnd, expiresAt, tag } = cursor
       const key = bytes.subarray(keyStart, keyEnd)
       entries.push({ key, value: noBytes, sequence: 0, expiresAt, tag, version: 0, writtenAt: 0 })

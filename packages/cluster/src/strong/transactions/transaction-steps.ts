@@ -309,7 +309,7 @@ interface Write {
 
 function writesIn(list: Uint8Array): Write[] {
   const writes: Write[] = []
-  for (const cursor = new WriteCursor().begin(list); cursor.next(); ) {
+  for (const cursor = new WriteCursor().begin(list); cursor.next();) {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd, isDelete, expiresAt, tag, stamp } = cursor
     const record = isDelete ? undefined : { bytes, valueStart, valueEnd, sequence: 0, expiresAt, tag, stamp }
     writes.push({ key: bytes.subarray(keyStart, keyEnd), record })

@@ -405,7 +405,7 @@ test.each([
   let [longest, entries] = [0, 0]
   store.onApply = (_partition, _number, { writes }) => {
     longest = Math.max(longest, writes.length)
-    for (const cursor = new WriteCursor().begin(writes); cursor.next(); )
+    for (const cursor = new WriteCursor().begin(writes); cursor.next();)
       if (isIndexKey(cursor.bytes, cursor.keyStart, cursor.keyEnd)) entries++
   }
   const seen = submit(a, (view) => [...new Set(keys.map((key) => read(view, key)))].join())

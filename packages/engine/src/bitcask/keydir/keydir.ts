@@ -173,7 +173,7 @@ export class Keydir {
   #search(from: number): boolean {
     const words = this.#words
     const fingerprint = this.#fingerprint
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       if (words[at + 1] === 0) return false
       if (words[at]! >>> fingerprintShift === fingerprint) {
         this.#at = at
@@ -239,7 +239,7 @@ export class Keydir {
    */
   #closeGap(from: number): void {
     const words = this.#words
-    for (let gap = from; ; ) {
+    for (let gap = from; ;) {
       const line = gap - ((gap - this.#base) % lineWords)
       let last = line + lineWords - 2
       const wasFull = words[last + 1] !== 0

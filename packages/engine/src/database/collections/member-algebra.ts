@@ -101,7 +101,7 @@ export const union: SetOperation = (sources, aggregate, visit) => {
     .map((source, sourceIndex) => new MemberReader(source, sourceIndex))
   const heap = readers.filter(({ hasMember }) => hasMember).sort(compareReaders)
   let score = 0
-  for (let isRepeated = false; heap.length > 0; ) {
+  for (let isRepeated = false; heap.length > 0;) {
     let reader = heap[0]!
     let child = smallerChild(heap, 0)
     score = isRepeated ? aggregate(score, zeroForNaN(reader.score)) : zeroForNaN(reader.score)

@@ -66,7 +66,7 @@ function anchoredBefore(tree: Tree, key: Buffer): AnchoredPosition {
   if (anchor.length === key.length) return { anchor, skip: 0 }
   if (tree.cursor.isCounted) return { anchor, skip: tree.rankOf(key) - tree.rankOf(anchor) }
   let skip = 0
-  for (const entry = tree.cursorAt(anchor); entry.next() && keyOf(entry).compare(key) < 0; ) skip++
+  for (const entry = tree.cursorAt(anchor); entry.next() && keyOf(entry).compare(key) < 0;) skip++
   return { anchor, skip }
 }
 

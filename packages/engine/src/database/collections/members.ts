@@ -100,7 +100,7 @@ export class Members {
     start.writeUInt32BE(cursor >>> 0)
     const entries: TreeEntry[] = []
     let last = -1
-    for (const entry = this.tree.cursorAt(start); entry.next(); ) {
+    for (const entry = this.tree.cursorAt(start); entry.next();) {
       const hash = entry.view.getUint32(entry.keyStart)
       if (entries.length >= Math.max(1, count) && hash !== last) return { entries, cursor: hash }
       entries.push(entryAt(entry, hashBytes))
@@ -139,7 +139,7 @@ export class Fields extends Members {
 
   #mustKeepOrder(): boolean {
     const { cursor, count } = this.tree
-    for (cursor.seekRank(0); cursor.next(); )
+    for (cursor.seekRank(0); cursor.next();)
       if (Math.max(cursor.keyEnd - cursor.keyStart, cursor.end - cursor.keyEnd) > orderedFieldBytesMax) return false
     return count <= orderedFieldsMax
   }

@@ -246,7 +246,7 @@ export class PageMemory {
     const end = this.bytes.length + headerBytes
     let first = this.#clockHand
     let page = first
-    for (let laps = 0, secondChances = secondChancesMax; page - first < size; ) {
+    for (let laps = 0, secondChances = secondChancesMax; page - first < size;) {
       if (page === end) {
         if (++laps > 2) break
         first = page = headerBytes

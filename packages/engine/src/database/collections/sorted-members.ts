@@ -166,7 +166,7 @@ export class SortedMembers {
   rankAfter(score: number): number {
     if (score === Number.POSITIVE_INFINITY) return this.size
     // Increment the encoded score as a big-endian integer, which gives the next higher score.
-    for (let at = writeScored(score, noPage, 0, 0) - 1; ++scoreKey.bytes[at]! > 255; ) at--
+    for (let at = writeScored(score, noPage, 0, 0) - 1; ++scoreKey.bytes[at]! > 255;) at--
     return this.#rankOfScored(scoreBytes)
   }
 

@@ -60,7 +60,7 @@ export interface StreamEntry {
 
 function entryOf({ key, value }: TreeEntry): StreamEntry {
   const fields: Buffer[] = []
-  for (let at = 0; at < value.length; ) {
+  for (let at = 0; at < value.length;) {
     at = readEntry(value, at)
     fields.push(value.subarray(entryParts.keyStart, entryParts.keyEnd), value.subarray(entryParts.keyEnd, at))
   }

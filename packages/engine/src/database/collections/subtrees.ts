@@ -22,7 +22,7 @@ export function childrenOf(pages: Pages, number: number, start = 0, end?: number
   const page = pages.at(number)
   const { bytes } = pages.memory
   const children: number[] = []
-  for (let at = page + start, stop = page + (end ?? pages.memory.lengthOf(page)); at < stop; ) {
+  for (let at = page + start, stop = page + (end ?? pages.memory.lengthOf(page)); at < stop;) {
     at = readEntry(bytes, at)
     children.push(childBefore(bytes, at))
   }

@@ -153,7 +153,7 @@ export class TreeCursor {
       // Binary search for the last child pointer whose key is not above the search key. The first pointer's key is
       // ignored.
       let low = 0
-      for (let high = memory.entriesOf(page) - 1; low < high; ) {
+      for (let high = memory.entriesOf(page) - 1; low < high;) {
         const middle = (low + high + 1) >> 1
         const other = words[index + 2 * middle]!
         let isAbove = other > word
@@ -250,7 +250,7 @@ export class TreeCursor {
    */
   seekRandom(random: () => number): void {
     this.pages.cache.loads.searches++
-    for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax; ) tries++
+    for (let tries = 1; !this.#descendAtRandom(random) && tries < randomTriesMax;) tries++
     this.#skip(Math.floor(random() * countMembers(this.bytes, this.start, this.stop, true)))
     this.read()
   }

@@ -160,7 +160,7 @@ export class TreeEditor extends TreeCursor {
     let removed = this.#countAt(level)
     let end = page + linkEnds[level]!
     if (removed === 0 || removed > count) throw damagedCollection(`page ${pathPages[level]} has a wrong member count`)
-    for (const stop = page + memory.lengthOf(page); end < stop; ) {
+    for (const stop = page + memory.lengthOf(page); end < stop;) {
       const next = readEntry(memory.bytes, end)
       if (removed + countBefore(memory.bytes, next) > count) break
       removed += countBefore(memory.bytes, next)

@@ -227,7 +227,7 @@ export class Tree {
   keepOnly(isKept: (entry: TreeCursor) => boolean): void {
     const old = this.#detach()
     const from = new TreeCursor(old, this.#pages)
-    for (from.seekRank(0); from.next(); ) if (isKept(from)) this.append(from, from.keyStart, from.keyEnd, from.end)
+    for (from.seekRank(0); from.next();) if (isKept(from)) this.append(from, from.keyStart, from.keyEnd, from.end)
     this.#removePages(old)
   }
 

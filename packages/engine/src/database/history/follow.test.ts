@@ -61,7 +61,7 @@ class LaggingBucket {
   }
 
   async *records(): AsyncGenerator<ListedRecord[]> {
-    for (const keys = [...this.stored.keys()]; keys.length > 0; ) {
+    for (const keys = [...this.stored.keys()]; keys.length > 0;) {
       await this.runtime.sleep(10)
       const page = keys.splice(0, 5).map((key) => this.stored.get(key)!)
       this.scanned += page.length

@@ -81,7 +81,7 @@ export async function* followHistory(
       from = run.cursor
     }
     if (from !== since) yield [progressAt(from as string)]
-    for (let reportedAtMs = runtime.nowMs(); ; ) {
+    for (let reportedAtMs = runtime.nowMs(); ;) {
       const page = await read(from, Math.max(1, Math.ceil(reportedAtMs + progressMs - runtime.nowMs())))
       const events = page.changes.map((change) => eventOf(change.type, change, cursorOf(page.id, change), change.last))
       // Continue from the end of this batch, unless that end lies in the future and so is not a valid cursor yet. That

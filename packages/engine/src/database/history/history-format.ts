@@ -274,7 +274,7 @@ export function decodeHistoryPage(page: Uint8Array): HistoryPage {
   // Use a plain `Uint8Array`, because `subarray` is slower on a `Buffer`.
   const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
   const changes: HistoryChange[] = []
-  for (let at = pageHeaderBytes; at < bytes.length; ) {
+  for (let at = pageHeaderBytes; at < bytes.length;) {
     const time = u53(bytes, at)
     const order = u53(bytes, at + 8)
     const kind = bytes[at + 16]

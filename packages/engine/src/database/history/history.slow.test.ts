@@ -30,7 +30,7 @@ async function statusOf({ catalog }: Store) {
 
 async function readAll({ catalog }: Store, since: string) {
   const changes: HistoryChange[] = []
-  for (let end = since; ; ) {
+  for (let end = since; ;) {
     const page = await catalog!.history.read({ since: end })
     changes.push(...page.changes)
     end = cursorOf(page.id, page.end)

@@ -25,7 +25,7 @@ export const encodeKeyScope = (prefix: Uint8Array, nested: readonly Uint8Array[]
 /** Whether some key in the scope has this prefix. An empty or malformed scope has all keys. */
 export function scopeOverlaps(scope: Uint8Array, prefix: Uint8Array): boolean {
   let overlaps = scope.length === 0
-  for (let at = 0; at < scope.length; ) {
+  for (let at = 0; at < scope.length;) {
     const start = at + entryHeaderBytes
     const length = scope[at + 1]! | (scope[at + 2]! << 8)
     if (start + length > scope.length) return true

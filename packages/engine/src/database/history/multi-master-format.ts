@@ -47,7 +47,7 @@ export function encodeMultiMasterState(state: MultiMasterState): Uint8Array {
 export function decodeMultiMasterState(bytes: Uint8Array, start: number, end: number): MultiMasterState {
   const contextEnd = start + 4 + u32At(bytes, start)
   const siblings: HistorySibling[] = []
-  for (let at = contextEnd; at < end; ) {
+  for (let at = contextEnd; at < end;) {
     const valueEnd = at + siblingHeaderBytes + u32At(bytes, at + 12)
     siblings.push({
       value: bytes.subarray(at + siblingHeaderBytes, valueEnd),

@@ -83,7 +83,7 @@ export class SnapshotRun {
   /** Waits until the history has the multi-master states that the nodes have now. */
   async #untilPublished(): Promise<void> {
     const { runtime, signal } = this.#options
-    for (const beganMs = runtime.nowMs(); ; ) {
+    for (const beganMs = runtime.nowMs(); ;) {
       signal?.throwIfAborted()
       const waitedMs = runtime.nowMs() - beganMs
       const status = await this.#options.status()
@@ -95,7 +95,7 @@ export class SnapshotRun {
   /** Yields the changes from `cursor` up to the latest commit. */
   async *#catchUp(): AsyncGenerator<readonly HistoryChange[], undefined> {
     let { latest } = await this.#options.read()
-    for (let isComplete = false; !isComplete; ) {
+    for (let isComplete = false; !isComplete;) {
       const page = await this.#options.read(this.cursor)
       // A `reset` event tells the reader to reread all records. If this batch of changes starts with one, move the end
       // of the snapshot (`latest`) far enough to include it. A reset caused by lost writes is returned only once, so it

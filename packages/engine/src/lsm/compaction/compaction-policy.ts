@@ -406,7 +406,7 @@ export function chooseManualCompaction(
   let inputs = levels.flat().filter(overlapsRange)
   if (inputs.length === 0) return undefined
   // Add every table that overlaps the inputs, or a newer record could end up below an older one.
-  for (let count = 0; count !== inputs.length; ) {
+  for (let count = 0; count !== inputs.length;) {
     count = inputs.length
     inputs = overlapping(levels.flat(), inputs)
   }

@@ -155,7 +155,7 @@ export function chooseRunMerge(
   if (runShareOf(slice) >= share) return mergeDownTo(slice, deepest)
   const bytes = slice.levels.map(bytesOf)
   let outputLevel = 2
-  for (let sum = bytes[1]! + bytes[2]!; outputLevel < deepest && bytes[outputLevel + 1]! <= sum; )
+  for (let sum = bytes[1]! + bytes[2]!; outputLevel < deepest && bytes[outputLevel + 1]! <= sum;)
     sum += bytes[++outputLevel]!
   return mergeDownTo(slice, outputLevel)
 }

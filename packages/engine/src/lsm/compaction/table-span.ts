@@ -69,7 +69,7 @@ export function overlappingInRun<T extends SpannedTable>(tables: readonly T[], s
 /** Returns the index of the first table in a sorted run that does not end before `key`. */
 function firstNotBefore(tables: readonly SpannedTable[], key: Uint8Array): number {
   let low = 0
-  for (let high = tables.length; low < high; ) {
+  for (let high = tables.length; low < high;) {
     const middle = (low + high) >>> 1
     if (endsBefore(spanOf(tables[middle]!), key)) low = middle + 1
     else high = middle

@@ -80,7 +80,7 @@ export function owedRanges(due: readonly SizedRange[]): SizedRange[] {
 
 function rangeOf(ranges: readonly KeyInterval[], key: Uint8Array): number {
   let low = 0
-  for (let high = ranges.length - 1; low < high; ) {
+  for (let high = ranges.length - 1; low < high;) {
     const middle = (low + high) >>> 1
     if (compareBytes(ranges[middle]!.upper!, key) <= 0) low = middle + 1
     else high = middle

@@ -41,7 +41,7 @@ export function buildInKernel(kernel: Kernel, { records, tables }: BuildJob, out
     longValue: (at, size) => records.subarray(start + at - window, start + at - window + size),
     damaged: (_, reason) => new RangeError(reason),
   })
-  for (let next = 0; next < records.length; ) {
+  for (let next = 0; next < records.length;) {
     start = next - (next % sharedAlignment)
     const end = Math.min(records.length, next + Math.min(batchRecordBytes(view, next), recordBytesMax) + windowBytes)
     kernel.bytes.set(records.subarray(start, end), window)

@@ -32,7 +32,7 @@ export const kernelFlush = (kernel: Kernel): FlushSteps => ({
     if ((offsets.length > 0 ? recordEnd(segment.view, offsets.at(-1)!) : 0) + bytesAfterKeys > segment.bytes.length)
       sortRecords(segment, offsets)
     else sortInKernel(kernel, segment, offsets)
-    for (let next = 0; next < offsets.length; ) next = records.addFrom(next)
+    for (let next = 0; next < offsets.length;) next = records.addFrom(next)
     kernel.code.endOutput()
   },
 })

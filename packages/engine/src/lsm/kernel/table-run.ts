@@ -46,7 +46,7 @@ export function checkInKernel(
   beforeRead?: (end: number) => void,
 ): void {
   const scratch = new BlockScratch('random')
-  for (let block = 0; block < table.index.blocks; ) {
+  for (let block = 0; block < table.index.blocks;) {
     yieldCpu()
     beforeRead?.(table.blocks.offsetOf(block + 1) + windowBytes)
     const end = copyWindow(kernel, table, block, buffer.reserve(windowBytes), scratch)

@@ -134,7 +134,7 @@ export class TableLookup {
       const { table, search, start, end } = lookups[numbers[i]!]!
       table!.index.beginSearch(search, source, start, end)
     }
-    for (let open = 1; open !== 0; ) {
+    for (let open = 1; open !== 0;) {
       open = 0
       for (let i = 0; i < count; i++) open |= lookups[numbers[i]!]!.search.step()
     }

@@ -118,8 +118,8 @@ class RecordSort {
     }
     const less = low + left - equalLow
     const greater = high - (equalHigh - right)
-    for (let i = low, j = Math.max(less, equalLow); i < equalLow && j < left; ) this.#swap(i++, j++)
-    for (let i = high - 1, j = Math.min(greater, equalHigh + 1) - 1; i > equalHigh && j >= left; ) this.#swap(i--, j--)
+    for (let i = low, j = Math.max(less, equalLow); i < equalLow && j < left;) this.#swap(i++, j++)
+    for (let i = high - 1, j = Math.min(greater, equalHigh + 1) - 1; i > equalHigh && j >= left;) this.#swap(i--, j--)
     return { less, greater }
   }
 

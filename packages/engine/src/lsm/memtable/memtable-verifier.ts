@@ -71,7 +71,7 @@ export class MemtableVerifier {
     this.#batches ??= this.#findBatches()
     const batches = this.#batches
     let low = 0
-    for (let high = batches.length; low < high; ) {
+    for (let high = batches.length; low < high;) {
       const middle = (low + high) >>> 1
       if (batches[middle]! < offset) low = middle + 1
       else high = middle
@@ -98,7 +98,7 @@ export class MemtableVerifier {
 
   #cacheChecksums(frame: number): void {
     const { view } = this.#segment
-    for (let offset = frame + frameHeaderBytes, last = this.#endOf(frame); offset < last; ) {
+    for (let offset = frame + frameHeaderBytes, last = this.#endOf(frame); offset < last;) {
       const end = recordEnd(view, offset)
       this.checksums.set(offset, this.#checksumOf(offset, end))
       offset = end

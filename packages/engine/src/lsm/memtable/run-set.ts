@@ -82,7 +82,7 @@ export class RunSet {
   /** Advances the merges by up to `records` records, starting with the shortest runs. */
   #merge(records: number): void {
     const items = this.#items
-    for (let at = items.length - 1, left = records; at >= 0 && left > 0; ) {
+    for (let at = items.length - 1, left = records; at >= 0 && left > 0;) {
       const item = items[at]!
       const before = at > 0 ? items[at - 1] : undefined
       if (item instanceof RunMerge) {

@@ -63,7 +63,7 @@ export class SortedRun {
   #search(from: number, to: number, source: Uint8Array, start: number, end: number): number {
     const { segment, offsets } = this
     let low = from
-    for (let high = to; low < high; ) {
+    for (let high = to; low < high;) {
       const middle = (low + high) >>> 1
       if (compareRecordKey(segment, offsets[middle]!, source, start, end) < 0) low = middle + 1
       else high = middle

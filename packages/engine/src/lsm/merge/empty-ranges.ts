@@ -22,7 +22,7 @@ function firstAbove(
   end: number,
 ): number {
   let low = 0
-  for (let high = ranges.length; low < high; ) {
+  for (let high = ranges.length; low < high;) {
     const middle = (low + high) >>> 1
     const key = bound === 'lower' ? ranges[middle]!.lower : ranges[middle]!.upper
     if (compareSlices(key, 0, key.length, source, start, end) <= 0) low = middle + 1

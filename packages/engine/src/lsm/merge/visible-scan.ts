@@ -275,7 +275,7 @@ export class VisibleScan<T extends object> implements Iterator<T, undefined> {
       if (first === undefined || (range.lower !== undefined && isBefore(first, range.lower))) return undefined
       this.#rememberKey(first)
       let entry: T | undefined
-      for (let record = this.#merge.current; record !== undefined && this.#isSameKey(record); ) {
+      for (let record = this.#merge.current; record !== undefined && this.#isSameKey(record);) {
         if (record.sequence <= sequenceMax) entry = this.#isVisible(record) ? mapRecord(record) : undefined
         this.#merge.nextVisible(sequenceMax)
         record = this.#merge.current

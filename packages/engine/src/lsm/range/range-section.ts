@@ -38,7 +38,7 @@ export function decodeRangeTombstones(bytes: Uint8Array): RangeTombstones | unde
   if (bytes.length === 0) return noRangeTombstones
   const view = viewOf(bytes)
   const fragments: RangeFragment[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     if (at + headBytes > bytes.length) return undefined
     const upperLength = view.getUint32(at + 4, true)
     const count = view.getUint32(at + 8, true)

@@ -149,7 +149,7 @@ function* indexedBlocks(
  * block starts.
  */
 function* walkBlocks(bytes: Uint8Array, checksum: PartChecksum, firstStart: number): Generator<Uint8Array> {
-  for (let start = firstStart; start < bytes.length; ) {
+  for (let start = firstStart; start < bytes.length;) {
     const length = blockLength(bytes, start)
     const block = length === undefined ? undefined : openBlock(bytes, checksum, start, length)
     if (block !== undefined) yield block
@@ -184,7 +184,7 @@ function blockLength(bytes: Uint8Array, start: number): number | undefined {
 function findDictionary(bytes: Uint8Array, checksum: PartChecksum): number {
   const lengthMax = Math.min(dictionaryBytesMax, bytes.length - checksumBytes - headerBytes)
   let running = checksum.begin(partDictionary, headerBytes) ^ -1
-  for (let length = 0; length < lengthMax; ) {
+  for (let length = 0; length < lengthMax;) {
     running = (crcTable[(running ^ bytes[headerBytes + length]!) & 0xff]! ^ (running >>> 8)) | 0
     length++
     const at = headerBytes + length

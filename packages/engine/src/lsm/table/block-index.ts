@@ -89,7 +89,7 @@ export class BlockIndex {
   #locateAmong(first: number, last: number, source: Uint8Array, at: number, end: number): number {
     let low = first
     let isNextEqual = false
-    for (let high = last; low < high; ) {
+    for (let high = last; low < high;) {
       const middle = (low + high + 1) >>> 1
       const order = compareSlices(
         this.#bytes,

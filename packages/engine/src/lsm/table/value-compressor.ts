@@ -64,7 +64,7 @@ export class ValueCompressor {
     const skipShift = size <= 256 ? 4 : 6
     let literals = base
     let to = 0
-    for (let at = base; at <= lastMatch; ) {
+    for (let at = base; at <= lastMatch;) {
       const four = view.getInt32(at, true)
       const hash = hashOf(four)
       let from = valueOffsets[hash]! - epoch

@@ -12,7 +12,7 @@ const checkEveryMs = 1000
 /** Calls `router.history.read`, but stops waiting when the connection or the server closes. */
 export async function readHistory(session: Session, { waitMs = 0, ...request }: HistoryRequest): Promise<HistoryPage> {
   const deadlineMs = session.node.monotonic() + waitMs
-  for (let remainingMs = waitMs; ; ) {
+  for (let remainingMs = waitMs; ;) {
     const page = await session.node.router.history.read({ ...request, waitMs: Math.min(remainingMs, checkEveryMs) })
     remainingMs = Math.ceil(deadlineMs - session.node.monotonic())
     const isDone = remainingMs <= 0 || session.closed || session.link.isClosing === true

@@ -89,7 +89,7 @@ export function writeEntries(
     out.array(2)
     writeIdAt(out, bytes, view, keyStart)
     out.array(2 * pairs)
-    for (let at = keyEnd; at < end; ) {
+    for (let at = keyEnd; at < end;) {
       at = readEntry(bytes, at)
       out.bulkIn(cursor, entryParts.keyStart, entryParts.keyEnd)
       out.bulkIn(cursor, entryParts.keyEnd, at)

@@ -122,7 +122,7 @@ function encodeSparse(registers: Uint8Array): Uint8Array | undefined {
   const value = Buffer.allocUnsafe(sparseBytesMax + 2)
   const words = new Int32Array(registers.buffer, registers.byteOffset, registerCount / 4)
   let at = headerBytes
-  for (let index = 0; index < registerCount; ) {
+  for (let index = 0; index < registerCount;) {
     const first = index++
     const rank = registers[first]!
     const end = rank === 0 ? registerCount : Math.min(first + 4, registerCount)

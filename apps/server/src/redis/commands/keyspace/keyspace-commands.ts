@@ -282,7 +282,7 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   if (localKey !== undefined) starts.push(localKey)
   const first = starts[Math.floor(random() * starts.length)]
   for (const start of first === undefined ? [new Uint8Array()] : [first, new Uint8Array()])
-    for (let after: Uint8Array | undefined = start; after !== undefined; ) {
+    for (let after: Uint8Array | undefined = start; after !== undefined;) {
       const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
       if (chosen !== undefined) return (out) => out.bulkBytes(withoutDatabasePrefix(database, chosen.key))

@@ -109,7 +109,7 @@ function* branchesOf(store: ListableStore, { prefix, entries }: Group): Steps<Br
   const branches: Branch[] = first.length === shared.length ? [{ prefix: shared, limit: 1 }] : []
   const bound = new Uint8Array(shared.length + 1)
   bound.set(shared)
-  for (let byte = first[shared.length] ?? 0; byte <= 255; ) {
+  for (let byte = first[shared.length] ?? 0; byte <= 255;) {
     bound[shared.length] = byte
     const key = (yield* firstIn(store, { gte: bound }))?.key
     if (key === undefined || commonLength(key, shared) < shared.length) break

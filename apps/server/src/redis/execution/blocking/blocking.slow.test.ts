@@ -195,7 +195,7 @@ test('while leaders are killed, each element goes to one waiting client, and non
     let killed: Promise<void> | undefined
     const consumers = Array.from({ length: 8 }, async () => {
       const client = await redisClient(server)
-      for (let reply = ''; ; ) {
+      for (let reply = ''; ;) {
         reply = await client.last('BLPOP jobs 0')
         expect(reply).toMatch(/^\*2 jobs /)
         if (reply.endsWith('end')) return

@@ -55,7 +55,7 @@ export class BucketSubtask {
     let last: string | undefined = this.#request.after
     let error: SubtaskResult['error']
     try {
-      for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs; ) {
+      for (let keys = 0; last !== undefined && keys < limits.keys && runtime.nowMs() < endMs;) {
         const page = await this.#pageAfter(bucket, last)
         if (action.name === 'count') this.#count(page.found, action.slot)
         else await this.#delete(bucket, page.found)
@@ -103,7 +103,7 @@ export class BucketSubtask {
    * attempt.
    */
   async #delete(bucket: MultiMasterBucket, found: readonly ListedKey[]): Promise<void> {
-    for (let remaining = found; remaining.length > 0; ) {
+    for (let remaining = found; remaining.length > 0;) {
       // Before deleting, wait for a fresh lease renewal from the node that coordinates the bulk deletion. If this
       // machine was suspended, the lease may look valid although the bulk deletion has long ended. The scan may then
       // have found newer keys, which must not be deleted.

@@ -74,7 +74,7 @@ export async function workOnIndexIn(
 ): Promise<Uint8Array[]> {
   const writes = work.action === 'add' || work.action === 'remove'
   const found: Uint8Array[] = []
-  for (let { keys } = work; keys.length > 0; ) {
+  for (let { keys } = work; keys.length > 0;) {
     const done = decodeIndexWorkDone(
       (await partitions.execute(partition, encodeIndexWork({ ...work, keys }), writes)).reply,
     )

@@ -238,7 +238,7 @@ export class RangeJobs implements SubtaskHost {
     }
 
     try {
-      for (let last: string | undefined = ''; last !== undefined; ) {
+      for (let last: string | undefined = ''; last !== undefined;) {
         if (failure !== undefined || !state.isWanted()) throw failure ?? unavailable()
         const isAtLeader = bucket === undefined ? localMember.hasRangeJobs : localMember.hasBucketJobs
         const leaderOf = (partition: number) => (isAtLeader ? this.#workerOf(job, partition) : node.member)

@@ -167,7 +167,7 @@ export class SubtaskRun {
     // Use a plain Uint8Array, whose subarrays are cheaper to create than a Buffer's.
     const bytes = new Uint8Array(page.buffer, page.byteOffset, page.length)
     const isSelected = action.name === 'unindex' ? tagIs.derived : action.name === 'collect' ? isPage : tagIs.listed
-    for (const cursor = new WriteCursor().begin(bytes); cursor.next(); ) {
+    for (const cursor = new WriteCursor().begin(bytes); cursor.next();) {
       const { keyStart, keyEnd, tag } = cursor
       if (until !== undefined && compareSlices(bytes, keyStart, keyEnd, until, 0, until.length) > 0) break
       if (!isSelected(tag)) continue
