@@ -18,7 +18,7 @@ const mutate = (temporary: string, ...args: string[]) =>
 test('npm run mutate lists a survivor by its source line, and leaves nothing behind, also if interrupted', async () => {
   using temporary = new TemporaryDirectory()
   const before = readFileSync(compiled, 'utf8')
-  await using complete = mutate(temporary.path, '--sample', '2', '--seed', '28')
+  await using complete = mutate(temporary.path, '--sample', '2', '--seed', '80')
   await complete.ended
   // The seed draws a condition, and a text. The test of the format does not check that text.
   const line =
@@ -27,7 +27,7 @@ test('npm run mutate lists a survivor by its source line, and leaves nothing beh
       .findIndex((each) => each.includes('moves do not fit in ')) + 1
   expect(complete.output).toContain(`${source}:${line}: survived\n  - \`\${count} moves do not fit in`)
   expect(complete.output).toMatch(
-    /sample of 2 of \d+ mutants \(--seed 28\): 1 killed .*, 1 survived, 0 not covered\.\n$/,
+    /sample of 2 of \d+ mutants \(--seed 80\): 1 killed .*, 1 survived, 0 not covered\.\n$/,
   )
   expect([complete.child.exitCode, readdirSync(temporary.path)]).toEqual([0, []])
 

@@ -6,7 +6,7 @@ export { type AsyncReads, asyncReadsOf, notLoaded } from './async-reads.js'
 export { type BatchReads, batchReadsOf, type FoundValue } from './batch-reads.js'
 export { Batches } from './batches.js'
 export { compareSlices } from './bytes/bytes.js'
-export { joinedChunkBytes, pushChunk } from './bytes/chunk-list.js'
+export { joinChunks, joinedChunkBytes, pushChunk } from './bytes/chunk-list.js'
 export {
   entryParts,
   hashBytes,

@@ -1,5 +1,5 @@
 import type { Writable } from 'node:stream'
-import { joinedChunkBytes, pushChunk } from '@caskade/engine/internal'
+import { joinChunks, joinedChunkBytes, pushChunk } from '@caskade/engine/internal'
 
 /**
  * Writes replies to a socket, and joins short ones while the socket is busy. A socket allocates several objects for
@@ -41,7 +41,7 @@ export class SocketWriter {
   /** Passes the buffered bytes to the socket. Call before ending the socket. */
   readonly flush = (): void => {
     if (this.#heldBytes === 0) return
-    const bytes = Buffer.concat(this.#held.splice(0), this.#heldBytes)
+    const bytes = joinChunks(this.#held.splice(0), this.#heldBytes)
     this.#heldBytes = 0
     if (this.#socket.writable) this.#socket.write(bytes, this.#afterWrite)
   }

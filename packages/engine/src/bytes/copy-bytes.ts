@@ -134,7 +134,7 @@ export function copyWithViews(
   return at + end - start
 }
 
-/** Default size of a slab in `OwnedMemory`. A small copy may keep its entire slab alive, as with Node's buffer pool. */
+/** Default size of a slab in `OwnedMemory`. A small copy may keep its entire slab alive. */
 const slabBytes = 8192
 /** Alignment of copies in a slab, so that a caller can create a Float64Array over a copy. */
 const alignment = 8
