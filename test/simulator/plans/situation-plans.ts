@@ -124,7 +124,7 @@ function bucketOperations(random: SeededRandom, nodes: number, untilMs: number):
 
 /** Provokes each mechanism of multi-master buckets in turn, with short pages, and restarts a node in the middle of each. */
 export function bucketMechanismsPlan(seed: number): Plan {
-  const random = randomStream(seed, 'bucket mechanisms')
+  const random = randomStream(seed, 'multi-master mechanisms')
   const [nodes, healAtMs] = [5, 30_000]
   const [cutOff, damaged, away] = [random.below(nodes), random.below(nodes), random.below(nodes)]
   const restart = (mechanism: Mechanism, atMs: number) => restartIn(random, mechanism, atMs, { skipped: 0 })
