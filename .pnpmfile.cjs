@@ -1,11 +1,8 @@
 // pnpm calls this for each package that it packs.
-const { missing, repositoryOf } = require('./scripts/repository.cjs')
+const { repositoryOf } = require('./scripts/repository.cjs')
 
 function beforePacking(manifest, directory) {
-  const repository = repositoryOf(__dirname, directory)
-  if (repository === undefined && process.argv.includes('publish') && !process.argv.includes('--dry-run'))
-    throw new Error(missing)
-  return { ...manifest, repository }
+  return { ...manifest, repository: repositoryOf(__dirname, directory) }
 }
 
 module.exports = { hooks: { beforePacking } }

@@ -17,8 +17,10 @@ beforeEach(() => {
   temporary = new TemporaryDirectory()
   directory = join(temporary.path, 'packages/a')
   mkdirSync(directory, { recursive: true })
-  for (const name of ['.pnpmfile.cjs', 'scripts/repository.cjs']) cpSync(join(root, name), join(temporary.path, name))
-  writeFileSync(join(directory, 'package.json'), '{ "name": "a", "version": "1.0.0" }')
+  for (const name of ['.pnpmfile.cjs', 'scripts/repository.cjs', 'scripts/pnpm-only.mjs'])
+    cpSync(join(root, name), join(temporary.path, name))
+  const scripts = { prepack: 'node ../../scripts/pnpm-only.mjs' }
+  writeFileSync(join(directory, 'package.json'), JSON.stringify({ name: 'a', version: '1.0.0', scripts }))
   writeFileSync(join(temporary.path, 'pnpm-workspace.yaml'), 'packages: [packages/*]')
   writeFileSync(join(temporary.path, 'package.json'), '{}')
   execFileSync('git', ['init', '--quiet'], { cwd: temporary.path })
@@ -30,7 +32,8 @@ const setRemote = (address: string) =>
 
 function pnpm(...args: string[]): string {
   const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.mjs')
-  return spawnSync(process.execPath, [pinned, ...args], { cwd: directory, encoding: 'utf8' }).stdout
+  const { stdout, stderr } = spawnSync(process.execPath, [pinned, ...args], { cwd: directory, encoding: 'utf8' })
+  return stdout + stderr
 }
 
 test.each([

@@ -142,7 +142,7 @@ test('the publishing process cannot reach another registry', async () => {
   writeFileSync(join(directory, '.npmrc'), `${address}:_authToken=unused\n`)
   const pinned = join(root, '.tools/node_modules/pnpm/bin/pnpm.mjs')
   const publishing = run(directory, [process.execPath, pinned, 'publish', '--no-git-checks'], registry.isolatedEnv)
-  await expect(publishing).rejects.toThrow('ECONNREFUSED')
+  await expect(publishing).rejects.toThrow('error sending request')
   expect(requests).toBe(0)
 })
 

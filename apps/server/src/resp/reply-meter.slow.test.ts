@@ -6,6 +6,7 @@ import { InFlightScripts } from '../redis/execution/in-flight-scripts.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
 import { PipelineGroup } from '../redis/execution/pipeline-group.js'
 import { ReplyTooLargeError, ReplyWriter } from '../redis/reply-writer.js'
+import { MultiMaster } from '../routing/multi-master/multi-master.js'
 import { MultiMasterRoute } from '../routing/multi-master-route.js'
 import { Router } from '../routing/router.js'
 import { Partitions } from '../routing/strong/partitions.js'
@@ -188,8 +189,22 @@ const routes = [
     route: 'quorum',
     at: follower,
     via: [MultiMasterRoute, 'prepare'] as const,
+    good: ['SET lww:a 1 KEEPTTL'],
+    bad: 'SET lww:a 1 EX 0',
+  },
+  {
+    route: 'run in a bucket',
+    at: follower,
+    via: [MultiMaster, 'submitWrite'] as const,
     good: ['SET lww:a 1'],
     bad: 'SET lww:a 1 EX 0',
+  },
+  {
+    route: 'direct put',
+    at: leader,
+    via: [Partitions, 'putHere'] as const,
+    good: ['SET a 1'],
+    bad: 'SET a 1 EX 0',
   },
   {
     route: 'thread',

@@ -363,5 +363,5 @@ test.for(
   }),
 )('that test finds the bug that %s', async ([, bug]) => {
   const modules = await withRecopyBug(bug)
-  expect(() => checkAnyDecision(modules)).toThrow('Property failed')
+  await expect(checkAnyDecision(modules)).rejects.toThrow('Property failed')
 })
