@@ -463,7 +463,7 @@ overrides:
   '@keyv/test-suite>@vitest/coverage-v8': '-'
   '@keyv/test-suite>sqlite3': '-'
 
-pnpmfileChecksum: sha256-tL9Ytb71k4z+pm1z1y8+sZ10Ek5aKrMOa9arTRnYivk=
+pnpmfileChecksum: sha256-TjTLz4H2eqsVBy+jEgzJr2UnwfPCBaIQJBeBgwXT6gM=
 
 importers:
 
