@@ -114,7 +114,7 @@ engineStrict: true
 # scripts/prepare.mjs installs only what a command needs.
 verifyDepsBeforeRun: false
 
-# No install script runs: each of these brings a prebuilt binary, except better-sqlite3 (see bench/peers).
+# No install script runs: each of these brings a prebuilt binary.
 allowBuilds:
   "@nxtedition/rocksdb": false
   better-sqlite3: false

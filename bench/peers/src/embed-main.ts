@@ -7,7 +7,6 @@ import type { EmbedRequest, EmbedStats } from './embed-process-main.js'
 import { compare, type Measurement } from './measurement.js'
 import { installPacked, type PackageSize, packageSize } from './package-size.js'
 import { objectStores } from './stores/object-stores.js'
-import { buildSqlite } from './stores/sqlite.js'
 
 const others = Object.keys(objectStores).filter((name) => name !== 'caskade')
 const { options, report, progress, save } = startBench('embed', {
@@ -85,7 +84,6 @@ function objectLines(subject: string, runs: readonly EmbedStats[]): Measurement[
 const sizes: (PackageSize & { bench: string; subject: string })[] = []
 const missing: string[] = []
 installPacked(directory)
-if (stores.some(([, { packages }]) => packages.includes('better-sqlite3'))) await buildSqlite()
 const subjects: string[] = []
 for (const [subject, { packages }] of stores) {
   progress(subject)

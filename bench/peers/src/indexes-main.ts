@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inTurns, median, medianRatio, option, rounded, startBench, temporaryDirectory, timed } from '@caskade/bench'
 import { open } from 'caskade'
-import { buildSqlite, openSqlite } from './stores/sqlite.js'
+import { openSqlite } from './stores/sqlite.js'
 
 const { options, report, save } = startBench('indexes', {
   records: option.counts([100_000, 1_000_000], 'of each store', 1000),
@@ -115,7 +115,6 @@ async function compare(directory: string, count: number) {
   }))
 }
 
-await buildSqlite()
 for (const count of options.records) {
   using directory = temporaryDirectory()
   report(...(await compare(directory.path, count)))

@@ -2,7 +2,6 @@ import { option, startBench, temporaryDirectory } from '@caskade/bench'
 import { compare, type Measurement } from './measurement.js'
 import { measurePhase } from './store-run.js'
 import { isOurs, peers } from './stores/all-peers.js'
-import { buildSqlite } from './stores/sqlite.js'
 
 const { options, report, progress, save } = startBench('peers', {
   keys: option.count(1_000_000, 'of each store', 1000),
@@ -13,7 +12,6 @@ const { keys, valueBytes, stores } = options
 
 const lines: Measurement[] = []
 const notMeasured: string[] = []
-if (stores.includes('sqlite')) await buildSqlite()
 for (const subject of stores) {
   using filled = temporaryDirectory()
   for (const phase of ['fill', 'read', 'change', 'fill-batch', 'fill-sync'] as const) {

@@ -1,7 +1,3 @@
-import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
 import { GroupCommit } from '../group-commit.js'
 import type { Peer } from '../peer-store.js'
 
@@ -63,25 +59,4 @@ export async function openSqlite(directory: string, synchronous: 'NORMAL' | 'FUL
     for (let i = 0; i < keys.length; i++) insert.run(keys[i], values[i])
   })
   return { db, insert, insertAll }
-}
-
-/**
- * Compiles better-sqlite3 the first time, in about a minute, with the node-gyp of npm (needs a C++ compiler, make and
- * Python). Its package has no binary, and install scripts do not run here. If it fails, the report says that sqlite was
- * not measured.
- */
-export async function buildSqlite(): Promise<void> {
-  const directory = packageDirectory()
-  if (directory === undefined || existsSync(join(directory, 'build/Release/better_sqlite3.node'))) return
-  console.error('compiling better-sqlite3, once')
-  const { status, stdout, stderr } = spawnSync('npm', ['run', 'build-release'], { cwd: directory, encoding: 'utf8' })
-  if (status !== 0) console.error(`better-sqlite3 does not compile here:\n${(stdout + stderr).slice(-2000)}`)
-}
-
-function packageDirectory(): string | undefined {
-  try {
-    return dirname(createRequire(import.meta.url).resolve('better-sqlite3/package.json'))
-  } catch {
-    return undefined
-  }
 }
