@@ -1,6 +1,6 @@
 import type { Now } from '@caskade/cluster'
 import type { DirectPut, EncodePut } from '@caskade/cluster/internal'
-import { CommandArguments } from '../../keyspace/command-arguments.js'
+import { argumentsOf, type CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { CommandRequest } from '../command-request.js'
 import { addRunTime } from '../host/body-run.js'
@@ -14,18 +14,8 @@ const noBytes = new Uint8Array()
 const ttlMsMax = 2 ** 40
 
 /** The replies of such a SET are the same in RESP2 and RESP3. */
-const encodeSet: EncodePut = (key, value, ttlMs) => {
-  const options = ttlMs === 0 ? [] : [Buffer.from('PX'), Buffer.from(String(ttlMs))]
-  const words = [Buffer.from('SET'), key, value, ...options]
-  const args = new CommandArguments()
-  args.bytes = Buffer.concat(words)
-  let end = 0
-  for (const { length } of words) {
-    args.add(end, end + length)
-    end += length
-  }
-  return encodeRedisCommand(2, 0, args)
-}
+const encodeSet: EncodePut = (key, value, ttlMs) =>
+  encodeRedisCommand(2, 0, argumentsOf(['SET', key, value, ...(ttlMs === 0 ? [] : ['PX', String(ttlMs)])]))
 
 const put: { -readonly [Field in keyof DirectPut]: DirectPut[Field] } = {
   bytes: noBytes,
