@@ -718,8 +718,12 @@ describe('operations', () => {
     expect(text).toMatch(/^caskade_store_writes_refused 0$/m)
     expect(text).toMatch(/^caskade_store_writes_total 1$/m)
     expect(text).toMatch(/^caskade_ready 1$/m)
-    for (const name of ['nodejs_heap_size_used_bytes', 'nodejs_eventloop_lag_p99_seconds', 'process_open_fds'])
-      expect(text).toMatch(new RegExp(`^${name} (0\\.0*)?[1-9]`, 'm'))
+    const positive = (name: string) => new RegExp(`^${name} (0\\.0*)?[1-9]`, 'm')
+    for (const name of ['nodejs_heap_size_used_bytes', 'process_open_fds']) expect(text).toMatch(positive(name))
+    // The lag is sampled every 10 ms and reset by each scrape. Without a sample, its percentiles are 0.
+    await expect
+      .poll(async () => (await ask('GET', '/metrics')).text)
+      .toMatch(positive('nodejs_eventloop_lag_p99_seconds'))
     const names = text.split('\n').filter((line) => line !== '' && !line.startsWith('#'))
     expect(names.filter((line) => !/^(?:caskade|nodejs|process)_/.test(line))).toEqual([])
   })
