@@ -8,7 +8,7 @@ import type { PartitionReplies } from '../redis/execution/partition-replies.js'
 import { submitString } from '../redis/execution/quorum-strings.js'
 import { addRunTime } from '../redis/host/body-run.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
-import type { Session } from '../redis/sessions/session.js'
+import { type Session, watchesHandlers } from '../redis/sessions/session.js'
 import { aclRefusal } from '../redis/sessions/session-acl.js'
 import { runCommand } from '../redis/sessions/session-run.js'
 import type { CommandBatch } from './command-batch.js'
@@ -16,8 +16,8 @@ import { flushBytes } from './connection-output.js'
 import type { ReplyMeter } from './reply-meter.js'
 
 /**
- * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here,
- * because a run would bypass it.
+ * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here
+ * or in `watchesHandlers`, because a run would bypass it.
  */
 function watchesSingleCommands(session: Session): boolean {
   const { node } = session
@@ -29,9 +29,7 @@ function watchesSingleCommands(session: Session): boolean {
     session.replyMode !== 'on' ||
     node.config.refusal !== undefined ||
     node.monitors.isOn ||
-    node.notifications.isOn ||
-    node.waiters.standaloneCount !== 0 ||
-    node.traffic.isWatched
+    watchesHandlers(node)
   )
 }
 

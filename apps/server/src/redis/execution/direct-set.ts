@@ -6,7 +6,7 @@ import type { CommandRequest } from '../command-request.js'
 import { addRunTime } from '../host/body-run.js'
 import { readInteger } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import type { RespNode, Session } from '../sessions/session.js'
+import { type Session, watchesHandlers } from '../sessions/session.js'
 import type { PartitionReplies } from './partition-replies.js'
 
 const noBytes = new Uint8Array()
@@ -36,13 +36,6 @@ function ttlMsOf(args: CommandArguments): number {
   return ttlMs > 0 && ttlMs <= ttlMsMax ? ttlMs : -1
 }
 
-/** Whether some feature must see the commands that run at this leader. A direct put would bypass it. */
-const watchesHandlers = (node: RespNode): boolean =>
-  node.notifications.isOn ||
-  node.leader!.onExecuted !== undefined ||
-  node.traffic.isWatched ||
-  node.waiters.standaloneCount !== 0
-
 /**
  * Writes a SET straight into its journal entry, without running its handler, if this node leads the partition. The reply
  * is held until the commit. Returns false, without any effect, if the command must run as usual.
@@ -56,6 +49,8 @@ export function setAtLeader(
   now: Now,
 ): boolean {
   if (command.name !== 'set' || database !== 0 || watchesHandlers(node)) return false
+  // Client tracking attributes a write to its client when the handler has run.
+  if (node.leader!.onExecuted !== undefined) return false
   put.ttlMs = ttlMsOf(args)
   if (put.ttlMs < 0) return false
   put.bytes = args.bytes

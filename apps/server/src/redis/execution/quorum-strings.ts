@@ -45,8 +45,7 @@ class QuorumString extends OrderedRun {
     const { multiMaster } = this.#session.node.router.clusterParts!
     const { bucket, key, isWritten, value, expiresAt } = this.#fetched
     const done = this.#end.bind(this)
-    const replacesAll = bucket.replication.resolution.rule !== 'lww'
-    if (isWritten) multiMaster.submitWrite(bucket, key, { value, expiresAt, replacesAll }, this.deadlineMs, done)
+    if (isWritten) multiMaster.submitWrite(bucket, key, { value, expiresAt, replacesAll: true }, this.deadlineMs, done)
     else multiMaster.submitRead(bucket, key, plainRead, this.deadlineMs, done)
   }
 

@@ -70,6 +70,10 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
 }
 
+/** Whether some feature of the node must see each command's handler run, so that no fast path may skip it. */
+export const watchesHandlers = ({ notifications, waiters, traffic }: RespNode): boolean =>
+  notifications.isOn || waiters.standaloneCount !== 0 || traffic.isWatched
+
 /** Measures and compacts the nodes' directories. Implemented in admin/compaction. */
 export interface DiskAdmin {
   readonly usage: { measure(node?: number): Promise<object> }

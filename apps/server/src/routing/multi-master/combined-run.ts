@@ -168,7 +168,7 @@ function writeLast(deps: CombinedDeps, before: SuccessResult, first: QuorumRun, 
     value,
     expiresAt,
     context: context?.length ? context : undefined,
-    replacesAll: replacesAll && keepsSiblings,
+    replacesAll,
   }
   deps.multiMaster.submitWrite(bucket, key, write, first.deadlineMs, (result: KeyResult) => {
     const isRefused = result.status === 'error' && result.code !== 'CASKADE_UNCERTAIN'

@@ -149,7 +149,9 @@ export class MultiMaster {
     const { node } = this.#localMember
     const { requests } = node
     const name = bucket.multiMaster
-    const { value, context, level, w, condition, conditional, replacesAll } = write
+    const { value, context, level, w, condition, conditional } = write
+    // Under `lww` every write replaces the record, also in a cluster whose protocol lacks `replacesAll`.
+    const replacesAll = write.replacesAll === true && bucket.replication.resolution.rule !== 'lww'
     const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)
     const restoredRecord = write.restoredRecord && {
       replaces: write.restoredRecord.replaces,
