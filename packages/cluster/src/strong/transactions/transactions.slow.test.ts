@@ -348,6 +348,25 @@ test('a command that writes or deletes a locked key without reading it waits too
   expect(answers).toEqual([[], []])
 })
 
+test('putHere() declines a locked key without any effect, and writes another key of its partition', () => {
+  const { partitions, store, now, begin, transact, turn } = node([1])
+  transact([a, b], () => undefined)
+  turn(10)
+  const put = (key: string) => {
+    const { asker, answers } = begin(() => undefined)
+    const bounds = { keyStart: 0, keyEnd: key.length, valueStart: key.length, valueEnd: key.length + 1 }
+    const direct = { bytes: bytes(`${key}x`), ...bounds, ttlMs: 0, encode: () => expect.unreachable() }
+    return { outcome: partitions.putHere(asker, 0, 0, direct, 10_000, now), answers }
+  }
+  const results = [put(a), put('\u0000other')]
+  turn(100)
+  expect(results).toEqual([
+    { outcome: 'submit', answers: [] },
+    { outcome: 'ran', answers: ['ok'] },
+  ])
+  expect([store.contents(0).a, store.contents(0).other]).toEqual([undefined, 'x'])
+})
+
 test('records that transactions have read count as their memory', () => {
   const { submit, transact, turn } = node([1])
   submit(a, (store) => void write(store, a, 'x'.repeat(7 << 20)))
