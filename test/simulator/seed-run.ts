@@ -1,4 +1,5 @@
 import type { Violation } from '@caskade/cluster/checking'
+import { EngineBlockCheck } from '@caskade/cluster/testing'
 import { caskadeCluster } from './clusters/caskade-cluster.js'
 import type { MakeCluster } from './clusters/cluster-under-test.js'
 import { naiveCluster } from './clusters/naive-cluster.js'
@@ -57,7 +58,7 @@ export interface SeedRunOptions {
 
 /**
  * - `model`: `ModelReplicaStore`, which is a map in memory.
- * - `engine`: an LSM store on simulated files.
+ * - `engine`: an LSM store on simulated files. The blocks of strong partitions also go through `EngineBlockCheck`.
  */
 export type Fidelity = 'model' | 'engine'
 
@@ -137,13 +138,19 @@ function swarmPlan(seed: number, { nodes, faults, fidelity }: SeedRunOptions): P
   return seed % 9 === 0 ? withRecopy(rolledBack) : rolledBack
 }
 
-export function runPlan(
+export async function runPlan(
   plan: Plan,
   { cluster, fidelity }: SeedRunOptions,
   log?: (line: string) => void,
 ): Promise<RunResult> {
   const makeDisk = makeDisks[fidelity]
-  return simulationRun(plan, { cluster: clusters[cluster], makeDisk, ...(log === undefined ? {} : { log }) })
+  const blockCheck = fidelity === 'engine' ? await EngineBlockCheck.open() : undefined
+  return simulationRun(plan, {
+    cluster: clusters[cluster],
+    makeDisk,
+    blockCheck,
+    ...(log === undefined ? {} : { log }),
+  })
 }
 
 export async function runSeed(seed: number, options: SeedRunOptions): Promise<SeedSummary> {

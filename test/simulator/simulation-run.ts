@@ -38,11 +38,12 @@ import { hadSmallQuorums } from './plans/small-quorum-policy.js'
 import { randomStream } from './world/random-stream.js'
 import type { Situation } from './world/situations.js'
 import { Trace } from './world/trace.js'
-import { type MakeDisk, modelDisk, World } from './world/world.js'
+import { type MakeDisk, modelDisk, World, type WorldOptions } from './world/world.js'
 
 export interface RunOptions {
   readonly cluster: MakeCluster
   readonly makeDisk?: MakeDisk
+  readonly blockCheck?: WorldOptions['blockCheck']
   /** Called before the run, for example to plan observations. */
   readonly prepare?: (world: World) => void
   /** Called with each line of the trace. */
@@ -125,6 +126,7 @@ class SimulationRun {
       factory,
       owners,
       makeDisk: options.makeDisk ?? modelDisk,
+      blockCheck: options.blockCheck,
       hasHealth: plan.hasHealth === true,
       locations: plan.locations,
       clockDrift: plan.clockDrift,

@@ -3,6 +3,9 @@ import { PutRun } from '@caskade/engine/internal'
 import { expect, test, vi } from 'vitest'
 import { caskadeCluster, clusterOf } from '../clusters/caskade-cluster.js'
 import { aimedPlan, bugCases } from '../plans/aimed-plans.js'
+import { replacedLeaders } from '../plans/path-plans.js'
+import { drawPlan } from '../plans/swarm-policy.js'
+import { runPlan } from '../seed-run.js'
 import { simulationRun } from '../simulation-run.js'
 import { engineDisk } from '../world/engine-disk.js'
 
@@ -37,18 +40,31 @@ test.each([...bugCases.map((each) => ({ ...each, disks: {} })), overEngine])(
   },
 )
 
-test('a run of puts that the engine stores without its last one is found', { timeout: 600_000 }, async () => {
-  const bugCase = bugCases.find(({ bug }) => bug === 'run-ignores-exceptions')!
-  const violationsOf = async (seed: number) =>
-    (await simulationRun(aimedPlan(bugCase, seed), { makeDisk: engineDisk, cluster: caskadeCluster })).violations
-  const { writeTo } = PutRun.prototype
-  for (let seed = 1; seed <= seedsMax; seed++) {
-    const bug = vi.spyOn(PutRun.prototype, 'writeTo').mockImplementation(function (this: PutRun, store) {
-      if (this.count > 1) this.count--
-      return writeTo.call(this, store)
-    })
-    const violations = await violationsOf(seed).finally(() => bug.mockRestore())
-    if (violations.length > 0) return expect(await violationsOf(seed), `seed ${seed}`).toEqual([])
-  }
-  expect.fail(`no violation in ${seedsMax} seeds`)
-})
+const bucketRuns = bugCases.find(({ bug }) => bug === 'run-ignores-exceptions')!
+const plansWithRuns = {
+  'multi-master buckets': (seed: number) => aimedPlan(bucketRuns, seed),
+  'strong partitions': (seed: number) => ({
+    ...replacedLeaders(drawPlan({ seed, nodes: 3, strong: true, faults: [], faultChance: 1 })),
+    buckets: [],
+    operations: [],
+  }),
+}
+
+test.each(Object.entries(plansWithRuns))(
+  'a run of puts that the engine stores without its last one is found in %s',
+  { timeout: 600_000 },
+  async (_, planOf) => {
+    const options = { nodes: undefined, cluster: 'caskade', faults: undefined, fidelity: 'engine' } as const
+    const violationsOf = async (seed: number) => (await runPlan(planOf(seed), options)).violations
+    const { writeTo } = PutRun.prototype
+    for (let seed = 1; seed <= seedsMax; seed++) {
+      const bug = vi.spyOn(PutRun.prototype, 'writeTo').mockImplementation(function (this: PutRun, store) {
+        if (this.count > 1) this.count--
+        return writeTo.call(this, store)
+      })
+      const violations = await violationsOf(seed).finally(() => bug.mockRestore())
+      if (violations.length > 0) return expect(await violationsOf(seed), `seed ${seed}`).toEqual([])
+    }
+    expect.fail(`no violation in ${seedsMax} seeds`)
+  },
+)

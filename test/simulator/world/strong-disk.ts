@@ -15,6 +15,8 @@ export class StrongDisk {
   hangs = { journal: false, store: false }
   /** What the node measures as its space for copies. Absent: it is unlimited. */
   space: (() => DiskSpace) | undefined
+  /** Called after each block that `store` has applied. */
+  onBlock: ModelStrongStore['onBlock']
   readonly #random: SeededRandom
   readonly #syncMs: readonly [min: number, max: number]
   readonly #after: After
@@ -91,5 +93,6 @@ export class StrongDisk {
     this.storage.syncsImmediately = false
     this.storage.isFull = isFull
     this.store.onApply = this.#onApply
+    this.store.onBlock = (bytes, start, end) => this.onBlock?.(bytes, start, end)
   }
 }

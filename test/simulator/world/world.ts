@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/checking'
 import {
+  type EngineBlockCheck,
   encodeTopology,
   type NodeId,
   requestMessagesIn,
@@ -40,6 +41,8 @@ export interface WorldOptions {
   /** Indexes of the nodes that own a key. */
   readonly owners: (world: World, bucket: Bucket, key: string) => readonly number[]
   readonly makeDisk: MakeDisk
+  /** Gets each block that a strong partition applies. */
+  readonly blockCheck?: EngineBlockCheck | undefined
   /** Each node's monotonic clock runs faster or slower by up to this part. Absent: 0. */
   readonly clockDrift?: number
   /** See `Plan`. */
@@ -134,7 +137,7 @@ export class World {
 
   /** Adds a node without starting it. Its index is its place in `nodes`. */
   addNode(): SimulatedNode {
-    const { seed, factory, makeDisk, syncMs, clockDrift = 0 } = this.options
+    const { seed, factory, makeDisk, blockCheck, syncMs, clockDrift = 0 } = this.options
     const index = this.nodes.length
     const id = nodeIdOf(seed, index)
     const identity = { clusterId: nodeIdOf(seed, -1), id, member: index + 1, incarnation: 1 }
@@ -155,6 +158,12 @@ export class World {
       this.#surroundings(this.trace),
     )
     node.clockSpeed = 1 + clockDrift * randomStream(seed, `clock speed ${index}`).pick([-1, 0, 1])
+    if (blockCheck !== undefined)
+      node.strongDisk.onBlock = (bytes, start, end) => {
+        this.hasPromises = true
+        const difference = blockCheck.differenceAfter(node.strongDisk.store, bytes, start, end)
+        if (difference !== undefined) this.failures.push(`node ${index} at ${this.#nowMs.toFixed(3)}: ${difference}`)
+      }
     this.nodes.push(node)
     this.#byId.set(id, node)
     this.onNode?.(node)

@@ -351,6 +351,8 @@ export class ModelStrongStore implements StrongStore {
    */
   scanned = { records: 0, bytes: 0 }
   onApply: (partition: number, number: number, entry: Entry) => void = () => {}
+  /** Called after each block that has been applied. */
+  onBlock: ((bytes: Uint8Array, start: number, end: number) => void) | undefined
   /** Called with the key of each collection that is written, like `EngineStrongStore.onCollection`. */
   onCollection: ((source: Uint8Array, start: number, end: number) => void) | undefined
   writeListener: WriteListener | undefined
@@ -538,6 +540,7 @@ export class ModelStrongStore implements StrongStore {
   applyBlock(bytes: Uint8Array, start: number, end: number): void {
     this.#storage.checkSpace()
     for (const { partition, number, entry } of entriesOf(bytes, start, end)) this.apply(partition, number, entry)
+    this.onBlock?.(bytes, start, end)
   }
 
   restore(writes: Uint8Array): void {
