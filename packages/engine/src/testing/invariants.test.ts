@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { BitcaskBackground } from '../bitcask/bitcask-background.js'
+import { bitcaskDefaults } from '../bitcask/bitcask-store.js'
 import { FileTable } from '../bitcask/file-table.js'
 import { ReadView } from '../bitcask/read-view.js'
 import { DerivedWrites } from '../database/history/derived-writes.js'
@@ -12,7 +13,7 @@ import { runPostedJob, type StoreJob } from '../job-run.js'
 import type { Job, JobRunner } from '../jobs/job-runner.js'
 import { type JobQueue, WorkerPool } from '../jobs/worker-pool.js'
 import { ManualCompaction } from '../lsm/compaction/manual-compaction.js'
-import type { LsmOptions } from '../lsm/lsm-store.js'
+import { type LsmOptions, lsmDefaults } from '../lsm/lsm-store.js'
 import { MappingBudget } from '../lsm/mapping-budget.js'
 import { Memtable } from '../lsm/memtable/memtable.js'
 import type { MemtableLog } from '../lsm/memtable-log.js'
@@ -160,6 +161,8 @@ describe.each(backends)('$name', (backend) => {
   test('an invariant that breaks in a worker thread reaches the listeners of the main thread', async () => {
     const directory = mkdtempSync(join(memoryDirectory(), 'caskade-invariants-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
+    // An automatic merge, which a timer starts a second after the open, would break the invariant before `compactRange`.
+    for (const defaults of [lsmDefaults, bitcaskDefaults]) vi.spyOn(defaults, 'wakeLater').mockReturnValue(() => {})
     const options = { store: backend.name }
     const pool = new SpoilingPool()
     const store = await openOn(pool, directory, options)
