@@ -150,6 +150,62 @@ test.each(seeds)('random pipelines get the same replies in a multi-master bucket
   expect(direct.mock.results.filter(({ value }) => value).length).toBeGreaterThan(3000)
 })
 
+/** Returns a client whose GETs and SETs under `sib:` are served in runs. */
+async function bucketRuns() {
+  const cluster = await createTestCluster({ nodes: 3, partitions: 1, config })
+  onTestFinished(() => cluster.close())
+  const node = cluster.leaderOf('a')
+  const { server } = node
+  const http = bucketClient(node)
+  expect((await http.create('sib:', { rule: 'siblings' })).status).toBe(200)
+  const client = await redisClient(server)
+  const direct = vi.spyOn(StringRun.prototype, 'submitToBucket')
+  const directCount = () => direct.mock.results.filter(({ value }) => value).length
+  await vi.waitFor(async () => {
+    direct.mockClear()
+    expect([await client.all('SET sib:a 1', 'SET sib:b 2'), directCount()]).toEqual([['+OK', '+OK'], 2])
+  }, 60_000)
+  direct.mockClear()
+  return { server, http, client, directCount }
+}
+
+test('a bucket run counts its GETs, hits and misses, and replies to a refused SET in its place', async () => {
+  const { client, directCount } = await bucketRuns()
+  await client.last('CONFIG RESETSTAT')
+  const refusal = expect.stringMatching(/^-ERR invalid expire time/)
+  const replies = await client.all('GET sib:a', 'SET sib:c 3 EX 0', 'GET sib:none', 'GET sib:b')
+  expect([replies, directCount()]).toEqual([['1', refusal, '$-1', '2'], 4])
+  expect(await client.all('SET sib:c 3 EX 0', 'GET sib:a')).toEqual([refusal, '1'])
+  expect(await client.last('INFO stats')).toMatch(/keyspace_hits:3\s+keyspace_misses:1\s/)
+  expect(await client.last('INFO commandstats')).toMatch(/cmdstat_get:calls=4,/)
+})
+
+test('a SET of a bucket run replaces all siblings, and a long value comes back whole', async () => {
+  const { http, client, directCount } = await bucketRuns()
+  await http.set('sib:a', 'concurrent')
+  expect((await http.ask('GET', '/api/v1/kv/sib:a')).body.siblings).toHaveLength(2)
+  const long = 'x'.repeat(200_000)
+  expect(await client.all('SET sib:a 3', 'GET sib:b')).toEqual(['+OK', '2'])
+  expect(directCount()).toBe(2)
+  expect((await http.ask('GET', '/api/v1/kv/sib:a')).body.siblings).toBeUndefined()
+  await client.last(`SET sib:b ${long}`)
+  expect(await client.all('GET sib:b', 'GET sib:a')).toEqual([long, '3'])
+})
+
+test('a failed request of a bucket run gets its error in place of the held reply, and the others succeed', async () => {
+  const { server, client, directCount } = await bucketRuns()
+  const { requests } = server.clusterParts!.localMember.node
+  const submit = requests.submit.bind(requests)
+  const codes = { 'sib:a': 'CASKADE_UNAVAILABLE', 'sib:c': 'CASKADE_UNCERTAIN' } as const
+  vi.spyOn(requests, 'submit').mockImplementation((request, done) => {
+    const code = 'key' in request ? codes[Buffer.from(request.key).toString() as keyof typeof codes] : undefined
+    submit(request, (result) => done(code === undefined ? result : { status: 'error', code, message: 'no quorum' }))
+  })
+  const replies = await client.all('GET sib:a', 'GET sib:b', 'SET sib:c 3', 'SET sib:d 4')
+  expect(replies).toEqual([expect.stringMatching(/^-TRYAGAIN /), '2', expect.stringMatching(/^-UNCERTAIN /), '+OK'])
+  expect(directCount()).toBe(4)
+})
+
 test('a leader runs the GETs that it may answer, by its own time, and leaves the keys of others', async () => {
   const cluster = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 60_000 } })
   onTestFinished(() => cluster.close())
