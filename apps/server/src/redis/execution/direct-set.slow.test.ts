@@ -18,7 +18,7 @@ async function start() {
     expect(directCount()).toBeGreaterThan(0)
   }, 60_000)
   puts.mockClear()
-  return { cluster, leader, server, client, directCount }
+  return { cluster, leader, server, client, puts, directCount }
 }
 
 /** A TTL reply in units of 1,000 seconds, so that the test's own duration does not count. */
@@ -63,6 +63,13 @@ test('the handler runs for a long value, another database, a bucket and keyspace
   await client.last('SET c 1')
   expect(await subscriber.read(1)).toEqual(['*3 message __keyevent@0__:set c'])
   expect(directCount()).toBe(0)
+})
+
+test('a direct SET that its leader refuses gets an error instead of OK, between the replies of the others', async () => {
+  const { client, puts } = await start()
+  puts.mockReturnValueOnce('refused')
+  const replies = await client.all('INCR b', 'SET a 1', 'SET c 2', 'GET a')
+  expect(replies).toEqual([':1', expect.stringMatching(/^-MISCONF /), '+OK', '0'])
 })
 
 test('the next leader runs the direct SETs whose entries it has discarded, in order and with their expiries', async () => {
