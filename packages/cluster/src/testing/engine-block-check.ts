@@ -2,6 +2,7 @@ import { openInline, PowerCutStorage } from '@caskade/engine/testing'
 import { EngineStrongStore } from '../runtime/engine-strong-store.js'
 import { BlockCursor } from '../strong/journal/block-format.js'
 import type { StrongStore } from '../strong/journal/journal-storage.js'
+import { keyText } from '../strong/journal/pending-writes.js'
 import { WriteCursor } from '../strong/journal/write-list.js'
 
 /**
@@ -27,7 +28,7 @@ export class EngineBlockCheck {
     for (const entry = new BlockCursor().begin(bytes, start, end); entry.next();)
       for (write.begin(bytes, entry.start, entry.end); write.next();) {
         const [stored, expected] = [recordIn(this.#engine, write), recordIn(model, write)]
-        const key = JSON.stringify(textOf(bytes, write.keyStart, write.keyEnd))
+        const key = JSON.stringify(keyText(bytes, write.keyStart, write.keyEnd))
         if (stored !== expected)
           return `after a block, the engine has ${stored} under ${key}, but the model ${expected}`
       }
@@ -35,12 +36,9 @@ export class EngineBlockCheck {
   }
 }
 
-const textOf = (bytes: Uint8Array, start: number, end: number): string =>
-  Buffer.from(bytes.subarray(start, end)).toString('latin1')
-
 function recordIn({ records }: StrongStore, { bytes, keyStart, keyEnd }: WriteCursor): string {
   const record = records.borrow(bytes, keyStart, keyEnd)
   if (record === undefined) return 'no record'
   const { expiresAt, tag, stamp } = record
-  return JSON.stringify({ value: textOf(record.bytes, record.valueStart, record.valueEnd), expiresAt, tag, stamp })
+  return JSON.stringify({ value: keyText(record.bytes, record.valueStart, record.valueEnd), expiresAt, tag, stamp })
 }
