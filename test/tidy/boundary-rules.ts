@@ -136,7 +136,15 @@ const serverRows = [
   ['keyspace', 'tls'],
   ['log.ts'],
   ['lua', 'config'],
-  ['decimal-digits.ts', 'node-flags.ts', 'number-text.ts', 'resident-memory.ts', 'schema-type.ts', 'version.ts'],
+  [
+    'decimal-digits.ts',
+    'manual-page.ts',
+    'node-flags.ts',
+    'number-text.ts',
+    'resident-memory.ts',
+    'schema-type.ts',
+    'version.ts',
+  ],
 ]
 
 const serverSources = (tree: readonly SourceFile[]) =>
