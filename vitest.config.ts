@@ -39,6 +39,7 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
       'test/dist/failures/kept-failures.js',
       'test/dist/failures/broken-invariants.js',
       'test/dist/failures/leaks.js',
+      'test/dist/failures/incomplete-log-lines.js',
       'test/dist/support/property-seed.js',
       'test/dist/support/patient-waits.js',
       'test/dist/support/equal-bytes.js',

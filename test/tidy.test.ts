@@ -85,7 +85,7 @@ describe('each rule finds a violation', () => {
       at('routing/buckets/listing.ts', '../../http/http-error.js'),
       at('resp/connection.ts', '../http/accept.js'),
       at('admin/view.ts', '../node.js'),
-      at('surprise/file.ts', '../log.js'),
+      at('surprise/file.ts', '../log/event-log.js'),
     ]
     const allowed = [at('http/routes.ts', '../routing/router.js'), at('routing/router.test.ts', '../node.js')]
     expect(found(rules.serverFoldersPointDown, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
@@ -102,7 +102,10 @@ describe('each rule finds a violation', () => {
       at('database/node-env.ts', '../router.js'),
       at('surprise/file.ts', '../request/request.js'),
     ]
-    const allowed = [at('multi-master/quorum-run.ts', '../strong/partitions.js'), at('request/a.ts', '../../log.js')]
+    const allowed = [
+      at('multi-master/quorum-run.ts', '../strong/partitions.js'),
+      at('request/a.ts', '../../log/event-log.js'),
+    ]
     expect(found(rules.routingFoldersPointDown, ...planted, ...allowed)).toEqual(planted.map(({ path }) => path))
   })
 

@@ -19,7 +19,7 @@ const load = (...path: string[]) => import(pathToFileURL(join(...path)).href)
 
 /** All that programs can use of a built checkout, which may be that of an earlier release: one line for each thing. */
 export async function interfaceOf(checkout: string): Promise<string[]> {
-  const parts = [exportsOf, methodsOfStores, commandLineOf, portsOf]
+  const parts = [exportsOf, methodsOfStores, commandLineOf, eventsOf, portsOf]
   const lines: string[] = []
   for (const part of parts) for await (const line of part(checkout)) lines.push(line)
   return [...new Set(lines)].sort()
@@ -112,6 +112,14 @@ async function* commandLineOf(checkout: string): AsyncGenerator<string> {
     yield `setting ${name} ${variableOf(name)}`
     for (const value of type.oneOf ?? []) yield `setting ${name}: ${value}`
   }
+}
+
+async function* eventsOf(checkout: string): AsyncGenerator<string> {
+  const path = join(checkout, 'apps/server/dist/log/event-table.js')
+  // Releases up to 0.5.0 have no table of events.
+  if (!existsSync(path)) return
+  const { eventTable } = (await load(path)) as { eventTable: Record<string, { event: string }[]> }
+  for (const { event } of Object.values(eventTable).flat()) yield `log event ${event}`
 }
 
 type Paths = Record<string, Record<string, { parameters?: { in: string; name: string }[] }>>

@@ -134,7 +134,7 @@ const serverRows = [
   ['backup'],
   ['routing', 'connections'],
   ['keyspace', 'tls'],
-  ['log.ts'],
+  ['log'],
   ['lua', 'config'],
   [
     'decimal-digits.ts',
@@ -289,8 +289,8 @@ const realTime =
 const inRealTime = {
   'sockets and their deadlines':
     /\/(http\/(port\/(balancer-watch|byte-budget|connections|graceful-close|http-port|incoming-request|lingering-close)|direct-route|socket\/[a-z-]+)|resp\/(resp-connection|turn-replies|unread-replies)|admin\/reach|runtime\/(peer-link|peer-transport|etcd\/grpc-connection))\.ts$/,
-  'measuring the disk, the event loop, the rate of log lines, or how long a command holds the processor':
-    /\/(admin\/(checkup|metrics\/loop-delay)|src\/log|redis\/collections\/call)\.ts$/,
+  'measuring the disk, the event loop, or how long a command holds the processor':
+    /\/(admin\/(checkup|metrics\/loop-delay)|redis\/collections\/call)\.ts$/,
   'other processes, threads and certificates':
     /\/(config\/(encryption-config|renewed-files)|redis\/users\/password-hasher)\.ts$/,
 }

@@ -1,5 +1,5 @@
 import { isProcessDedicated, onBrokenInvariant } from '@caskade/engine/internal'
-import type { Logger } from './log.js'
+import type { LogEvent } from './log/event-log.js'
 
 /**
  * Stops the node when an invariant breaks anywhere in its process, also if a `catch` block hides the error. Returns a
@@ -8,19 +8,16 @@ import type { Logger } from './log.js'
  * `caskade server` exits before another line runs, which its files survive like a `kill -9`. Inside another program,
  * `halt` must stop the node, and the error becomes an uncaught exception.
  */
-export function stopOnBrokenInvariant(log: Logger, halt: () => Promise<void>): () => void {
+export function stopOnBrokenInvariant(log: LogEvent, halt: () => Promise<void>): () => void {
   const endWatch = onBrokenInvariant((error) => {
     endWatch()
-    log.fatal(
-      { event: 'invariant-broken', err: error },
-      'the node is stopping because of an internal error (a broken invariant): please report it with this log line',
-    )
+    log('invariant-broken', { err: error })
     if (isProcessDedicated()) {
       // The log may be a file, or switched off.
       console.error(`caskade: ${error.message}`)
       process.exit(1)
     }
-    halt().catch((failure: unknown) => log.error({ event: 'close-failed', err: failure }))
+    halt().catch((failure: unknown) => log('close-failed', { err: failure }))
     process.nextTick(() => {
       throw error
     })

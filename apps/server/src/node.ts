@@ -4,6 +4,7 @@ import { bucketFileOf } from '@caskade/backup/node-side'
 import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { lazyImport } from '@caskade/engine/internal'
+import type { Logger } from 'pino'
 import { ClusterView } from './admin/cluster-view.js'
 import { DiskUsage } from './admin/compaction/disk-usage.js'
 import { ManualCompaction } from './admin/compaction/manual-compaction.js'
@@ -34,7 +35,7 @@ import { createHttpServer } from './http/http-server.js'
 import type { HttpPort } from './http/port/http-port.js'
 import { StartProbes } from './http/port/start-probes.js'
 import { stopOnBrokenInvariant } from './invariant-stop.js'
-import { createLog, type Logger, limitRepeats } from './log.js'
+import { createLog } from './log/log-file.js'
 import { isNode } from './node-flags.js'
 import { openPorts } from './open-ports.js'
 import { defaultLimits } from './redis/resp-limits.js'
@@ -163,12 +164,15 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   checkOpenFilesLimit()
   if (!isNode) await (await loadRuntimeChecks()).checkTlsOfRuntime(config)
   const warnings = new RecentWarnings()
-  const { log, ...logFile } = createLog({
+  const logFile = createLog({
     level: config.logLevel,
     file: config.logFile,
     hidesData: config.encryption !== undefined,
     onLine: (line) => warnings.add(line),
+    runtime: config.runtime,
   })
+  const { events } = logFile
+  const log = events.of()
   let started: Node | undefined
   const endInvariantWatch = stopOnBrokenInvariant(log, async () => {
     started?.hurry()
@@ -192,7 +196,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   const storeConfig = { ...config, defaultBucket, clock: storeClock.now }
   let certificate: NodeCertificate | undefined
   try {
-    certificate = config.tls && new NodeCertificate(config.tls, config, log.child({ component: 'tls' }))
+    certificate = config.tls && new NodeCertificate(config.tls, config, events.of('tls'))
   } catch (error) {
     closeLog()
     throw error
@@ -202,7 +206,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   const startProbes = new StartProbes(config, log, certificate, connectionBudget)
   const stranger = new StrangerFile(directory, log)
   const startupDeps = { stranger, clusterClock, waits: (reason: string) => startProbes.reportWaiting(reason) }
-  const { store, clusterParts, closeStore } = await openRecords(storeConfig, directory, log, startupDeps).catch(
+  const { store, clusterParts, closeStore } = await openRecords(storeConfig, directory, events, startupDeps).catch(
     async (error: unknown) => {
       await startProbes.close()
       certificate?.close()
@@ -230,7 +234,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     clusterParts,
     partitionCount: config.partitions,
     runtime: config.runtime,
-    onWarning: (event, { message }) => log.warn({ event, reason: message }),
+    onWarning: (event, { message }) => log(event, { reason: message }),
   })
   const { env } = router
   const { maxmemory, maxmemoryPolicy: policy } = config
@@ -271,8 +275,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
   }
 
   try {
-    const respLog = limitRepeats(log.child({ component: 'resp' }))
-    const httpLog = limitRepeats(log.child({ component: 'http' }))
+    const respLog = events.of('resp')
+    const httpLog = events.of('http')
     const backups = new Backups({
       store,
       source: localMember && new ClusterCheckpoint(router, localMember, config.encryption),
@@ -281,7 +285,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       directory: config.backupDir,
       clock: config.clock,
       listBuckets: (options) => listBuckets(router, options),
-      onMade: ({ path, removed }) => log.info({ event: 'backup-made', path, removed }),
+      onMade: ({ path, removed }) => log('backup-made', { path, removed }),
     })
     let ports: Awaited<ReturnType<typeof openPorts>> | undefined
     const disks = { usage: new DiskUsage(directory, store, localMember), compaction: new ManualCompaction(router) }
@@ -308,7 +312,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       keyspaceEvents: config.keyspaceEvents,
       sentinelName: config.sentinelName,
       slotMap: config.respSlotMap,
-      onEvent: (level, message, fields) => respLog(level, fields, message),
+      log: respLog,
       info: () => ({
         caskade_version: version,
         data_directory: directory,
@@ -378,13 +382,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       diskUsage: disks.usage,
       members: new Members(clusterParts, { host: config.machine, zone: config.zone }, config.replicas),
       giveUpCoordinator:
-        localMember && new GiveUpCoordinator(localMember, (report) => log.warn({ event: 'nodes-given-up', ...report })),
-      onFailure: (error, code, request) =>
-        httpLog(
-          code === 'CASKADE_UNAVAILABLE' ? 'warn' : 'error',
-          { ...request, err: error },
-          `request failed: ${code}`,
-        ),
+        localMember && new GiveUpCoordinator(localMember, (report) => log('nodes-given-up', { ...report })),
+      onFailure: (error, code, request) => httpLog('request-failed', { ...request, code, err: error }),
     })
     listening.push({ server: http })
 
@@ -416,9 +415,9 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     )
     health.phase = 'running'
     const { durability } = config
-    log.info({ event: 'listening', resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })
+    log('listening', { resp: respAddress, http: httpAddress, tlsPorts: ports.tls, directory, durability })
     for (const { level, text, advice } of nodeTransitWarnings(reported))
-      log[level === 'problem' ? 'error' : 'warn']({ event: 'unsafe-setup' }, `${text} ${advice}`)
+      log('unsafe-setup', { severity: level, problem: text }, `${text} ${advice}`)
 
     const hurried = new AbortController()
     let closed: Promise<void> | undefined
@@ -435,16 +434,16 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       health.phase = 'draining'
       const transfer = transfersLeadership ? transferLeadership() : undefined
       if (transfer !== undefined) await transfer
-      log.info({ event: 'draining', drainMs: config.drainMs })
+      log('draining', { drainMs: config.drainMs })
       await Promise.all(listening.map(({ server }) => server.close(config.drainMs)))
       await closeTasksAndStore()
-      log.info({ event: 'stopped' })
+      log('stopped')
       closeLog()
     }
     started = {
       config,
       store,
-      log,
+      log: logFile.log,
       resp: respAddress,
       http: httpAddress,
       clusterClientPort: ports.clusterClient,
@@ -476,7 +475,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       hurry() {
         hurried.abort()
         for (const { server } of listening)
-          server.close(0).catch((error: unknown) => log.error({ event: 'close-failed', err: error }))
+          server.close(0).catch((error: unknown) => log('close-failed', { err: error }))
       },
     }
     heldByNode.set(started, () => heldByRequests(router))

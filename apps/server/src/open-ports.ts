@@ -2,7 +2,7 @@ import type { NodeConfig } from './config/node-config.js'
 import { type PortNumbers, portsToOpen } from './config/tls-config.js'
 import type { HttpPort } from './http/port/http-port.js'
 import type { StartProbes } from './http/port/start-probes.js'
-import type { Logger } from './log.js'
+import type { LogEvent } from './log/event-log.js'
 import { listenForClusterClients } from './resp/cluster-client-port.js'
 import type { RespServer } from './resp/resp-server.js'
 import type { OpenedPorts } from './routing/member/advertised-addresses.js'
@@ -13,7 +13,7 @@ export interface PortDeps {
   readonly http: HttpPort
   readonly certificate: NodeCertificate | undefined
   readonly startProbes: StartProbes
-  readonly log: Logger
+  readonly log: LogEvent
 }
 
 /**

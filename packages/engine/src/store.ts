@@ -1046,7 +1046,7 @@ export interface OpenOptions extends LockWaitOptions {
    * @default the real timers
    */
   runtime?: Runtime | undefined
-  /** Called with events to log, such as recovery, flushes, compactions and failures. */
+  /** Called with events to log, such as recovery, warm-up and failures. */
   onEvent?: (event: StoreEvent) => void
 }
 
@@ -1054,7 +1054,7 @@ export interface OpenOptions extends LockWaitOptions {
 export interface StoreEvent {
   /** The event's severity. */
   level: 'info' | 'warn' | 'error'
-  /** The event's stable name, such as `recovered`, `tail-cut`, `flushed`, `compacted` or `read-only`. */
+  /** The event's stable name, such as `recovered`, `tail-cut`, `disk-full` or `read-only`. */
   name: string
   /** Event-specific fields, such as `reason` or `file`. */
   details: Record<string, string | number | undefined>

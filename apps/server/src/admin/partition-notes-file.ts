@@ -1,7 +1,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { NodeConfig } from '../config/node-config.js'
-import type { Logger } from '../log.js'
+import type { LogEvent } from '../log/event-log.js'
 import { type NodeNotes, partitionWarnings } from '../redis/partition-notes/partition-advice.js'
 import { PartitionNotes, withoutPrefixes } from '../redis/partition-notes/partition-notes.js'
 import {
@@ -31,14 +31,14 @@ export function openPartitionNotes(
   config: NodeConfig,
   { directory, saved }: { directory: string; saved: readonly PartitionNote[] },
   localMember: LocalMember | undefined,
-  log: Logger,
+  log: LogEvent,
 ): PartitionNotesFile | undefined {
   if (config.partitions === 1 || config.store === 'bitcask') return undefined
   const path = partitionNotesPath(directory)
   const isFixed = (): boolean => localMember?.isClustered === true
   const logWarnings = (selected: readonly PartitionNote[]): void => {
     for (const { text, advice } of partitionWarnings({ isFixed: isFixed(), notes: selected }))
-      log.warn({ event: 'needs-one-partition' }, `${text} ${advice}`)
+      log('needs-one-partition', {}, `${text} ${advice}`)
   }
   const save = async (): Promise<void> => {
     const shown = config.encryption === undefined ? notes.all : withoutPrefixes(notes.all)

@@ -125,7 +125,7 @@ test('only users who may list all keys see prefixes', async () => {
   }
   const onPage = new RecentWarnings()
   onPage.add(JSON.parse((await logged())[0]!))
-  expect(JSON.stringify(onPage.list(() => 1))).not.toContain('secret:')
+  expect(JSON.stringify(onPage.list())).not.toContain('secret:')
 })
 
 test('with encrypted files, neither the file nor the log has a prefix', async () => {

@@ -13,7 +13,7 @@ import type { NodeConfig } from '../config/node-config.js'
 import { storeLayoutOf } from '../keyspace/bucket-table.js'
 import type { Operation } from '../keyspace/operations.js'
 import { RequestError } from '../keyspace/request-error.js'
-import type { Logger } from '../log.js'
+import type { LogEvent } from '../log/event-log.js'
 import type { BucketSettings } from '../routing/buckets/bucket-schema.js'
 import { restorableSettings } from '../routing/buckets/settings-rules.js'
 import type { Router } from '../routing/router.js'
@@ -85,23 +85,19 @@ export async function loadRestoredBuckets(
   router: Router,
   directory: string,
   { join, encryption, signal }: Pick<NodeConfig, 'join' | 'encryption'> & AbortOptions,
-  log: Logger,
+  log: LogEvent,
 ): Promise<void> {
   const blocks = bucketBlocksIn(directory, encryption)
   if (blocks === undefined) return
   const file = bucketFileOf(directory)
   const node = router.localMember?.node
-  const warn = (where: string, reason: string) =>
-    log.warn(
-      { event: 'buckets-not-restored', file: where },
-      `the buckets of the restored backup were not loaded: ${reason}`,
-    )
-  if (node === undefined) return warn(file, 'to load the buckets, start the node with a --peer-port that is not in use')
+  const skip = (where: string, remedy: string): void => log('buckets-not-restored', { file: where, remedy })
+  if (node === undefined) return skip(file, 'to load the buckets, start the node with a --peer-port that is not in use')
   if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
     // Set the file aside, so that a later start cannot overwrite newer values with its records.
     await rename(file, `${file}.unused`)
     await syncDirectory(directory)
-    return warn(
+    return skip(
       `${file}.unused`,
       'to load the buckets, restore the backup again and start this node before any other joins it',
     )
@@ -120,7 +116,12 @@ export async function loadRestoredBuckets(
   await syncDirectory(directory)
 }
 
-async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: AbortSignal | undefined): Promise<void> {
+async function load(
+  router: Router,
+  blocks: BucketBlocks,
+  log: LogEvent,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   const { bucketSettings, localMember } = router.clusterParts!
   const { node } = localMember
   const { replicas } = node.settings
@@ -145,10 +146,6 @@ async function load(router: Router, blocks: BucketBlocks, log: Logger, signal: A
   for (const { prefix, ...settings } of buckets ?? []) {
     await put(prefix, settings)
     const { n = replicas } = settings
-    if (n > replicas)
-      log.warn(
-        { event: 'restored-bucket-lowered', prefix, n, replicas },
-        `a bucket had n=${n} in the backup, and is restored with n=${replicas}, which is this node's --replicas`,
-      )
+    if (n > replicas) log('restored-bucket-lowered', { prefix, n, replicas })
   }
 }

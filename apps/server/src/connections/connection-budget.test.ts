@@ -1,8 +1,8 @@
 import { EventEmitter } from 'node:events'
 import type { Server, Socket } from 'node:net'
 import { SimulatedRuntime } from '@caskade/engine/testing'
-import { pino } from 'pino'
 import { expect, test, vi } from 'vitest'
+import { recordedLog } from '../testing/recorded-log.js'
 import { ConnectionBudget, checkOpenFilesLimit } from './connection-budget.js'
 
 class FakeSocket extends EventEmitter {
@@ -22,10 +22,9 @@ function start({ limit = 256, maxClients = 20 } = {}) {
   const runtime = new SimulatedRuntime()
   const node = { ownFiles: 164 }
   const sockets: FakeSocket[] = []
-  const events: Record<string, unknown>[] = []
-  const log = pino({}, { write: (line) => void events.push(JSON.parse(line)) })
+  const { events: eventLog, lines: events } = recordedLog(runtime)
   const open = () => node.ownFiles + sockets.filter(({ destroyed }) => !destroyed).length
-  const budget = new ConnectionBudget(runtime, log, () => ({ limit, open: open() }))
+  const budget = new ConnectionBudget(runtime, eventLog.of(), () => ({ limit, open: open() }))
   budget.start(maxClients)
   function port(connectionsMax?: number) {
     const server = new EventEmitter()

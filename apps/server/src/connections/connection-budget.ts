@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { type Cancel, invariant, measureOpenFiles, type OpenFiles, type Runtime } from '@caskade/engine/internal'
 import { ConfigError } from '../config/config-error.js'
-import { type Logger, limitRepeats } from '../log.js'
+import type { LogEvent } from '../log/event-log.js'
 import { countText } from '../number-text.js'
 import { tcpOf } from '../tls/handshake-guard.js'
 import { limitFor, openFilesMin, type Share, shareOf } from './share-policy.js'
@@ -69,7 +69,7 @@ export class ConnectionBudget implements ConnectionStats {
   refused = 0
   closed = 0
   readonly #runtime: Runtime
-  readonly #log: ReturnType<typeof limitRepeats>
+  readonly #log: LogEvent
   readonly #measure: () => OpenFiles
   /** Both maps are keyed by TCP socket, oldest first. */
   readonly #admitted = new Map<Socket, Admitted>()
@@ -77,9 +77,9 @@ export class ConnectionBudget implements ConnectionStats {
   #share: Share
   #cancelCheck: Cancel | undefined
 
-  constructor(runtime: Runtime, log: Logger, measure: () => OpenFiles = measureOpenFiles) {
+  constructor(runtime: Runtime, log: LogEvent, measure: () => OpenFiles = measureOpenFiles) {
     this.#runtime = runtime
-    this.#log = limitRepeats(log)
+    this.#log = log
     this.#measure = measure
     this.#share = shareOf(measure(), 0)
   }
@@ -98,8 +98,8 @@ export class ConnectionBudget implements ConnectionStats {
     const { limit, clients, ownFiles } = this.#share
     if (clients >= maxClients) return
     this.#log(
-      'warn',
-      { event: 'few-open-files', limit, clients },
+      'few-open-files',
+      { limit, clients },
       `the limit of ${countText(limit)} open files allows only ${countText(clients)} client connections, but ` +
         `--max-clients is ${countText(maxClients)}: raise the limit to ${limitFor(maxClients, ownFiles)} or more ${raiseAdvice}`,
     )
@@ -138,7 +138,7 @@ export class ConnectionBudget implements ConnectionStats {
   #addExcess(server: Server, socket: Socket, exceeds: Excess['exceeds']): void {
     while (this.#excess.size >= this.#share.excess) this.#closeExcess(this.#leastUseful())
     const excess: Excess = { server, socket, exceeds, isServed: false }
-    const fields = { event: 'clients-refused', port: socket.localPort }
+    const port = socket.localPort
     const cancelDeadline = this.#runtime.after(excessMs, () => excess.isServed || this.#closeExcess(socket))
     this.#excess.set(socket, excess)
     socket.once('close', () => {
@@ -146,11 +146,7 @@ export class ConnectionBudget implements ConnectionStats {
       this.#excess.delete(socket)
       if (exceeds === 'port' || excess.isServed) return
       this.refused++
-      this.#log(
-        'warn',
-        { ...fields, connections: this.open, limit: this.#share.limit },
-        'a connection was refused, because clients have used up their share of the open files',
-      )
+      this.#log('clients-refused', { port, connections: this.open, limit: this.#share.limit })
     })
   }
 
@@ -199,10 +195,6 @@ export class ConnectionBudget implements ConnectionStats {
       socket.destroy()
     }
     this.closed += count
-    this.#log(
-      'warn',
-      { event: 'clients-closed', count, limit: this.#share.limit },
-      'client connections were closed, because the node needs their file descriptors',
-    )
+    this.#log('clients-closed', { count, limit: this.#share.limit })
   }
 }

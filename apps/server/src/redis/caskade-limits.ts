@@ -1,5 +1,5 @@
 import { LimitError } from '@caskade/engine'
-import { type EventLog, failureMessage } from './error-replies.js'
+import { failureMessage, type LoggingNode } from './error-replies.js'
 import { ReplyError } from './record-type.js'
 import type { ReplyWriter } from './reply-writer.js'
 
@@ -57,7 +57,7 @@ export const execAbort = (reason: string): string =>
  * have is rethrown as a `ReplyError`, which rolls the batch back.
  */
 export function allOrNothing<T>(
-  node: EventLog & { readonly dbsizeCache: { clear(): void } },
+  node: LoggingNode & { readonly dbsizeCache: { clear(): void } },
   out: ReplyWriter,
   run: () => T,
 ): T {

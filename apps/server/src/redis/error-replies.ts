@@ -1,5 +1,6 @@
 import { CaskadeError } from '@caskade/engine'
 import { RequestError, type RequestErrorCode } from '../keyspace/request-error.js'
+import type { LogEvent } from '../log/event-log.js'
 import { ReplyError } from './record-type.js'
 import { ReplyTooLargeError } from './reply-writer.js'
 
@@ -26,12 +27,12 @@ export const latin1Of = (message: string): string => Buffer.from(message).toStri
 export const errorReply = ({ code, message }: RequestError): string =>
   `${errorPrefixes[code] ?? 'ERR'} ${latin1Of(message)}`
 
-export interface EventLog {
-  readonly onEvent: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
+export interface LoggingNode {
+  readonly log: LogEvent
 }
 
 /** Returns the error reply for a command that threw `error`, and logs unexpected errors. */
-export function failureMessage(node: EventLog, command: string, error: unknown): string {
+export function failureMessage(node: LoggingNode, command: string, error: unknown): string {
   if (error instanceof ReplyError) return error.message
   if (error instanceof ReplyTooLargeError)
     return `ERR ${error.message} (client-output-buffer-limit): ask for less at a time`
@@ -47,14 +48,14 @@ export function failureMessage(node: EventLog, command: string, error: unknown):
           `(${error.message})`
         )
       default:
-        node.onEvent('error', 'a command failed', { command, code: error.code, reason: error.message })
+        node.log('command-failed', { command, code: error.code, reason: error.message })
         return `ERR ${error.code} ${error.message}`
     }
   }
   const reason = error instanceof Error ? error.message : String(error)
   if (error instanceof RequestError) return errorReply(error)
   if (error instanceof RangeError) return `ERR ${reason}`
-  node.onEvent('error', 'a command failed unexpectedly', {
+  node.log('command-crashed', {
     command,
     reason,
     stack: error instanceof Error ? error.stack : undefined,

@@ -5,6 +5,7 @@ import { encodeCommand } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ReplyWriter } from '../redis/reply-writer.js'
 import { createTestCluster } from '../test-cluster/index.js'
+import { recordedLog } from '../testing/recorded-log.js'
 import { redisClient } from '../testing/redis-client.js'
 import { spyOnTimeouts } from '../testing/timeout-spy.js'
 import { RespServer, type RespServerOptions } from './resp-server.js'
@@ -73,13 +74,11 @@ test('a pipeline with short replies may be longer than the limit', async () => {
 })
 
 test('beyond the limit the connection is closed, and the log names the setting', async () => {
-  const onEvent = vi.fn()
+  const { events, lines } = recordedLog()
   const limits = { queryBytesMax: mib, slowReaderMs: 3_600_000 }
-  const { resp, port } = await standalone({ valueBytesMax: 100_000, limits, onEvent })
+  const { resp, port } = await standalone({ valueBytesMax: 100_000, limits, log: events.of() })
   await expect(blocking(port, new Array(6000).fill(encodeCommand(['ECHO', textOf(0, 10_000)])))).rejects.toThrow()
-  expect(onEvent.mock.calls).toEqual([
-    ['warn', expect.stringContaining('client-query-buffer-limit'), expect.anything()],
-  ])
+  expect(lines).toMatchObject([{ level: 'warn', msg: expect.stringContaining('client-query-buffer-limit') }])
   expect(resp.clientBytes).toBe(0)
 })
 

@@ -1,5 +1,5 @@
 import type { PortNumbers } from '../config/tls-config.js'
-import type { Logger } from '../log.js'
+import type { LogEvent } from '../log/event-log.js'
 import type { NodeCertificate } from '../tls/node-certificate.js'
 import type { RespServer } from './resp-server.js'
 
@@ -16,7 +16,7 @@ const portOffset = 500
 export async function listenForClusterClients(
   resp: RespServer,
   ports: PortNumbers,
-  log: Logger,
+  log: LogEvent,
   tls?: NodeCertificate,
 ): Promise<number> {
   const { clusterClientPort, respPort } = ports
@@ -28,10 +28,7 @@ export async function listenForClusterClients(
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     const port = await resp.listenForClusterClients(0, tls)
-    log.info(
-      { event: 'cluster-client-port-taken', usual, port },
-      'the default port for Redis Cluster clients is in use, so they are directed to another port',
-    )
+    log('cluster-client-port-taken', { usual, port })
     return port
   }
 }

@@ -282,10 +282,7 @@ export class RespConnection implements SessionLink {
     } catch (error) {
       // A bug must end only this connection, not the server.
       const stack = error instanceof Error ? error.stack : String(error)
-      this.#node.onEvent('error', 'connection closed: unexpected error in a command', {
-        client: this.address,
-        stack,
-      })
+      this.#node.log('connection-crashed', { client: this.address, stack })
       this.#out.release()
       this.#meter.failUnwritten()
       this.kill()
@@ -729,14 +726,7 @@ export class RespConnection implements SessionLink {
         // Close the connection without replying. The client's writes may or may not be durable, so neither a success
         // nor an error reply would be correct.
         const reason = error instanceof Error ? error.message : String(error)
-        this.#node.onEvent(
-          'error',
-          'connection closed, because the fsync of its writes failed: they may not be durable',
-          {
-            client: this.address,
-            reason,
-          },
-        )
+        this.#node.log('writes-not-synced', { client: this.address, reason })
         this.#meter.failUnwritten()
         this.kill()
       },

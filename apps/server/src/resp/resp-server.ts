@@ -10,6 +10,7 @@ import { Backups } from '../backup/backups.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
 import { listenBacklog } from '../config/listen-backlog.js'
 import type { ConnectionBudget } from '../connections/connection-budget.js'
+import type { LogEvent } from '../log/event-log.js'
 import { collectionDeps } from '../redis/collections/collection-deps.js'
 import { LeaderContext } from '../redis/command-context.js'
 import { CommandTable } from '../redis/commands/command-table.js'
@@ -97,7 +98,7 @@ export interface RespServerOptions {
   sentinelName?: string
   /** Who gets the slot map on the Redis port. Default: `auto`. */
   slotMap?: 'auto' | 'on' | 'off' | undefined
-  onEvent?: (level: 'info' | 'warn' | 'error', message: string, fields: Record<string, unknown>) => void
+  log?: LogEvent
   /** Returns the fields of the `Caskade` section of INFO. */
   info?: () => Record<string, string | number>
   /** Returns a random number in [0, 1). Defaults to the runtime's generator. */
@@ -127,7 +128,7 @@ export class RespServer {
   #cancelSweeper: Cancel | undefined
 
   constructor(options: RespServerOptions) {
-    const onWarning = (event: string, { message }: Error) => options.onEvent?.('warn', event, { reason: message })
+    const onWarning = (event: string, { message }: Error) => options.log?.(event, { reason: message })
     const { store, password, router = new Router({ store, onWarning }) } = options
     const { localMember } = router
     this.#connectionBudget = options.connectionBudget
@@ -216,7 +217,7 @@ export class RespServer {
       newScriptCaller: () => new ScriptSession(this.#node),
       sessions: new Map(),
       info: options.info ?? (() => ({})),
-      onEvent: options.onEvent ?? (() => {}),
+      log: options.log ?? (() => {}),
       startedAt: machineClock(),
       runId: randomBytes(20).toString('hex'),
       port: 0,
@@ -369,7 +370,7 @@ export class RespServer {
       createServer({ noDelay: true, allowHalfOpen: true }, connected)
     this.#connectionBudget?.watch(server)
     await once(server.listen({ port, host, backlog: listenBacklog }), 'listening')
-    server.on('error', (error) => this.#node.onEvent('warn', 'error on the RESP port', { reason: error.message }))
+    server.on('error', (error) => this.#node.log('resp-port-failed', { reason: error.message }))
     this.#servers.push(server)
     return (server.address() as AddressInfo).port
   }
@@ -443,13 +444,13 @@ export class RespServer {
   }
 
   #evict(): void {
-    const { limits, counters, sessions, onEvent } = this.#node
+    const { limits, counters, sessions, log } = this.#node
     const largest = [...sessions.values()].map((session) => ({ session, bytes: session.link.bytes() }))
     largest.sort((a, b) => Number(a.session.noEvict) - Number(b.session.noEvict) || b.bytes - a.bytes)
     for (const { session, bytes } of largest) {
       if (this.#node.clientBytes <= limits.clientsBytesMax) break
       counters.clientsEvicted++
-      onEvent('warn', 'connection closed: all clients together use too much memory', { client: session.id, bytes })
+      log('client-evicted', { client: session.id, bytes })
       session.link.kill()
     }
   }

@@ -33,7 +33,7 @@ export class UnreadReplies {
   backlogBytes = 0
   #backlog: Buffer[] = []
   readonly #socket: Socket
-  readonly #node: Pick<RespNode, 'limits' | 'clientBytes' | 'evict' | 'onEvent'>
+  readonly #node: Pick<RespNode, 'limits' | 'clientBytes' | 'evict' | 'log'>
   readonly #host: UnreadRepliesHost
   #timer: NodeJS.Timeout | undefined
   #progress = ''
@@ -110,21 +110,15 @@ export class UnreadReplies {
   }
 
   #check(): void {
-    const { limits, onEvent } = this.#node
+    const { limits, log } = this.#node
     const progress = this.#progressNow()
     this.#stalledMs = progress === this.#progress ? this.#stalledMs + checkEveryMs : 0
     this.#progress = progress
     if (this.#stalledMs === 0) return
     const isFull = this.backlogBytes >= limits.queryBytesMax
     if (isFull && this.#stalledMs >= fullMs) {
-      onEvent(
-        'warn',
-        'connection closed: the client sent more than client-query-buffer-limit without reading its replies',
-        {
-          client: `${this.#socket.remoteAddress}:${this.#socket.remotePort}`,
-          bytesMax: limits.queryBytesMax,
-        },
-      )
+      const client = `${this.#socket.remoteAddress}:${this.#socket.remotePort}`
+      log('client-not-reading', { client, bytesMax: limits.queryBytesMax })
       this.#host.disconnect()
     } else if (this.#stalledMs >= limits.slowReaderMs) this.#host.disconnect()
     else if (this.creditBytes === 0) {

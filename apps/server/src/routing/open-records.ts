@@ -9,7 +9,7 @@ import { ConfigError } from '../config/config-error.js'
 import { type NodeConfig, peerAddress, resolveNodeConfig } from '../config/node-config.js'
 import { settingNamed } from '../config/settings.js'
 import { storeSizesOf } from '../config/store-sizes.js'
-import { type Logger, limitRepeats } from '../log.js'
+import type { EventLog, LogEvent } from '../log/event-log.js'
 import { type ClusterParts, wireCluster } from './cluster-parts.js'
 import { sharedSecretProblem } from './database/user-catalog.js'
 import { advertisedToPeers } from './member/advertised-addresses.js'
@@ -33,9 +33,10 @@ export interface StartupDeps {
 export async function openRecords(
   config: NodeConfig,
   directory: string,
-  log: Logger,
+  events: EventLog,
   deps: StartupDeps,
 ): Promise<OpenRecords> {
+  const log = events.of()
   let member: RunningNode | undefined
   // If the store's files disappear, a cluster member exits, because its peers rely on the data that it has stored. A
   // standalone node keeps running and serves reads.
@@ -55,7 +56,7 @@ export async function openRecords(
       uniqueVersions: true,
       onEvent(event) {
         if (isWaitForTime(event, deps.clusterClock)) return
-        log[event.level]({ component: 'store', event: event.name, ...event.details })
+        events.of('store')(event.name, event.details)
         onFilesLost(event)
       },
       ...options,
@@ -90,7 +91,7 @@ export async function openRecords(
     throw new ConfigError("defaultBucket: 'multi-master' needs the option peerPort")
   if (config.store === 'bitcask' || config.peerPort === undefined) return openStandalone()
   try {
-    const clusterParts = await openMember(config, clusterDirectory, open, onFilesLost, log, deps)
+    const clusterParts = await openMember(config, clusterDirectory, open, onFilesLost, events, deps)
     const { localMember } = clusterParts
     member = localMember.node
     // Fsync the partitions' replicated logs (journals) at the sync interval too. Fsyncing only the store is not enough,
@@ -108,12 +109,9 @@ export async function openRecords(
     // A `RangeError` means that the data directory cannot be used in this cluster.
     if (error instanceof RangeError) throw new ConfigError(error.message)
     if (hasOthers || needsCluster || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    log.warn(
-      { event: 'peer-port-taken', port: config.peerPort },
-      'the peer port cannot be opened, so other nodes cannot join this one',
-    )
+    log('peer-port-taken', { port: config.peerPort })
     const opened = await openStandalone()
-    return ownsPeerPort(config) ? withPeerPortWatch(opened, config, deps, log) : opened
+    return ownsPeerPort(config) ? withPeerPortWatch(opened, config, deps, events.of('cluster')) : opened
   }
 }
 
@@ -168,9 +166,8 @@ function withPeerPortWatch(
   opened: OpenRecords,
   config: NodeConfig,
   { stranger }: StartupDeps,
-  log: Logger,
+  log: LogEvent,
 ): OpenRecords {
-  const peerLog = limitRepeats(log.child({ component: 'cluster' }))
   const closing = new AbortController()
   const watching = watchPeerPort(
     {
@@ -178,7 +175,7 @@ function withPeerPortWatch(
       listen: { host: config.peerHost, port: config.peerPort! },
       stranger,
       runtime: config.runtime,
-      sink: { event: (name, details) => peerLog('warn', details, name) },
+      sink: { event: log },
     },
     closing.signal,
   )
@@ -192,52 +189,18 @@ function withPeerPortWatch(
   }
 }
 
-/** Cluster events that are logged as warnings, because an operator should act on them. */
-const warningEvents = [
-  'called-by-other-cluster',
-  'cluster-not-begun',
-  'peer-tls-refused',
-  'etcd-unusable',
-  'record-not-copied',
-  'state-damaged',
-  'state-set-aside',
-  'format-not-raised',
-  'history-not-trimmed',
-  'records-corrupt',
-  'records-discarded',
-  'deleted-values-removed',
-  'collection-stopped',
-  'away-too-long',
-  'recopy-held',
-  'copies-paused',
-  'node-unfit',
-  'link-broken',
-  'clock-differs',
-  'writes-may-be-lost',
-  'old-copy-detected',
-  'repaired-time-withdrawn',
-  'journal-damaged',
-  'backlog-dropped',
-  'store-behind',
-  'store-damaged',
-  'records-kept',
-  'records-not-kept',
-  'only-copy-damaged',
-  'damage-not-removed',
-]
-
 async function openMember(
   config: NodeConfig,
   directory: string,
   open: (options: OpenOptions) => Promise<Store>,
   onEvent: (event: StoreEvent) => void,
-  log: Logger,
+  events: EventLog,
   { stranger, clusterClock, waits }: StartupDeps,
 ): Promise<ClusterParts> {
   const { requestTimeoutMs, clock, runtime } = config
   const parts = wireCluster({ partitionCount: config.partitions, requestTimeoutMs, clock, runtime })
   const { localMember, leader } = parts
-  const peerLog = limitRepeats(log.child({ component: 'cluster' }))
+  const log = events.of()
   let hasTopology = false
   localMember.node = await RunningNode.open({
     directory,
@@ -285,10 +248,13 @@ async function openMember(
     sink: {
       waits,
       stateEvent({ level, name, details }) {
-        if (level !== 'info' || name.startsWith('warmup-'))
-          log[level]({ component: 'bucket-store', event: name, ...details })
+        if (level !== 'info' || name.startsWith('warmup-')) events.of('bucket-store')(name, details)
+      },
+      journalEvent({ level, name, details }) {
+        if (level !== 'info') events.of('journal')(name, details)
       },
       adopted(topology) {
+        events.members = new Map(topology.members.map(({ id, number }) => [id, number]))
         if (!hasTopology) {
           warnOfIgnoredReplicas(config, topology, log)
           warnOfIgnoredDefaultBucket(config, topology, log)
@@ -298,7 +264,7 @@ async function openMember(
         // `localMember.node` is still unset for the first topology, which arrives while the node opens.
         if (isAboutToLeave(topology, localMember.node?.member)) localMember.departure.emit('soon')
       },
-      event: (name, details) => peerLog(warningEvents.includes(name) ? 'warn' : 'info', details, name),
+      event: events.of('cluster'),
       removed: () => localMember.departure.emit('removed'),
       // `stopOnBrokenInvariant` reports a broken invariant.
       failed: (error) => error instanceof InvariantError || endMember(log, error),
@@ -310,26 +276,18 @@ async function openMember(
 function warnOfIgnoredReplicas(
   { replicas: given }: NodeConfig,
   { settings: { replicas } }: Topology,
-  log: Logger,
+  log: LogEvent,
 ): void {
-  if (given === undefined || given === replicas) return
-  log.warn(
-    { event: 'replicas-ignored', given, replicas },
-    `--replicas ${given} is ignored: the cluster has the replication factor ${replicas}, which only "caskade replicas" changes`,
-  )
+  if (given !== undefined && given !== replicas) log('replicas-ignored', { given, replicas })
 }
 
-function warnOfIgnoredDefaultBucket({ defaultBucket: given }: NodeConfig, { prefixes }: Topology, log: Logger): void {
+function warnOfIgnoredDefaultBucket({ defaultBucket: given }: NodeConfig, { prefixes }: Topology, log: LogEvent): void {
   const kind = prefixes?.find(({ prefix }) => prefix === '')?.multiMaster ? 'multi-master' : 'strong'
-  if (given === undefined || given === kind) return
-  log.warn(
-    { event: 'default-bucket-ignored', given, kind },
-    `--default-bucket ${given} is ignored: the cluster's default bucket is ${kind}, which only "caskade bucket" changes`,
-  )
+  if (given !== undefined && given !== kind) log('default-bucket-ignored', { given, kind })
 }
 
-function endMember(log: Logger, error: unknown): never {
-  log.fatal({ event: 'cluster-failed', err: error }, 'this node can no longer accept writes, and exits')
+function endMember(log: LogEvent, error: unknown): never {
+  log('cluster-failed', { err: error })
   throw error
 }
 

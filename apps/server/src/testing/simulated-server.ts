@@ -158,7 +158,7 @@ export class SimulatedServer {
       newScriptCaller: () => new ScriptSession(node),
       traffic: { isWatched: false },
       notifications: { isOn: false },
-      onEvent() {},
+      log() {},
     } as unknown as RespNode
     const waiters = new Waiters(() => node, new KeySubscriptions(localMember))
     this.#node = Object.assign(node, { leaderContext: new LeaderContext(node), waiters })

@@ -4,7 +4,7 @@ import { type Cancel, every, type Runtime } from '@caskade/engine/internal'
 import { ConfigError } from '../config/config-error.js'
 import { checkRenewal, type Pems, readPems } from '../config/pem-files.js'
 import type { TlsConfig } from '../config/tls-config.js'
-import { type Logger, limitRepeats } from '../log.js'
+import type { LogEvent } from '../log/event-log.js'
 import { guardHandshakes } from './handshake-guard.js'
 import { expiryWarning } from './transit-warnings.js'
 
@@ -24,8 +24,7 @@ export class NodeCertificate {
   readonly #config: TlsConfig
   readonly #handshakesMax: number
   readonly #clock: () => number
-  readonly #log: Logger
-  readonly #logRefusal: ReturnType<typeof limitRepeats>
+  readonly #log: LogEvent
   readonly #servers = new Set<Server>()
   readonly #timers: Cancel[]
   #pems: Pems
@@ -39,14 +38,13 @@ export class NodeCertificate {
    * Loads the PEM files. Throws a `ConfigError` if they are unusable, or if client certificates are enabled without a
    * CA file.
    */
-  constructor(config: TlsConfig, node: { maxClients: number; clock: () => number; runtime: Runtime }, log: Logger) {
+  constructor(config: TlsConfig, node: { maxClients: number; clock: () => number; runtime: Runtime }, log: LogEvent) {
     const { clients = 'off', caFile } = config
     if (clients !== 'off' && caFile === undefined) throw new ConfigError(`--tls-clients ${clients} needs --tls-ca-file`)
     this.#config = clients === 'off' ? { ...config, caFile: undefined } : config
     this.#handshakesMax = node.maxClients
     this.#clock = node.clock
     this.#log = log
-    this.#logRefusal = limitRepeats(log)
     this.#pems = readPems(this.#config)
     this.#timers = [
       every(node.runtime, reloadEveryMs, () => this.reload(false)),
@@ -85,9 +83,7 @@ export class NodeCertificate {
     const server = create(this.#options)
     this.#servers.add(server)
     server.once('close', () => this.#servers.delete(server))
-    guardHandshakes(server, this.#handshakesMax, (reason, fields) =>
-      this.#logRefusal('warn', { event: 'tls-refused', ...fields }, reason),
-    )
+    guardHandshakes(server, this.#handshakesMax, (reason, fields) => this.#log('tls-refused', fields, reason))
     return server
   }
 
@@ -104,18 +100,17 @@ export class NodeCertificate {
       if (isSame && !isRequested) return
       this.#pems = pems
       for (const server of this.#servers) server.setSecureContext(this.#options)
-      this.#log.info({ event: 'certificate-reloaded', expiresAt: new Date(this.expiresAt).toISOString() })
+      this.#log('certificate-reloaded', { expiresAt: new Date(this.expiresAt).toISOString() })
     } catch (error) {
       const reason = (error as Error).message
-      if (isRequested || reason !== this.#failure)
-        this.#log.error({ event: 'certificate-not-reloaded', reason }, 'the old certificate stays in use')
+      if (isRequested || reason !== this.#failure) this.#log('certificate-not-reloaded', { reason })
       this.#failure = reason
     }
   }
 
   #remind(): void {
     const warning = expiryWarning(this.certificate, this.#clock())
-    if (warning !== undefined) this.#log.warn({ event: 'unsafe-setup' }, `${warning.text} ${warning.advice}`)
+    if (warning !== undefined) this.#log('unsafe-setup', { problem: warning.text }, `${warning.text} ${warning.advice}`)
   }
 
   close(): void {

@@ -26,12 +26,10 @@ export function memberDiskDeps(
   }
 }
 
-const losses: Record<StoreLoss, readonly [event: string, message: string]> = {
-  tail: ['store-behind', 'the store has lost its newest writes: they are applied again from the journal'],
-  records: [
-    'store-damaged',
+const lossMessages: Record<StoreLoss, string> = {
+  tail: 'the store has lost its newest writes: they are applied again from the journal',
+  records:
     'the store was repaired, or has lost synced writes: its records are compared with the other replicas, if there are any',
-  ],
 }
 
 /** Returns callbacks that log the damage found by `openStrongDisk` as node events. */
@@ -40,7 +38,7 @@ export function damageEvents(
 ): Pick<StrongDiskOptions, 'onDamage' | 'onStoreLoss' | 'onDiscardFailed'> {
   return {
     onDamage: ({ message }) => event('journal-damaged', { message }),
-    onStoreLoss: (loss) => event(losses[loss][0], { message: losses[loss][1] }),
+    onStoreLoss: (loss) => event(loss === 'tail' ? 'store-behind' : 'store-damaged', { message: lossMessages[loss] }),
     onDiscardFailed: (error) => event('damage-not-removed', { message: String(error) }),
   }
 }

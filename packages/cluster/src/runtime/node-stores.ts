@@ -159,7 +159,10 @@ export class NodeStores {
         ...damage,
         isMember: true,
         encryption,
-        ...(onEvent && { onEvent }),
+        onEvent(event) {
+          sink.journalEvent?.(event)
+          onEvent?.(event)
+        },
       })
       this.#node.formats.journal = log
       return log

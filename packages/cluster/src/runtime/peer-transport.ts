@@ -463,8 +463,9 @@ export class PeerTransport {
         this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
       const isTlsMissing = verdict === 'other secret' && secrets().length === 0
       const reason = isTlsMissing ? 'the connecting node does not use TLS, but this node requires it' : error.message
-      const name = isTlsMissing || error instanceof PeerTlsError ? 'peer-tls-refused' : 'peer-refused'
-      if (verdict !== 'connected' && !this.#isClosed) this.#options.sink.event(name, { address, reason })
+      const isOfTls = isTlsMissing || error instanceof PeerTlsError
+      if (verdict !== 'connected' && !this.#isClosed)
+        this.#options.sink.event(isOfTls ? 'peer-tls-refused' : 'peer-refused', { address, reason })
     } finally {
       this.#unauthenticated.delete(socket)
     }
@@ -527,7 +528,7 @@ export class PeerTransport {
       received: (frame) => sink.received(id, frame),
       writable: () => sink.writable(id),
       ended: (reason) => {
-        if (reason !== undefined) sink.event('peer-refused', { address: id, reason })
+        if (reason !== undefined) sink.event('peer-refused', { peer: id, address: id, reason })
         if (this.#isClosed) return
         if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return

@@ -219,6 +219,8 @@ export interface RunningNodeSink {
    * buckets.
    */
   stateEvent?(event: StoreEvent): void
+  /** Receives the storage engine's events for the journal of the strong partitions. */
+  journalEvent?(event: StoreEvent): void
   /** Reports what `open` is currently waiting for. Any addresses in `reason` come after its first colon. */
   waits?(reason: string): void
   /** Called with each topology that the node adopts, in epoch order. The first call may come before `open` resolves. */

@@ -1,7 +1,7 @@
 import { openStore, valueTag } from '@caskade/engine'
 import { envOf } from '@caskade/engine/internal'
-import { expect, test } from 'vitest'
-import { createLog } from '../../log.js'
+import { expect, onTestFinished, test } from 'vitest'
+import { createLog } from '../../log/log-file.js'
 import { Traffic } from '../../routing/request/traffic.js'
 import { temporaryDirectory } from '../../testing/test-node.js'
 import { BigKeys } from './big-keys.js'
@@ -123,13 +123,33 @@ test('the death and the return of a node are told once', () => {
 
 test('warnings are kept also if the log is silent: counted, with advice, and at most 20', () => {
   const warnings = new RecentWarnings()
-  const { log } = createLog({ level: 'silent', onLine: (line) => warnings.add(line) })
-  for (const verdict of ['alive', 'dead']) log.info({ node: 'ab', verdict }, 'verdict')
-  for (const event of ['disk-full', 'disk-full']) log.warn({ event })
-  expect(warnings.list(() => 3)).toMatchObject([
-    { text: 'Could not reach node 3.', times: 1 },
-    { advice: expect.stringContaining('Free some space'), times: 2 },
+  const { log, events, close } = createLog({ level: 'silent', onLine: (line) => warnings.add(line) })
+  onTestFinished(close)
+  events.members = new Map([['ab', 3]])
+  for (const verdict of ['alive', 'dead']) events.of('cluster')('verdict', { node: 'ab', verdict })
+  for (const message of ['one file', 'another']) events.of('store')('disk-full', { message })
+  expect(warnings.list()).toMatchObject([
+    { text: 'Node 3 is dead.', times: 1, isError: false },
+    { advice: expect.stringContaining('Free some space'), times: 2, details: 'disk-full {"message":"another"}' },
   ])
   for (let i = 0; i < 100; i++) log.error(`error ${i}`)
-  expect(warnings.list(() => 3).slice(19)).toMatchObject([{ text: 'error 99', isError: true }])
+  expect(warnings.list().slice(19)).toMatchObject([{ text: 'error 99', isError: true }])
+})
+
+test('the text of a warning, which all users see, has no cause and no sentence of the caller', () => {
+  const warnings = new RecentWarnings()
+  const { events, close } = createLog({ level: 'silent', onLine: (line) => warnings.add(line) })
+  const log = events.of()
+  log('keys-not-evicted', { reason: 'the key "secret" is locked' })
+  log('needs-one-partition', {}, 'keys under secret: span partitions')
+  log('scrub-ended', { foundDamage: false }, 'No damage was found.')
+  for (let i = 0; i < 11; i++) log('login-refused')
+  for (const partition of [1, 2]) log('records-discarded', { partition })
+  close()
+  expect(warnings.list().map(({ text, times }) => [text, times])).toEqual([
+    ['The eviction of keys has failed.', 1],
+    [expect.stringMatching(/^A client uses scripts or commands that span partitions/), 1],
+    ['A login was refused.', 10],
+    [expect.stringMatching(/^Damaged multi-master records of some partitions were discarded/), 1],
+  ])
 })

@@ -3,7 +3,7 @@ import type { Store } from '@caskade/engine'
 import { type Cancel, type DatabaseEnv, lazyImport, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
-import type { Logger } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import type { ClusterParts } from '../../routing/cluster-parts.js'
 import type { NodeEviction } from '../../routing/database/node-eviction.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
@@ -30,7 +30,7 @@ export interface LiveSources {
   warnings: RecentWarnings
   backups: Pick<Backups, 'target'>
   eviction: Pick<NodeEviction, 'stats'>
-  log: Logger
+  log: LogEvent
 }
 
 export const viewersMax = 64
@@ -150,7 +150,7 @@ export class LiveView {
   }
 
   #fail(error: unknown): void {
-    this.#sources.log.error({ event: 'live-view-failed', err: error })
+    this.#sources.log('live-view-failed', { err: error })
     this.#dropViewers()
   }
 

@@ -90,7 +90,7 @@ export class NodeSampler {
         keys,
         this.isBusy || sum(byKind.map(({ perSecond }) => perSecond)) > scanOpsPerSecondMax,
       ),
-      warnings: warnings.list((id) => topology?.members.findLast((member) => member.id === id)?.number),
+      warnings: warnings.list(),
       copied: localMember?.copying.copied,
       applied: (topology?.rows ?? []).map((_, partition) => {
         const status = strong?.status(partition)

@@ -1,39 +1,39 @@
-import type { LogLine } from '../../log.js'
+import { commonAdvice } from '../../log/event-row.js'
+import { rowOf, sentenceOf } from '../../log/event-table.js'
+import type { LogLine } from '../../log/log-file.js'
 import type { Warning } from './update.js'
-import { adviceByEvent, generalAdvice } from './warning-advice.js'
 
 const warningsMax = 20
 const detailsCharsMax = 300
 
+/** Returns the sentence of the line's row. It has neither the cause nor the partitions, so that repeats are equal. */
+function textOf(line: LogLine): string {
+  const row = rowOf(line.event ?? '', line)
+  if (row === undefined) return line.msg ?? String(line.event)
+  return sentenceOf(row, { ...line, partitions: undefined })
+    .replace(/^./, (first) => first.toUpperCase())
+    .replace(/\.?$/, '.')
+}
+
 /** Keeps the most recent distinct log warnings for the admin page, each with advice and a repeat count. */
 export class RecentWarnings {
-  /** Distinct warnings, oldest first. `peerId` identifies the peer that a warning is about. */
-  readonly #warnings = new Map<string, Warning & { peerId: unknown }>()
+  /** Keyed by their text, oldest first. */
+  readonly #warnings = new Map<string, Warning>()
 
-  add({ level, time, event, msg, err, pid: _pid, component: _component, stack: _stack, ...fields }: LogLine): void {
-    const name = `${event ?? msg}${fields.verdict === undefined ? '' : ` ${fields.verdict}`}`
-    // Ignore peers that connect and close without sending anything, as `caskade doctor` and health checks do.
-    if (name === 'peer-refused' && fields.reason === 'the other side has closed the connection') return
-    const match = adviceByEvent.find(([pattern]) =>
-      pattern.test(`${name}${level === 'error' && fields.code ? ` ${fields.code}` : ''}`),
-    )
-    // Keep events that have advice at any log level, because the cluster logs most of its events as `info`.
-    if ((match === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
-    const [, text = msg ?? name, advice = generalAdvice] = match ?? []
-    const peerId = fields.node ?? fields.peer
-    const key = `${text} ${peerId}`
-    const times = (this.#warnings.get(key)?.times ?? 0) + 1
-    const details = `${name} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(0, detailsCharsMax)
+  add(line: LogLine): void {
+    const { level, time, event, msg, advice, err, pid: _pid, component: _component, stack: _stack, ...fields } = line
+    if ((advice === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
+    const text = textOf(line)
+    const times = (this.#warnings.get(text)?.times ?? 0) + 1
+    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(0, detailsCharsMax)
     const isError = level === 'error' || level === 'fatal'
-    this.#warnings.delete(key)
-    this.#warnings.set(key, { at: Date.parse(time), times, isError, text, advice, details, peerId })
+    const at = Date.parse(time)
+    this.#warnings.delete(text)
+    this.#warnings.set(text, { at, times, isError, text, advice: advice ?? commonAdvice.report, details })
     if (this.#warnings.size > warningsMax) this.#warnings.delete(this.#warnings.keys().next().value!)
   }
 
-  list(numberOf: (id: unknown) => number | undefined): Warning[] {
-    return Array.from(this.#warnings.values(), ({ peerId, ...warning }) => ({
-      ...warning,
-      text: warning.text.replace('{node}', () => `node ${numberOf(peerId) ?? peerId}`),
-    }))
+  list(): Warning[] {
+    return [...this.#warnings.values()]
   }
 }

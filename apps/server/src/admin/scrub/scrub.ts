@@ -1,7 +1,7 @@
 import type { Topology } from '@caskade/cluster'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import { type Cancel, every, type TaskHandle, type Tasks } from '@caskade/engine/internal'
-import type { Logger } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import { type CallNode, type ScrubCalls, ScrubHandlers, type ScrubTopic } from './scrub-handlers.js'
 import { ScrubRun, type ScrubRunOptions } from './scrub-run.js'
@@ -21,7 +21,7 @@ export interface ScrubOptions {
   /** Time from the end of one background scrub to the start of the next. 0 disables background scrubs. */
   readonly intervalMs: number
   readonly clock: () => number
-  readonly log: Logger
+  readonly log: LogEvent
 }
 
 type ScrubRequest = { readonly about: 'scrub'; readonly topic: ScrubTopic; readonly question: never }
@@ -103,7 +103,7 @@ export class Scrub {
     if (this.#cluster?.node.strong === undefined) return
     this.#persisting = this.#persisting
       .then(() => this.#schedule.persist(clock()))
-      .catch((error: unknown) => log.warn({ event: 'scrub-not-noted', reason: String(error) }))
+      .catch((error: unknown) => log('scrub-not-noted', { reason: String(error) }))
     // Wake the scrub task only if it is not running. A running scrub sleeps to throttle itself, and waking it would cut
     // that sleep short.
     if (this.#options.tasks.status(taskName).state !== 'running') this.#background.wake()
@@ -132,9 +132,8 @@ export class Scrub {
         partitionConfigs: () => topology()?.rows.map((configs) => configs.at(-1)!) ?? [],
         onDifference: ({ partition, nodes, mayLoseWrites, keyCount, keys, kept, unresolved }) => {
           const fields = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
-          if (unresolved !== undefined)
-            return log.error({ event: 'copies-not-replaced', ...fields, reason: unresolved })
-          log.warn({ event: 'copies-differ', ...fields })
+          if (unresolved !== undefined) return log('copies-not-replaced', { ...fields, reason: unresolved })
+          log('copies-differ', fields)
           if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'its replicas differ' })
         },
       },
@@ -144,7 +143,7 @@ export class Scrub {
     await run.run().finally(() => {
       const { report } = run
       if (this.#isClosed || (options.isPaced && !this.#isDue)) return
-      log[hasFoundDamage(report) ? 'warn' : 'info']({ event: 'scrub-ended' }, scrubSummary(report, showsKeys).join(' '))
+      log('scrub-ended', { foundDamage: hasFoundDamage(report) }, scrubSummary(report, showsKeys).join(' '))
       const endedAt = clock()
       // Tell all nodes that the scrub has ended, which restarts their scrub interval. Do so even for an incomplete
       // background scrub, which would otherwise be repeated immediately.

@@ -4,7 +4,6 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { freePort } from '@caskade/loadgen/testing'
-import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { resolveNodeConfig } from '../../config/node-config.js'
 import { fastPollOptions, metric, pollMetric, untilClosing } from '../../testing/port-waits.js'
@@ -161,7 +160,7 @@ describe('the probes of a starting node', () => {
   async function start(closeGraceMs: number) {
     const httpPort = await freePort()
     const config = { httpPort, join: ['127.0.0.1:1'], drainMs: 4 * hour, httpLimits: { closeGraceMs } }
-    const probes = new StartProbes(resolveNodeConfig(config), pino({ enabled: false }))
+    const probes = new StartProbes(resolveNodeConfig(config), () => {})
     onTestFinished(() => probes.close())
     const idle = await vi.waitFor(() => RawHttpClient.connect(httpPort), fastPollOptions)
     return { probes, httpPort, idle }

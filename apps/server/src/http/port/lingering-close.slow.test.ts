@@ -1,6 +1,5 @@
 import { once } from 'node:events'
 import { freePort } from '@caskade/loadgen/testing'
-import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { resolveNodeConfig } from '../../config/node-config.js'
 import { fastPollOptions, metric, pollMetric } from '../../testing/port-waits.js'
@@ -127,7 +126,7 @@ describe.each([
 
 test('the refusal of a node that is starting reaches a client that is still sending', async () => {
   const httpPort = await freePort()
-  const probes = new StartProbes(resolveNodeConfig({ httpPort, join: ['127.0.0.1:1'] }), pino({ enabled: false }))
+  const probes = new StartProbes(resolveNodeConfig({ httpPort, join: ['127.0.0.1:1'] }), () => {})
   onTestFinished(() => probes.close())
   const client = await vi.waitFor(() => RawHttpClient.connect(httpPort, { allowHalfOpen: true }), fastPollOptions)
   expect(await sendThenRead(client, put(octets, sized))).toBe(503)

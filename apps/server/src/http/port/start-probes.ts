@@ -7,7 +7,7 @@ import { isLoopback } from '../../config/loopback.js'
 import type { NodeConfig } from '../../config/node-config.js'
 import { portsToOpen } from '../../config/tls-config.js'
 import type { ConnectionBudget } from '../../connections/connection-budget.js'
-import type { Logger } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import { isNode } from '../../node-flags.js'
 import { pendingHandshakes } from '../../tls/handshake-guard.js'
 import type { NodeCertificate } from '../../tls/node-certificate.js'
@@ -30,7 +30,7 @@ const warnMs = 10_000
  */
 export class StartProbes {
   readonly #config: NodeConfig
-  readonly #log: Logger
+  readonly #log: LogEvent
   readonly #cancelOpening: Cancel
   readonly #cancelWarning: Cancel
   readonly #certificate: NodeCertificate | undefined
@@ -39,18 +39,18 @@ export class StartProbes {
   readonly #servers = new Map<number, Server>()
   #reason = 'it is opening its data directory'
 
-  constructor(config: NodeConfig, log: Logger, certificate?: NodeCertificate, budget?: ConnectionBudget) {
+  constructor(config: NodeConfig, log: LogEvent, certificate?: NodeCertificate, budget?: ConnectionBudget) {
     this.#budget = budget
     this.#config = config
     this.#certificate = certificate
     this.#log = log
     this.#cancelOpening = config.runtime.after(listenDelayMs, () => this.#listen())
-    this.#cancelWarning = every(config.runtime, warnMs, () => log.warn({ event: 'still-starting' }, this.#reason))
+    this.#cancelWarning = every(config.runtime, warnMs, () => log('still-starting', {}, this.#reason))
     if (config.join.length > 0) this.#listen()
   }
 
   reportWaiting(reason: string): void {
-    if (reason !== this.#reason) this.#log.info({ event: 'waiting' }, reason)
+    if (reason !== this.#reason) this.#log('waiting', {}, reason)
     this.#reason = reason
   }
 

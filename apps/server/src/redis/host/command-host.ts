@@ -7,7 +7,7 @@ import type { Router } from '../../routing/router.js'
 import type { LeaderExecutor } from '../../routing/strong/leader-executor.js'
 import type { Command, Commands } from '../command.js'
 import type { CommandContext, KeylessContext, KeylessNode, LeaderContext, ScriptRunner } from '../command-context.js'
-import type { EventLog } from '../error-replies.js'
+import type { LoggingNode } from '../error-replies.js'
 import type { KeyEventPublisher } from '../pubsub/keyspace/key-event-publisher.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { RespLimits } from '../resp-limits.js'
@@ -19,7 +19,7 @@ import type { User } from '../users/user.js'
  * The environment that command handlers and scripts run in, without connections or request routing. `RespNode` provides
  * it on the main thread, and `ThreadNode` in the worker thread for offloaded commands.
  */
-export interface CommandHost extends KeylessNode, EventLog, Omit<CommandContext, 'store' | 'now' | 'partition'> {
+export interface CommandHost extends KeylessNode, LoggingNode, Omit<CommandContext, 'store' | 'now' | 'partition'> {
   readonly commands: Commands
   readonly limits: RespLimits
   readonly counters: RespCounters

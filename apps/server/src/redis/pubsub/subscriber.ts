@@ -1,6 +1,6 @@
 import { ByteWriter } from '@caskade/cluster'
 import type { Router } from '../../routing/router.js'
-import type { EventLog } from '../error-replies.js'
+import type { LoggingNode } from '../error-replies.js'
 import type { ClientMemory } from '../resp-limits.js'
 import type { RespCounters } from '../statistics/resp-counters.js'
 import { type Channels, type Receiver, type SubscriptionKind, subscriptionKinds } from './channels.js'
@@ -22,7 +22,7 @@ interface SubscribedClient {
   readonly tracking?: { flush(): void } | undefined
   readonly link: { kill(): void; sendMessages(): void }
   readonly node: ClientMemory &
-    EventLog & {
+    LoggingNode & {
       readonly pubsub: { readonly channels: Channels }
       readonly monitors: { remove(reader: Receiver): void }
       readonly counters: RespCounters
@@ -88,7 +88,7 @@ export class Subscriber {
 
   close(reason: string): void {
     const { node, link, id } = this.session
-    node.onEvent('warn', `connection closed: ${reason}`, { client: id })
+    node.log('subscriber-closed', { client: id, reason })
     link.kill()
   }
 

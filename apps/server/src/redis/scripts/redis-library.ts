@@ -132,7 +132,7 @@ export function redisLibrary(lua: Lua, client: ScriptClient): Library {
       let all = ''
       for (let index = 2; index <= lua.top && all.length < loggedBytesMax; index++) all += ` ${lua.text(index) ?? ''}`
       const text = Buffer.from(all.slice(1, loggedBytesMax), 'latin1').toString()
-      node.onEvent(level === logLevels.LOG_WARNING ? 'warn' : 'info', 'a script called redis.log()', { text })
+      node.log('script-logged', { isWarning: level === logLevels.LOG_WARNING, text })
       return 0
     },
     acl_check_cmd() {

@@ -1,5 +1,5 @@
 import type { Runtime } from '@caskade/engine/internal'
-import { type Logger, limitRepeats } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import type { Denial } from './user.js'
 
 /** The client that sent a request, and the context in which it was sent. */
@@ -43,21 +43,18 @@ export class AccessLog {
   /** The entries of ACL LOG, newest first. */
   entries: AccessLogEntry[] = []
   #nextId = 0
-  readonly #log: Logger | undefined
-  readonly #limited: ReturnType<typeof limitRepeats> | undefined
+  readonly #log: LogEvent | undefined
   readonly #runtime: Runtime
 
-  constructor(log: Logger | undefined, runtime: Runtime) {
+  constructor(log: LogEvent | undefined, runtime: Runtime) {
     this.#runtime = runtime
     this.#log = log
-    this.#limited = log && limitRepeats(log)
   }
 
   refused(user: string, { reason, object, command }: Denial, origin: Origin): void {
     this.#add(reason, object, user, origin)
     const { context, address: client } = origin
-    const fields = { event: 'access-refused', user, command: command.fullName, reason, context, client }
-    this.#limited?.('warn', fields, 'a request was denied, because its user lacks a permission')
+    this.#log?.('access-refused', { user, command: command.fullName, reason, context, client })
   }
 
   /**
@@ -66,17 +63,16 @@ export class AccessLog {
    */
   loginRefused(name: string, isUser: boolean, origin: Origin): void {
     this.#add('auth', 'AUTH', name, origin)
-    const fields = { event: 'login-refused', user: isUser ? name : undefined, client: origin.address }
-    this.#limited?.('warn', fields, 'a login was refused')
+    this.#log?.('login-refused', { user: isUser ? name : undefined, client: origin.address })
   }
 
   /** Logs an administrative action before it runs. `action` is a command or HTTP route, without arguments. */
   action(user: string, action: string, client: string): void {
-    this.#log?.info({ event: 'admin-action', user, action, client })
+    this.#log?.('admin-action', { user, action, client })
   }
 
   userChanged(user: string, change: 'set' | 'deleted', target: string): void {
-    this.#log?.info({ event: 'user-changed', user, change, target })
+    this.#log?.('user-changed', { user, change, target })
   }
 
   #add(reason: AccessLogEntry['reason'], fullObject: string, name: string, origin: Origin): void {

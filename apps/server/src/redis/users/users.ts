@@ -2,7 +2,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { CatalogUser } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
-import type { Logger } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import { sharedSecretProblem, UserCatalog, type UsersEdit } from '../../routing/database/user-catalog.js'
 import type { Router } from '../../routing/router.js'
 import { noAclChecks } from '../acl-checks.js'
@@ -22,7 +22,7 @@ export interface UsersOptions {
   hasOwnSecret?: boolean
   /** Whether the user `default` is enabled and unrestricted on this node, regardless of its stored ACL rules. */
   unlocksDefault?: boolean | undefined
-  log?: Logger
+  log?: LogEvent
 }
 
 /** A configuration that lets clients bypass user permissions. */
@@ -96,12 +96,8 @@ export class Users {
     this.#unlocksDefault = unlocksDefault
     this.#catalog = new UserCatalog(router, hasOwnSecret, (users) => this.#adopt(users))
     this.#adopt(this.#catalog.users)
-    if (unlocksDefault)
-      log?.warn(
-        { event: 'default-user-unlocked' },
-        'the default user has full access on this node, because of --unlock-default-user',
-      )
-    if (this.#catalog.isExposed) log?.warn({ event: 'users-without-secret' }, sharedSecretProblem)
+    if (unlocksDefault) log?.('default-user-unlocked')
+    if (this.#catalog.isExposed) log?.('users-without-secret', {}, sharedSecretProblem)
   }
 
   /** Whether the node has a password for `default`. */

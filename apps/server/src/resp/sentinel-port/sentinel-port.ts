@@ -7,7 +7,7 @@ import { type Cancel, every } from '@caskade/engine/internal'
 import { listenBacklog } from '../../config/listen-backlog.js'
 import { type NodeConfig, peerAddress } from '../../config/node-config.js'
 import type { ConnectionBudget } from '../../connections/connection-budget.js'
-import type { limitRepeats } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 import { defaultLimits } from '../../redis/resp-limits.js'
 import type { Sentinel } from '../../redis/sentinel/sentinel.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
@@ -35,7 +35,7 @@ export class SentinelPort {
   readonly ports: { plain?: number; tls?: number } = {}
   readonly #config: NodeConfig
   readonly #sentinel: Sentinel
-  readonly #log: ReturnType<typeof limitRepeats>
+  readonly #log: LogEvent
   readonly #budget: ConnectionBudget
   readonly #servers: Server[] = []
   readonly #connections = new Set<SentinelConnection>()
@@ -43,7 +43,7 @@ export class SentinelPort {
   #others: SentinelAddressExchange | undefined
   #nextId = 1
 
-  constructor(config: NodeConfig, sentinel: Sentinel, log: ReturnType<typeof limitRepeats>, budget: ConnectionBudget) {
+  constructor(config: NodeConfig, sentinel: Sentinel, log: LogEvent, budget: ConnectionBudget) {
     this.#budget = budget
     this.#config = config
     this.#sentinel = sentinel
@@ -96,7 +96,7 @@ export class SentinelPort {
       certificate?.serve((options) => createTlsServer(options, accept)) ?? createServer({ noDelay: true }, accept)
     this.#budget.watch(server)
     await once(server.listen({ port, host: this.#config.respHost, backlog: listenBacklog }), 'listening')
-    server.on('error', ({ message }) => this.#log('warn', { reason: message }, 'error on the Sentinel port'))
+    server.on('error', ({ message }) => this.#log('sentinel-port-failed', { reason: message }))
     this.#servers.push(server)
     return (server.address() as AddressInfo).port
   }
@@ -106,7 +106,7 @@ export class SentinelPort {
     const client = addressText({ host: socket.remoteAddress!, port: socket.remotePort! })
     const isFull = this.#connections.size >= Math.min(maxClients, memoryLimitBytes / memoryBytesPerConnection)
     if (isFull || this.#budget.excessOf(socket) !== undefined) {
-      if (isFull) this.#log('warn', { client }, 'the Sentinel port has too many connections')
+      if (isFull) this.#log('sentinel-port-full', { client })
       socket.end('-ERR max number of clients reached\r\n')
       socket.destroySoon()
       return
@@ -115,7 +115,7 @@ export class SentinelPort {
     socket.setKeepAlive(true, defaultLimits.keepAliveMs)
     const checkLogin = (user: string, password: Uint8Array): boolean => {
       const isValid = timingSafeEqual(digest(password), digest(sentinelPassword!)) && user === 'default'
-      if (!isValid) this.#log('warn', { event: 'login-refused', client }, 'a login at the Sentinel port was refused')
+      if (!isValid) this.#log('login-refused', { client }, 'a login at the Sentinel port was refused')
       return isValid
     }
     const connection = new SentinelConnection(socket, this.#sentinel, runtime, {
@@ -127,7 +127,7 @@ export class SentinelPort {
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
     connection.serve().catch((error: unknown) => {
-      if (!socket.destroyed) this.#log('error', { client, err: error }, 'unexpected error at the Sentinel port')
+      if (!socket.destroyed) this.#log('sentinel-connection-crashed', { client, err: error })
       connection.close()
     })
   }

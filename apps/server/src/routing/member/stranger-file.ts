@@ -1,7 +1,7 @@
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StrangerMark } from '@caskade/cluster'
-import type { Logger } from '../../log.js'
+import type { LogEvent } from '../../log/event-log.js'
 
 const fileName = 'STRANGER'
 
@@ -17,9 +17,9 @@ export class StrangerFile implements StrangerMark {
   onChange: () => void = () => {}
   readonly #directory: string
   readonly #path: string
-  readonly #log: Logger
+  readonly #log: LogEvent
 
-  constructor(directory: string, log: Logger) {
+  constructor(directory: string, log: LogEvent) {
     this.#directory = directory
     this.#path = join(directory, fileName)
     this.#log = log
@@ -37,8 +37,9 @@ export class StrangerFile implements StrangerMark {
       writeFileSync(this.#path, `${caller}\n${this.reason}\n`, { flush: true })
       if (process.platform !== 'win32') syncDirectory(this.#directory)
     } catch (error) {
-      this.#log.error(
-        { event: 'stranger-not-noted', err: error },
+      this.#log(
+        'stranger-not-noted',
+        { err: error },
         'cannot write the file that keeps this node from serving clients while its address belongs to a ' +
           'member of another cluster. After a restart, clients of that cluster could reach the wrong data ' +
           'here. Check the free space and the permissions of the data directory',
@@ -52,7 +53,7 @@ export class StrangerFile implements StrangerMark {
       'make it a member, start it with an empty data directory and --join. To run it standalone, give it ' +
       `another peer address or stop that cluster, delete the file ${fileName} in its data directory, and ` +
       'restart it'
-    this.#log.error({ event: 'stranger', caller, file: this.#path }, this.reason)
+    this.#log('stranger', { caller, file: this.#path }, this.reason)
     this.onChange()
   }
 
@@ -63,8 +64,9 @@ export class StrangerFile implements StrangerMark {
       rmSync(this.#path, { force: true })
       if (process.platform !== 'win32') syncDirectory(this.#directory)
     } catch (error) {
-      this.#log.error(
-        { event: 'stranger-not-noted', err: error },
+      this.#log(
+        'stranger-not-noted',
+        { err: error },
         `cannot delete ${this.#path}: delete it by hand, or this node will refuse all clients after a restart`,
       )
     }

@@ -143,7 +143,8 @@ export class Backlog {
     })
     if (failure === undefined) return { prevTerm, entries }
     this.#dropChunks(replica.partition, index + 1)
-    this.#deps.sink.backlogDropped?.(`entries of partition ${replica.partition} cannot be read: ${failure}`)
+    const { partition } = replica
+    this.#deps.sink.backlogDropped?.(`entries of partition ${partition} cannot be read: ${failure}`, partition)
     return undefined
   }
 
@@ -269,7 +270,7 @@ export class Backlog {
         this.#chainOf(replica) === undefined &&
         this.positions.lowest(replica).number < last.number
       )
-        this.#deps.sink.backlogDropped?.(`later entries of partition ${partition} are missing`)
+        this.#deps.sink.backlogDropped?.(`later entries of partition ${partition} are missing`, partition)
       const syncedIndex = replica && this.#chainOf(replica) ? this.positions.lowest(replica).number : last.number
       this.#dropChunks(
         partition,

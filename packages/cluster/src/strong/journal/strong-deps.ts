@@ -95,7 +95,7 @@ export interface StrongSink {
   /** Reports that all damaged partitions have recovered. */
   healed(): void
   /** Reports that the backlog has dropped entries that a replica is missing, so the replica will need snapshots. */
-  backlogDropped?(reason: string): void
+  backlogDropped?(reason: string, partition?: number): void
 }
 
 /** The status of the other replicas, according to the topology and the failure detector. */

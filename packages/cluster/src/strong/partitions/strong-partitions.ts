@@ -106,6 +106,7 @@ export interface StrongPartitionsOptions extends StrongOptions, ReconcilerOption
 }
 
 const lossReasons = {
+  forgotten: 'most replicas have lost power, or had a damaged journal',
   overwritten: 'the leader lacks writes that this node had applied: a node was started from an old copy of its data',
   damaged: 'the records of all replicas are damaged',
 }
@@ -196,7 +197,7 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
           event('strong-storage-failed', { code: storeErrorCode(error)! })
           if (!this.#node.refusals.refuses(self)) this.#reconciler.changed(this.#now)
         },
-        mayHaveLost: (partition, number) => this.noteLoss(partition, { after: number }),
+        mayHaveLost: (partition, number) => this.noteLoss(partition, { after: number, reason: lossReasons.forgotten }),
         hasLost: (partition, why) => {
           this.noteLoss(partition, { reason: lossReasons[why] })
           if (why === 'overwritten') this.#transactions.resets.add(partition)
@@ -207,7 +208,8 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
         },
         recordsSaved: (result) => event('directory' in result ? 'records-kept' : 'records-not-kept', result),
         healed: () => event('damage-healed', {}),
-        backlogDropped: (reason) => event('backlog-dropped', { reason }),
+        backlogDropped: (reason, partition) =>
+          event('backlog-dropped', { reason, ...(partition !== undefined && { partition }) }),
       },
     })
     if (options.copyPause !== undefined) this.#node.admitsCopy = options.copyPause.admitsStrong

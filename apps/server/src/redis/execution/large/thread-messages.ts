@@ -2,8 +2,8 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Topology } from '@caskade/cluster'
 import type { LargeJob, LargeRunEvent } from '@caskade/cluster/internal'
 import type { CatalogUser } from '@caskade/engine'
+import type { LogEvent } from '../../../log/event-log.js'
 import type { PublishedMessage } from '../../../routing/member/published-message-format.js'
-import type { EventLog } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
 import type { Denial } from '../../users/user.js'
 
@@ -42,7 +42,7 @@ export interface NodeCalls {
   /** Returns the scan position of a SCAN cursor, or `undefined` if the cursor is unknown. */
   findCursor(cursor: string): string | undefined
   keepCursors(positions: readonly (readonly [cursor: string, position: string])[]): void
-  log: EventLog['onEvent']
+  log: LogEvent
 }
 
 /**

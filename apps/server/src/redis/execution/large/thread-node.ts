@@ -149,7 +149,7 @@ export class ThreadNode {
       monotonic: this.#monotonic,
       lastMonotonicMs: this.#monotonic(),
       random: realRuntime.random,
-      onEvent: calls.log,
+      log: calls.log,
       effects: new Effects(),
       statistics: new CommandStatistics(commands.numbered.length),
       latency: new LatencyEvents(),

@@ -107,7 +107,7 @@ class ThreadRun implements LargeRun, ThreadListener {
   }
 
   onError({ message, stack, code }: NodeJS.ErrnoException): void {
-    this.#node.onEvent('warn', 'a large command failed', { reason: message, stack })
+    this.#node.log('large-command-failed', { reason: message, stack })
     this.#finish({ kind: code === 'CASKADE_EXHAUSTED' || code === 'ERR_WORKER_INIT_FAILED' ? 'exhausted' : 'too long' })
   }
 
@@ -167,5 +167,5 @@ const callHandlers = (node: RespNode): NodeCallHandlers => ({
     for (const [cursor, position] of positions) node.cursors.store(cursor, position)
     await Promise.all(positions.map(([cursor]) => sendCursorToLeader(node, cursor)))
   },
-  log: (...event) => void node.onEvent(...event),
+  log: (...event) => void node.log(...event),
 })

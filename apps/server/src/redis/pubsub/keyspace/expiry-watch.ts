@@ -1,12 +1,12 @@
 import { databaseOfKey, type Store } from '@caskade/engine'
 import { type TaskHandle, type TaskRound, visitRecords } from '@caskade/engine/internal'
 import type { Router } from '../../../routing/router.js'
-import type { EventLog } from '../../error-replies.js'
+import type { LoggingNode } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
 import { latin1 } from '../channels.js'
 import { ExpirySchedule, groupMs } from './expiry-schedule.js'
 
-export interface ExpiryNode extends EventLog {
+export interface ExpiryNode extends LoggingNode {
   readonly store: Store
   readonly router: Router
   readonly limits: RespLimits
@@ -39,8 +39,7 @@ export class ExpiryWatch {
     this.#node = node
     this.#expired = expired
     this.#schedule = new ExpirySchedule(node.limits.expiriesBytesMax)
-    const onError = (error: Error) =>
-      node.onEvent('warn', 'some expired keys may get no keyspace notification', { reason: String(error) })
+    const onError = (error: Error) => node.log('expiries-not-notified', { reason: String(error) })
     this.#tasks = [
       {
         name: 'expiry-scan',
@@ -86,7 +85,7 @@ export class ExpiryWatch {
   }
 
   async #scan(round: TaskRound): Promise<void> {
-    const { store, clock, onEvent } = this.#node
+    const { store, clock, log } = this.#node
     const schedule = this.#schedule
     const { completeUntil } = schedule
     schedule.completeUntil = Number.POSITIVE_INFINITY
@@ -102,10 +101,7 @@ export class ExpiryWatch {
     })
     await round.through(steps)
     this.#scannedAt = clock()
-    if (clock() > completeUntil)
-      onEvent('warn', 'some expired keys may get no keyspace notification', {
-        reason: 'too many keys expire at the same time',
-      })
+    if (clock() > completeUntil) log('expiries-not-notified', { reason: 'too many keys expire at the same time' })
   }
 
   async #notifyDue(round: TaskRound): Promise<void> {

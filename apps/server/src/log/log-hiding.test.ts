@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hideData } from './log.js'
+import { hideData } from './log-file.js'
 
 const hidden = (line: object) => JSON.parse(JSON.stringify(line), hideData)
 
@@ -18,4 +18,7 @@ test('hides what messages quote, also in errors, but not the commands that they 
     expect(hidden({ reason: String(error) }).reason).not.toContain('secret')
   }
   expect(hidden({ msg: 'run "caskade node remove" first' }).msg).toBe('run "caskade node remove" first')
+  expect(hidden({ msg: 'see "caskade manual a/b.md#c-d" for "caskade/key.1"' }).msg).toBe(
+    'see "caskade manual a/b.md#c-d" for (hidden)',
+  )
 })

@@ -1,14 +1,16 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
+import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { type Logger, levels, pino } from 'pino'
-import { ConfigError } from './config/config-error.js'
-
-export type { Logger }
+import { ConfigError } from '../config/config-error.js'
+import { EventLog } from './event-log.js'
 
 export interface Log {
+  /** Writes lines of any shape. The node itself logs through `events`. */
   readonly log: Logger
+  readonly events: EventLog
   /** Reopens the log file by name. Call it after a program such as logrotate has renamed the file. */
   reopen(): void
-  /** Closes the log file. Later lines are dropped. */
+  /** Writes the lines that are waiting, and closes the log file. Later lines are dropped. */
   close(): void
 }
 
@@ -17,6 +19,7 @@ export interface LogLine extends Record<string, unknown> {
   time: string
   event?: string
   msg?: string
+  advice?: string
   err?: { message?: string }
 }
 
@@ -27,6 +30,7 @@ export interface LogOptions {
   hidesData?: boolean
   /** Called with each line of level `info` or higher, even if `level` keeps the line out of the log. */
   onLine?: (line: LogLine) => void
+  runtime?: Runtime
 }
 
 const standardError = 2
@@ -37,7 +41,7 @@ const hidden = '(hidden)'
  * itself contain quotes, so everything up to the last quote is redacted. A recommended `"caskade …"` command is kept.
  */
 const withoutQuoted = (text: string): string =>
-  text.replace(/"caskade [\w -]+"|"[\s\S]*"/g, (quoted) => (/^"caskade [\w -]+"$/.test(quoted) ? quoted : hidden))
+  text.replace(/("caskade (?:manual [\w/.#-]+|[\w -]+)")|"[\s\S]*"/g, (_, command?: string) => command ?? hidden)
 
 /**
  * A `JSON.parse` reviver that redacts user data in the log lines of an encrypted node. The field `key` holds a record's
@@ -53,7 +57,7 @@ export function hideData(name: string, value: unknown): unknown {
  * crashes. Lines that cannot be written, for example to a full disk, are dropped. Keys, values and passwords must not
  * be logged.
  */
-export function createLog({ level, file, hidesData = false, onLine }: LogOptions): Log {
+export function createLog({ level, file, hidesData = false, onLine, runtime = realRuntime }: LogOptions): Log {
   const open = (path: string) => openSync(path, 'a')
   let descriptor: number | undefined
   try {
@@ -83,58 +87,31 @@ export function createLog({ level, file, hidesData = false, onLine }: LogOptions
     },
     { write },
   )
-  const close = () => {
+  const events = new EventLog(log, runtime)
+  const logEvent = events.of()
+  const closeFile = () => {
     if (descriptor !== undefined && descriptor !== standardError) closeSync(descriptor)
     descriptor = undefined
   }
   return {
     log,
+    events,
     reopen() {
       if (descriptor === undefined) return
-      if (file === undefined) {
-        log.info(
-          { event: 'log-not-reopened' },
-          'SIGHUP was received, but there is no log file to reopen: this node logs to standard error',
-        )
-        return
-      }
+      if (file === undefined) return logEvent('log-not-reopened', { hasFile: false })
       try {
         const reopened = open(file)
-        close()
+        closeFile()
         descriptor = reopened
-        log.info({ event: 'log-reopened' })
+        logEvent('log-reopened')
       } catch (error) {
-        log.error(
-          { event: 'log-not-reopened', err: error },
-          'the log file cannot be reopened; the old one stays in use',
-        )
+        logEvent('log-not-reopened', { err: error })
       }
     },
-    close,
-  }
-}
-
-type WriteLine = (level: 'info' | 'warn' | 'error', fields: object, message: string) => void
-
-const repeatsMax = 10
-const repeatWindowMs = 60_000
-
-/**
- * Returns a rate-limited logger for events that clients can trigger, so that clients cannot fill the disk. It writes
- * each message at most `repeatsMax` times per minute, and counts the rest. It keeps state per distinct message, so
- * messages must not include client-supplied text.
- */
-export function limitRepeats(log: Logger, now: () => number = () => performance.now()): WriteLine {
-  const windows = new Map<string, { start: number; lines: number }>()
-  return (level, fields, message) => {
-    let window = windows.get(message)
-    if (window === undefined || now() - window.start >= repeatWindowMs) {
-      const suppressed = (window?.lines ?? 0) - repeatsMax
-      if (suppressed > 0) log[level]({ suppressed }, `suppressed: ${message}`)
-      window = { start: now(), lines: 0 }
-      windows.set(message, window)
-    }
-    if (window.lines++ < repeatsMax) log[level](fields, message)
+    close() {
+      events.close()
+      closeFile()
+    },
   }
 }
 

@@ -1,16 +1,16 @@
+import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { createLog, limitRepeats } from './log.js'
-import { startServer } from './testing/caskade-process.js'
-import { fastPollOptions } from './testing/port-waits.js'
-import { temporaryDirectory } from './testing/test-node.js'
+import { startServer } from '../testing/caskade-process.js'
+import { fastPollOptions } from '../testing/port-waits.js'
+import { temporaryDirectory } from '../testing/test-node.js'
+import { createLog } from './log-file.js'
 
 interface Line {
   event?: string
   msg?: string
-  suppressed?: number
 }
 
 async function linesOf(path: string): Promise<Line[]> {
@@ -75,18 +75,14 @@ test('a log file that cannot be reopened stays in use, and a full disk is no err
   full.close()
 })
 
-test('a repeated message is written ten times per minute, then counted', async () => {
-  const path = join(await temporaryDirectory(), 'node.log')
-  const { log } = createLog({ level: 'info', file: path })
-  let now = 0
-  const write = limitRepeats(log, () => now)
-  for (let i = 0; i < 1000; i++) write('warn', {}, 'often')
-  write('warn', {}, 'seldom')
-  expect((await linesOf(path)).map(({ msg }) => msg)).toEqual([...Array.from({ length: 10 }, () => 'often'), 'seldom'])
-  now = 60_000
-  write('warn', {}, 'often')
-  expect((await linesOf(path)).slice(11)).toMatchObject([
-    { msg: 'suppressed: often', suppressed: 990 },
-    { msg: 'often' },
-  ])
+test('a process that exits without closing its log still writes the waiting lines and counts', () => {
+  const program = `
+    import { createLog } from ${JSON.stringify(new URL('./log-file.js', import.meta.url).href)}
+    const log = createLog({ level: 'info' }).events.of()
+    for (let i = 0; i < 12; i++) log('login-refused')
+    for (const partition of [1, 2]) log('writes-may-be-lost', { partition })
+    process.exit(0)`
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '--eval', program], { encoding: 'utf8' })
+  const lines = stderr.trimEnd().split('\n').slice(10)
+  expect(lines.map((line) => JSON.parse(line))).toMatchObject([{ partitions: [1, 2] }, { suppressed: 2 }])
 })

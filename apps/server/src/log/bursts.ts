@@ -1,0 +1,98 @@
+import type { Cancel, Runtime } from '@caskade/engine/internal'
+import type { EventRow, Fields } from './event-row.js'
+
+const firstWaitMs = 1000
+const waitMsMax = 60_000
+/** The longest wait of a warning that names partitions, for which an operator may already be looking. */
+const warningWaitMsMax = 4000
+/** Keeps a line below the 16 KiB at which Docker splits it. */
+const partitionCharsMax = 12_000
+
+interface Burst {
+  readonly row: EventRow
+  /** The fields that all events of the burst have in common, including their name. */
+  readonly common: Fields
+  readonly write: (fields: Fields) => void
+  /** The number of events since the last line. */
+  count: number
+  /** The partitions of those events, each with the values of `row.perPartition`, keyed by their JSON text. */
+  readonly partitions: Map<string, readonly [partition: number, ...values: unknown[]]>
+  chars: number
+  cancel?: Cancel
+}
+
+/**
+ * Combines events that are equal, or differ only in their partition, into few lines. A line names its `partitions`,
+ * and has a `count` if it stands for more events than it names.
+ *
+ * The first line is not delayed beyond the current turn of the event loop, so that a crash does not hide the burst.
+ * The next one follows after a second, and the wait then doubles for as long as the burst lasts.
+ */
+export class Bursts {
+  readonly #runtime: Runtime
+  readonly #bursts = new Map<string, Burst>()
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  add(row: EventRow, { partition, ...fields }: Fields, write: Burst['write']): void {
+    const perPartition = (partition !== undefined && row.perPartition) || []
+    const common = Object.fromEntries(Object.entries(fields).filter(([name]) => !perPartition.includes(name)))
+    const key = JSON.stringify(common)
+    const running = this.#bursts.get(key)
+    const burst: Burst = running ?? { row, common, write, count: 0, partitions: new Map(), chars: 0 }
+    if (typeof partition === 'number') {
+      const entry = [partition, ...perPartition.map((name) => fields[name])] as const
+      const text = JSON.stringify(entry)
+      if (burst.chars + text.length > partitionCharsMax) this.#write(burst)
+      if (!burst.partitions.has(text)) burst.chars += text.length
+      burst.partitions.set(text, entry)
+    }
+    burst.count++
+    if (running !== undefined) return
+    this.#bursts.set(key, burst)
+    if (partition === undefined) this.#write(burst)
+    else this.#runtime.soon(() => this.#write(burst))
+    this.#wait(key, burst, firstWaitMs)
+  }
+
+  /** Writes all events that are waiting. The bursts continue. */
+  flush(): void {
+    for (const burst of this.#bursts.values()) this.#write(burst)
+  }
+
+  /** Writes all events that are waiting, and cancels the timers. */
+  close(): void {
+    this.flush()
+    for (const { cancel } of this.#bursts.values()) cancel?.()
+    this.#bursts.clear()
+  }
+
+  #wait(key: string, burst: Burst, ms: number): void {
+    burst.cancel = this.#runtime.after(ms, () => {
+      if (burst.count === 0) return void this.#bursts.delete(key)
+      const isUrgent = burst.partitions.size > 0 && burst.row.level !== 'info'
+      this.#write(burst)
+      this.#wait(key, burst, Math.min(2 * ms, isUrgent ? warningWaitMsMax : waitMsMax))
+    })
+  }
+
+  #write(burst: Burst): void {
+    const { row, common, count } = burst
+    if (count === 0) return
+    const entries = [...burst.partitions.values()].sort(([a], [b]) => a - b)
+    burst.count = 0
+    burst.chars = 0
+    burst.partitions.clear()
+    const fields: Record<string, unknown> = { ...common }
+    if (entries.length === 1) fields.partition = entries[0]![0]
+    if (entries.length > 0) fields.partitions = entries.map(([partition]) => partition)
+    for (const [index, name] of (row.perPartition ?? []).entries()) {
+      const values = entries.map((entry) => entry[index + 1])
+      if (values.some((value) => value !== undefined)) fields[name] = entries.length === 1 ? values[0] : values
+    }
+    if (count > Math.max(1, entries.length)) fields.count = count
+    burst.write(fields)
+  }
+}

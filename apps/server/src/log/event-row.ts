@@ -1,0 +1,43 @@
+export type Level = 'info' | 'warn' | 'error' | 'fatal'
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/** A row of the table of events, from which the log, the admin page and the manual take their texts. */
+export interface EventRow {
+  readonly event: string
+  /** Restricts the row to lines with these field values. The first matching row of an event applies. */
+  readonly when?: Fields
+  readonly level: Level
+  /**
+   * What happened. `{name}` stands for a field of the line. The admin page shows this sentence to all users, so such a
+   * field must never hold keys, values or error messages.
+   */
+  readonly text: string
+  /** The field with the cause, or a function that describes it. Only the log appends the cause to the sentence. */
+  readonly cause?: string | ((fields: Fields) => unknown)
+  /** What to do. The admin page shows the events that have advice. */
+  readonly advice?: string
+  /** The page of the manual that has the details, relative to `docs/`. */
+  readonly page?: string
+  /**
+   * How to log an event that can recur quickly. Other events get a line each.
+   * - `combined`: a burst becomes one line, see `Bursts`.
+   * - `limited`: only for events that clients or other outsiders can cause at will, see `RateLimit`.
+   */
+  readonly repeats?: 'combined' | 'limited'
+  /** The fields whose values differ between the partitions of a combined line. */
+  readonly perPartition?: readonly string[]
+}
+
+/** Advice that several rows share. */
+export const commonAdvice = {
+  checkDirectory: 'Check the free space and the permissions of the data directory.',
+  checkDisk: 'Check the disk and its free space.',
+  freeSpace: 'Free some space, or delete keys. Reads and deletes still work, and the node needs no restart.',
+  raiseOpenFiles: 'Raise the limit of open files (ulimit -n, or LimitNOFILE with systemd).',
+  restartAfterDiskFailure: 'Check the disk, then restart the node. Until then it may refuse all writes.',
+  scrub: 'Check the disk, and run "caskade check --cluster".',
+  report: 'If it happens again, report it as a bug, with the lines of the log around this time.',
+  retriedTask:
+    'The node tries again. Check the free disk space, and in a cluster that a majority of the nodes is alive.',
+} as const
