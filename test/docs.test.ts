@@ -6,6 +6,7 @@ import { startNode } from '@caskade/server'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from './support/temporary-directory.js'
 import { anchorsOf, relativeLinksOf } from './tidy/markdown.js'
+import { pagesNamedInMessages } from './tidy/named-pages.js'
 import { isTest, readSourceTree } from './tidy/source-tree.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -44,12 +45,26 @@ test('every link leads to a file and a heading', () => {
   expect(links.filter(({ target }) => !exists(target))).toEqual([])
 })
 
-test('every page that a comment or a message names is there', () => {
+test('every page that a comment names is there', () => {
   const named = tree
     .filter(({ path }) => path !== 'test/tidy.test.ts')
     .flatMap(({ path, text }) => allOf(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, text).map((target) => ({ path, target })))
   expect(named.map(({ target }) => target)).toContain('docs/runbooks/damaged-member.md')
   expect(named.filter(({ target }) => !exists(target))).toEqual([])
+})
+
+test('every page that a message names is there', () => {
+  const named = pagesNamedInMessages(root)
+  expect(named).toContain('operations/tls.md')
+  expect(named).toContain('runbooks/damaged-member.md#load-saved-records')
+  expect(named.filter((page) => !exists(`docs/${page}`))).toEqual([])
+})
+
+test('no message names a path under docs/, which an installation lacks', () => {
+  const withoutComments = (text: string): string => text.replace(/^\s*\/\*.*?\*\/|(^|\s)\/\/[^\n]*/gms, '')
+  expect(product.filter(({ text }) => /\bdocs\/\S+\.md/.test(withoutComments(text))).map(({ path }) => path)).toEqual(
+    [],
+  )
 })
 
 test('the index of the docs, or that of the runbooks, lists every page', () => {

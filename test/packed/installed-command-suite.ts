@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { Program } from '@caskade/server/processes'
 import { open } from 'caskade'
@@ -8,8 +9,10 @@ import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { credentials, withStore } from '../backup/object-stores.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
+import { pagesNamedInMessages } from '../tidy/named-pages.js'
 
 const run = promisify(execFile)
+const root = fileURLToPath(new URL('../../..', import.meta.url))
 const { accessKeyId, secretAccessKey } = credentials
 const host = `127.20.${(process.pid >> 8) & 255}.${process.pid & 255}`
 const url = `http://${host}:7380`
@@ -108,6 +111,12 @@ export function installedCommandSuite(project: string, packages: string): void {
       expect(await caskade(`bench --requests 200 --clients 2 --url ${url}`)).toMatch(
         /^REQUEST +PER SECOND.*SET +[\d,]+ /s,
       )
+    })
+
+    test('prints each page of the manual that a message names', async () => {
+      const pages = pagesNamedInMessages(root)
+      expect(pages).not.toEqual([])
+      for (const page of pages) expect(await caskade(`manual ${page}`), page).toMatch(/^#+ .+\n\n./)
     })
 
     test.each(['server/dist/bundle', 'backup/bundle'])('has the licence of the AWS SDK in %s', (directory) => {

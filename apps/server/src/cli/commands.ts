@@ -485,6 +485,17 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     load: async () => (await import('./config-print.js')).configPrint,
   },
   {
+    name: 'manual',
+    arguments: [['[page]', 'a path or file name from the list, optionally followed by #SECTION']],
+    help: 'Print a page of the manual as Markdown; without a page, list all pages',
+    examples: [
+      'caskade manual',
+      'caskade manual tutorial',
+      'caskade manual runbooks/dead-machine.md#a-node-that-returns',
+    ],
+    load: async () => (await import('./manual.js')).manual,
+  },
+  {
     name: 'version',
     arguments: [],
     help: 'Print the version of this program',

@@ -51,6 +51,7 @@ export const helpSections: Readonly<Record<string, Readonly<Record<string, strin
     size: 'Estimate how many machines a cluster needs',
   },
   'About this program:': {
+    manual: 'Print a page of the manual, or list the pages',
     version: 'Print the version',
   },
 }

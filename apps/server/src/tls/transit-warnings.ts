@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { addressFrom, type ClientPorts } from '@caskade/cluster'
 import { isLoopback } from '../config/loopback.js'
 import { isWildcardHost, type NodeConfig } from '../config/node-config.js'
+import { manualPage } from '../manual-page.js'
 
 /** A warning about the security of a node's connections, for the startup log and `caskade doctor`. */
 export interface TransitWarning {
@@ -53,7 +54,7 @@ function plainPortsWarning({ respHost, httpHost, tls }: NodeConfig): TransitWarn
   return warning(
     `Clients on other machines can connect without TLS${unchecked}: passwords and records cross the network as plain text.`,
     tls === undefined
-      ? 'Set --tls-cert-file and --tls-key-file: see docs/operations/tls.md.'
+      ? `Set --tls-cert-file and --tls-key-file: see ${manualPage('operations/tls.md')}.`
       : 'When all clients use TLS, set --no-plain-ports.',
   )
 }
@@ -75,7 +76,7 @@ function peersWarning({ peerHost, peerPort, store, clusterSecret }: NodeConfig):
   if (clusterSecret === undefined)
     return warning(
       'Nodes communicate without TLS, and any client can pose as a node.',
-      'Set --cluster-secret-file: docs/operations/tls.md has the steps for a running cluster.',
+      `Set --cluster-secret-file: ${manualPage('operations/tls.md#change-a-running-cluster')} has the steps for a running cluster.`,
     )
   if (clusterSecret.tls !== 'off') return undefined
   return warning('Nodes communicate without TLS.', 'Keep their ports in a private network, or remove --peer-tls off.')

@@ -29,7 +29,7 @@ export function storedIdentity(store: Pick<ReplicaStore, 'getMeta'>): StoredIden
   if (identity === undefined)
     throw new StoreError(
       'CASKADE_CORRUPTION',
-      'the stored identity of this node is unreadable: save its records (docs/runbooks/damaged-member.md#load-saved-records), and start the node with an empty data directory',
+      'the stored identity of this node is unreadable: save its records (see "caskade manual runbooks/damaged-member.md#load-saved-records"), and start the node with an empty data directory',
     )
   return identity
 }

@@ -39,7 +39,7 @@ export interface DamagedStateOptions extends ClusterFinderOptions {
   readonly connect?: PeerTransportOptions['connect']
 }
 
-const runbook = 'see docs/runbooks/damaged-member.md'
+const runbook = 'see "caskade manual runbooks/damaged-member.md"'
 const retryMs = 500
 const essentialMetaNames = [
   'topology',

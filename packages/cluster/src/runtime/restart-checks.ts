@@ -7,7 +7,7 @@ import type { PeerTransport } from './peer-transport.js'
 
 const wipeAdvice = 'start it with an empty data directory and --join'
 const saveAdvice =
-  'Its directory may have the only copy of some records, so first save those of buckets with "caskade export FILE --data-dir DIR", and the others as docs/runbooks/damaged-member.md#load-saved-records describes'
+  'Its directory may have the only copy of some records, so first save those of buckets with "caskade export FILE --data-dir DIR", and the others as "caskade manual runbooks/damaged-member.md#load-saved-records" describes'
 
 /** Error messages that say why a data directory has become unusable, and what to do. */
 export const haltMessages = {

@@ -8,6 +8,7 @@ import { linkMessages } from '../../admin/redundancy-summary.js'
 import { damageMessages, lossMessages } from '../../admin/scrub/damage-summary.js'
 import { pauseAdvice, pauseMessages } from '../../admin/space-summary.js'
 import { limitFor } from '../../connections/share-policy.js'
+import { manualPage } from '../../manual-page.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
 import { bucketFindings } from './bucket-findings.js'
@@ -126,19 +127,22 @@ function* clusterFindings({
       `If this lasts for more than a few seconds, ${replicas === 1 ? 'the' : 'most of the'} replicas are ` +
         'dead or cut off: bring those nodes back.',
     )
-  for (const text of stallMessages(nodes)) yield problem(text, 'The runbook for a stalled partition has the steps.')
+  for (const text of stallMessages(nodes)) yield problem(text, `See ${manualPage('runbooks/stalled-partition.md')}.`)
   for (const text of nodes.filter(({ unfitReasons }) => unfitReasons).flatMap(unfitMessages))
-    yield problem(text, 'See "A node is unfit" in the runbooks.')
+    yield problem(text, `See ${manualPage('runbooks/unfit-node.md')}.`)
   if (withFewerCopies > 0 && dead.length === 0)
     yield warning(
       `Copies of ${countOf(withFewerCopies, 'partition')} are missing.`,
       'Do not stop any node until "caskade status" reports no missing copies.',
     )
   for (const node of nodes) {
-    const advice = 'Check its disk. The runbook for a damaged member has the steps.'
+    const advice = `Check its disk, and see ${manualPage('runbooks/damaged-member.md')}.`
     for (const text of damageMessages(node)) yield (node.lastingDamage ? problem : warning)(text, advice)
     for (const text of lossMessages(node))
-      yield warning(text, 'Its log names the cause. The runbook for a damaged member has the steps.')
+      yield warning(
+        text,
+        `Its log names the cause. See ${manualPage('runbooks/damaged-member.md#if-writes-may-be-lost')}.`,
+      )
   }
   for (const text of linkMessages(nodes)) yield problem(text, 'Check the firewall and the route between the two nodes.')
   const versions = new Set(nodes.flatMap(({ version }) => version ?? []))
@@ -204,7 +208,10 @@ function* futureTimeFindings({ nodes }: ClusterReport): Generator<Finding> {
         'No write is lost, and the timestamps return to normal by themselves within twice that duration.',
     )
   for (const text of futureTimeMessages(nodes))
-    yield warning(text, 'Wait until the clocks have reached that timestamp, or see "A clock is wrong" in the runbooks.')
+    yield warning(
+      text,
+      `Wait until the clocks have reached that timestamp, or see ${manualPage('runbooks/wrong-clock.md#after-a-clock-was-ahead')}.`,
+    )
 }
 
 function* diskFindings({

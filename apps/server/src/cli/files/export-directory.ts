@@ -6,6 +6,7 @@ import { loadStoredBuckets, type StoredBucketRecord } from '@caskade/cluster/int
 import type { Entry } from '@caskade/engine'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { pageLines } from '../../http/data/record-json.js'
+import { manualPage } from '../../manual-page.js'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import { type CommandContext, write } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
@@ -14,7 +15,7 @@ import { warn } from '../output/terminal-text.js'
 import { linesOf } from '../records/record-pages.js'
 import { formatterOf, report, writeFile } from './export-output.js'
 
-const runbook = 'docs/runbooks/damaged-member.md#load-saved-records'
+const runbook = manualPage('runbooks/damaged-member.md#load-saved-records')
 
 function entryOf({ key, siblings }: StoredBucketRecord): BucketEntry {
   // The first byte of a stored value is its tag.

@@ -6,6 +6,7 @@ import { ConfigError } from '../../config/config-error.js'
 import { joinList } from '../../config/node-config.js'
 import type { Config } from '../../config/resolve-config.js'
 import { nodesMax } from '../../config/settings.js'
+import { manualPage } from '../../manual-page.js'
 import { type ChildSettings, portOfChild } from './child-node.js'
 import { reachable } from './start-summary.js'
 
@@ -97,7 +98,7 @@ export function planMachine(config: Config, count: number): ChildSettings[] {
   if (remaining.length === 0)
     throw new ConfigError(
       'the cluster has removed all nodes of this data directory: use an empty one. ' +
-        'To save records from the old directory, see docs/runbooks/damaged-member.md#load-saved-records',
+        `To save records from the old directory, see ${manualPage('runbooks/damaged-member.md#load-saved-records')}`,
     )
   return remaining
 }
