@@ -5,6 +5,14 @@ import { basename, join } from 'node:path'
 import { root, run } from './pnpm.mjs'
 import { library, server, writeTarballs } from './tarballs.mjs'
 
+/** npm would leave out the files that an ignore file names. */
+const isIgnoreFile = (path) => /^\.(git|npm)ignore$/.test(basename(path))
+
+/** Many third-party packages publish their tests, benchmarks and source maps. */
+const isForDevelopment = (path) =>
+  !/^(node_modules[\\/]@)?caskade[\\/]/.test(path) &&
+  /^(tests?|bench|benchmarks?)(\.[cm]?js)?$|\.(test|test-d|tst|spec|bench)\.|\.(map|tsbuildinfo)$/.test(basename(path))
+
 export function assemble() {
   const directory = join(root, 'installed')
   rmSync(directory, { recursive: true, force: true })
@@ -17,7 +25,6 @@ export function assemble() {
   rmSync(join(directory, 'tarballs'), { recursive: true })
   // `exports` must not lead into a directory `node_modules`.
   renameSync(join(directory, 'node_modules/caskade'), join(directory, 'caskade'))
-  // npm would leave out what they name.
   for (const name of readdirSync(directory, { recursive: true }))
-    if (/^\.(git|npm)ignore$/.test(basename(name))) rmSync(join(directory, name))
+    if (isIgnoreFile(name) || isForDevelopment(name)) rmSync(join(directory, name), { recursive: true, force: true })
 }

@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installedCommandSuite } from './installed-command-suite.js'
+import { unusableFilesIn } from './unusable-files.js'
 
 // The installation of the README. npm builds the latest commit, without the uncommitted changes of this checkout.
 const run = promisify(execFile)
@@ -32,6 +33,10 @@ test('the installed library keeps a record', async () => {
   expect((await run(process.execPath, ['--input-type=module', '-e', program], options)).stdout).toBe(
     "{ name: 'Ada' }\n",
   )
+})
+
+test('the installation has no test, benchmark or source map without its sources, not even of a dependency', () => {
+  expect(unusableFilesIn(join(project.path, 'node_modules/caskade'))).toEqual([])
 })
 
 installedCommandSuite(project.path, join(project.path, 'node_modules/caskade/installed/node_modules'))

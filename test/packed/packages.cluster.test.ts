@@ -11,6 +11,7 @@ import { withStore } from '../backup/object-stores.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installedCommandSuite, userWithCredentials } from './installed-command-suite.js'
 import { quietRuntimes, runtimes } from './runtimes.js'
+import { unreachableTypesIn, unusableFilesIn } from './unusable-files.js'
 
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
 const run = promisify(execFile)
@@ -207,6 +208,13 @@ test('the guide to test clusters runs with node:test, in the oldest and the newe
 })
 
 installedCommandSuite(project, join(project, 'node_modules'))
+
+describe.each([...libraries, ...serverParts])('the installed package %s', (name) => {
+  const directory = join(project, 'node_modules', name === 'caskade' ? name : `@caskade/${name}`)
+
+  test('has no test, benchmark or source map without its sources', () => expect(unusableFilesIn(directory)).toEqual([]))
+  test('has only the types that its exports lead to', () => expect(unreachableTypesIn(directory)).toEqual([]))
+})
 
 test('npm installs no package of the AWS SDK, which is bundled', () => {
   expect(readFileSync(join(project, 'package-lock.json'), 'utf8')).not.toMatch(/@aws-sdk\/|@smithy\//)
