@@ -121,6 +121,27 @@ describe('a limit of memory', () => {
     },
   )
 
+  test.runIf(runInContainer(256 * MiB, '--version').status === 0)(
+    'of a systemd slice is found by node and library',
+    () => {
+      using directory = new TemporaryDirectory()
+      const script = `mkdir -p db.slice/caskade.service
+      echo ${256 * MiB} > db.slice/memory.max
+      echo max > db.slice/caskade.service/memory.max
+      echo 0::/db.slice/caskade.service > cgroup
+      echo "30 24 0:26 / $PWD rw - cgroup2 cgroup2 rw" > mountinfo
+      for name in cgroup mountinfo; do mount --bind $name /proc/$$/$name; done
+      cd "$0"; exec "$@"`
+      const runInSlice = (...args: string[]): string =>
+        spawnSync('unshare', ['--mount', 'sh', '-ec', script, dirname(caskadePath), process.execPath, ...args], {
+          encoding: 'utf8',
+          cwd: directory.path,
+        }).stdout
+      expect(runInSlice(caskadePath, 'config', 'print')).toMatch(/^cache-bytes +8388608 /m)
+      expect(Number(runInSlice('-p', `String(require('@caskade/engine').memoryLimitBytes())`))).toBe(256 * MiB)
+    },
+  )
+
   test.runIf(process.platform === 'linux')('can be given, and is shared by the nodes of a machine', async () => {
     using directory = new TemporaryDirectory()
     await using shell = new Shell(directory.path, { ...process.env, CASKADE_TEST_PARTITIONS: '16' })

@@ -1,4 +1,5 @@
 import { totalmem } from 'node:os'
+import { cgroupLimitBytes } from './cgroup-limit.js'
 
 /** Memory limit from which caches and buffers get their full default sizes. */
 const ampleBytes = 2 ** 31
@@ -6,9 +7,9 @@ const shareMin = 1 / 32
 
 let limit: number | undefined
 
-/** Returns the memory limit of this process's container or service in bytes, or else the machine's total memory. */
+/** Returns the memory limit of this process's container, service or slice in bytes, or else the machine's total memory. */
 export function memoryLimitBytes(): number {
-  limit ??= Math.min(totalmem() || Infinity, process.constrainedMemory?.() || Infinity)
+  limit ??= Math.min(totalmem() || Infinity, process.constrainedMemory?.() || Infinity, cgroupLimitBytes())
   return limit
 }
 
