@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { nodeFlags } from '../../node-flags.js'
+import { lacksV8Flag } from './v8-flags.js'
 
 const preamble = `
 import { once } from 'node:events'
@@ -76,15 +77,42 @@ test.each([
   expect(await printedBy(program)).toBeLessThanOrEqual(16)
 })
 
-test('the young generation stays small under a small limit, also after the start of a worker', async () => {
-  const program = `
-    prepareServerProcess(256 * MiB)
-    const survivors = []
-    for (let i = 0; i < 4000; i++) {
-      survivors[i % 100] = Array.from({ length: 500 }, (_, at) => ({ at }))
-      await (i % 1000 === 500 ? once(new Worker('', { eval: true, execArgv: [] }), 'exit') : new Promise(setImmediate))
-    }
-    const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
-    console.log((space.space_used_size + space.space_available_size) / MiB)`
-  expect(await printedBy(program)).toBeLessThanOrEqual(8)
+describe('the young generation', () => {
+  /** Returns the MiB of a semi-space after a load that makes it grow, during which workers start. */
+  const semiSpaceMiB = (setup: string): Promise<number> =>
+    printedBy(`
+      ${setup}
+      const survivors = []
+      for (let i = 0; i < 4000; i++) {
+        survivors[i % 100] = Array.from({ length: 500 }, (_, at) => ({ at }))
+        await (i % 1000 === 500 ? once(new Worker('', { eval: true, execArgv: [] }), 'exit') : new Promise(setImmediate))
+      }
+      const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')
+      console.log((space.space_used_size + space.space_available_size) / MiB)`)
+
+  test.each([
+    ['also after the start of a worker', ''],
+    ['whatever the version of V8', `Object.defineProperty(process.versions, 'v8', { value: '99.0.0' })`],
+    ['even if the flags of V8 cannot be listed', `process.execPath += '-removed'`],
+  ])('stays small under a small limit, %s', async (_, setup) => {
+    expect(await semiSpaceMiB(`${setup}; prepareServerProcess(256 * MiB)`)).toBeLessThanOrEqual(8)
+  })
+
+  test('grows with ample memory', async () => {
+    expect(await semiSpaceMiB('prepareServerProcess(8192 * MiB)')).toBeGreaterThan(8)
+  })
+})
+
+test.each([
+  ['--semi-space-growth-factor', false],
+  ['--semi-space-growth', true],
+  ['--no-such-flag', true],
+])('lacksV8Flag(%s) is %s', (flag, isLacking) => {
+  expect(lacksV8Flag(flag)).toBe(isLacking)
+})
+
+test('lacksV8Flag is false, and does not throw, if the permission model forbids child processes', async () => {
+  const program = `console.log(require('./v8-flags.js').lacksV8Flag('--no-such-flag') ? 'lacks' : 'has')`
+  const args = ['--permission', '--allow-fs-read=*', '-e', program]
+  expect((await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname })).stdout).toBe('has\n')
 })

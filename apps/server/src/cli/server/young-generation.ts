@@ -1,14 +1,14 @@
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { sizeForMemory } from '@caskade/engine'
 import { isNode } from '../../node-flags.js'
+import { lacksV8Flag } from './v8-flags.js'
 
 /**
  * Size of a V8 semi-space with ample memory, which `sizeForMemory` scales down for a small memory limit. The young
  * generation has two semi-spaces.
  */
 const semiSpaceBytes = 32 << 20
-/** The V8 version of Node 26. Later versions are not tuned, because V8 prints an error for an unknown flag. */
-const lastKnownV8 = 14
+const growthFlag = '--semi-space-growth-factor'
 
 /**
  * Under a small memory limit, stops V8's young generation from growing beyond 1/32 of the limit. V8 sizes the young
@@ -18,12 +18,11 @@ const lastKnownV8 = 14
 export function limitYoungGeneration(limitBytes: number): void {
   const bytesMax = sizeForMemory(semiSpaceBytes, limitBytes)
   const isGiven = /semi[-_]space/.test([...process.execArgv, process.env.NODE_OPTIONS].join())
-  if (!isNode || isGiven || bytesMax === semiSpaceBytes || Number.parseInt(process.versions.v8, 10) > lastKnownV8)
-    return
+  if (!isNode || isGiven || bytesMax === semiSpaceBytes || lacksV8Flag(growthFlag)) return
   const adjust = (): void => {
     const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')!
     const factor = 2 * (space.space_used_size + space.space_available_size) > bytesMax ? 1 : 2
-    setFlagsFromString(`--semi-space-growth-factor=${factor}`)
+    setFlagsFromString(`${growthFlag}=${factor}`)
   }
   new PerformanceObserver(adjust).observe({ entryTypes: ['gc'] })
   // Starting a worker resets the growth factor, so set it again.
