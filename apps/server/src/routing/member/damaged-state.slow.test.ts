@@ -82,9 +82,10 @@ test('it moves no file while its cluster does not work, and goes on after a cras
   rmSync(state, { recursive: true })
   const stopping = new AbortController()
   const waiting = start(0, { signal: stopping.signal })
-  await untilProbe(0, `${state} is damaged (it is missing); see "caskade manual runbooks/damaged-member.md"`).finally(
-    () => stopping.abort(),
-  )
+  await untilProbe(
+    0,
+    `${state} is damaged (it is missing); see \\"caskade manual runbooks/damaged-member.md\\"`,
+  ).finally(() => stopping.abort())
   await expect(waiting).rejects.toBe(stopping.signal.reason)
   expect(existsSync(join(data, 'lost'))).toBe(false)
 
