@@ -93,7 +93,7 @@ describe('the young generation', () => {
   test.each([
     ['also after the start of a worker', ''],
     ['whatever the version of V8', `Object.defineProperty(process.versions, 'v8', { value: '99.0.0' })`],
-    ['even if the flags of V8 cannot be listed', `process.execPath += '-removed'`],
+    ['even if the check for the flag cannot run', `process.execPath += '-removed'`],
   ])('stays small under a small limit, %s', async (_, setup) => {
     expect(await semiSpaceMiB(`${setup}; prepareServerProcess(256 * MiB)`)).toBeLessThanOrEqual(8)
   })
@@ -104,8 +104,8 @@ describe('the young generation', () => {
 })
 
 test.each([
-  ['--semi-space-growth-factor', false],
-  ['--semi-space-growth', true],
+  ['--semi-space-growth-factor=1', false],
+  ['--semi-space-growth=1', true],
   ['--no-such-flag', true],
 ])('lacksV8Flag(%s) is %s', (flag, isLacking) => {
   expect(lacksV8Flag(flag)).toBe(isLacking)

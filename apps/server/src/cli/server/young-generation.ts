@@ -18,7 +18,7 @@ const growthFlag = '--semi-space-growth-factor'
 export function limitYoungGeneration(limitBytes: number): void {
   const bytesMax = sizeForMemory(semiSpaceBytes, limitBytes)
   const isGiven = /semi[-_]space/.test([...process.execArgv, process.env.NODE_OPTIONS].join())
-  if (!isNode || isGiven || bytesMax === semiSpaceBytes || lacksV8Flag(growthFlag)) return
+  if (!isNode || isGiven || bytesMax === semiSpaceBytes || lacksV8Flag(`${growthFlag}=1`)) return
   const adjust = (): void => {
     const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')!
     const factor = 2 * (space.space_used_size + space.space_available_size) > bytesMax ? 1 : 2
