@@ -10,8 +10,8 @@ const partitionCharsMax = 12_000
 
 interface Burst {
   readonly row: EventRow
-  /** The fields that all events of the burst have in common, including their name. */
-  readonly common: Fields
+  /** The fields of the latest event, including its name, but without those of its partition. */
+  common: Fields
   readonly write: (fields: Fields) => void
   /** The number of events since the last line. */
   count: number
@@ -39,7 +39,7 @@ export class Bursts {
   add(row: EventRow, { partition, ...fields }: Fields, write: Burst['write']): void {
     const perPartition = (partition !== undefined && row.perPartition) || []
     const common = Object.fromEntries(Object.entries(fields).filter(([name]) => !perPartition.includes(name)))
-    const key = JSON.stringify(common)
+    const key = row.repeats === 'retried' ? JSON.stringify(common).replace(/\d+/g, '') : JSON.stringify(common)
     const running = this.#bursts.get(key)
     const burst: Burst = running ?? { row, common, write, count: 0, partitions: new Map(), chars: 0 }
     if (typeof partition === 'number') {
@@ -49,6 +49,7 @@ export class Bursts {
       if (!burst.partitions.has(text)) burst.chars += text.length
       burst.partitions.set(text, entry)
     }
+    burst.common = common
     burst.count++
     if (running !== undefined) return
     this.#bursts.set(key, burst)

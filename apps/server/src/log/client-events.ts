@@ -119,7 +119,7 @@ export const clientEvents: readonly EventRow[] = [
     level: 'error',
     text: 'background save failed',
     advice: 'Check the free space and the permissions of the backup directory, then try again.',
-    repeats: 'combined',
+    repeats: 'retried',
   },
   {
     event: 'expiries-not-notified',

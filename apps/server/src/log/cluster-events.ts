@@ -6,7 +6,7 @@ const deadMachine = 'runbooks/dead-machine.md'
 const wrongClock = 'runbooks/wrong-clock.md'
 const strangers = 'operations/cluster.md#a-stranger-at-the-address-of-a-member'
 const startPeer = {
-  advice: 'If that node is down, read its log and start it with the same data directory, or replace it.',
+  advice: 'Unless that node was removed or replaced, read its log, and start it with the same data directory.',
   page: deadMachine,
 }
 const refusal = {
@@ -24,7 +24,7 @@ const writeFailure = (event: string, text: string): EventRow => ({
   cause: ({ code, reason }) => code ?? reason,
   advice: commonAdvice.checkDirectory,
   page: 'runbooks/full-disk.md',
-  repeats: 'combined',
+  repeats: 'retried',
 })
 
 /** The events about members, their connections and the placement of partitions. */
@@ -66,7 +66,8 @@ export const clusterEvents: readonly EventRow[] = [
     event: 'collection-stopped',
     level: 'warn',
     text: 'tombstones of multi-master buckets stay on disk while {member} is down',
-    advice: 'Start that node, or run "caskade node remove". After --away-max-seconds it is removed automatically.',
+    advice:
+      'They are collected once that node is back or removed. After --away-max-seconds it is removed automatically.',
     page: deadMachine,
   },
   {
@@ -159,7 +160,7 @@ export const clusterEvents: readonly EventRow[] = [
     event: 'peer-refused',
     when: { reason: 'the other side has closed the connection' },
     level: 'info',
-    text: 'a connection to the peer port ended before its handshake, as those of health checks do',
+    text: 'a connection to the peer port ended before its handshake',
     repeats: 'limited',
   },
   { event: 'peer-refused', ...refusal, text: 'a connection between nodes was refused' },

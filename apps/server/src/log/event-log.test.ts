@@ -24,7 +24,9 @@ describe('a line', () => {
         level: 'warn',
         verdict: 'dead',
         msg: 'verdict: node 5 is dead',
-        advice: expect.stringMatching(/^If that node is down.* See "caskade manual runbooks\/dead-machine.md"\.$/),
+        advice: expect.stringMatching(
+          /^Unless that node was removed.* See "caskade manual runbooks\/dead-machine.md"\.$/,
+        ),
       },
       { ...common, level: 'info', verdict: 'alive', msg: 'verdict: node 5 is alive' },
     ])
@@ -168,6 +170,21 @@ describe('a burst', () => {
     expect([seconds, events]).toEqual([expected, 1800])
     cluster(event, { code: 'CASKADE_DISK_FULL' })
     expect(taken()).toHaveLength(1)
+  })
+
+  test('of one failing job may differ in numbers, and has the latest ones', async () => {
+    const { runtime, events, taken } = start()
+    for (const file of range(3, 9)) events.of('store')('disk-full', { message: `cannot write ${file}.sst` })
+    events.of('bucket-store')('disk-full', { message: 'cannot write 1.sst' })
+    for (const file of [1, 2]) events.of('cluster')('store-damaged', { where: `${file}.sst` })
+    await runtime.advance(1000)
+    expect(taken().map(({ component, message, where, count }) => [component, message ?? where, count])).toEqual([
+      ['store', 'cannot write 9.sst', undefined],
+      ['bucket-store', 'cannot write 1.sst', undefined],
+      ['cluster', '1.sst', undefined],
+      ['cluster', '2.sst', undefined],
+      ['store', 'cannot write 11.sst', 2],
+    ])
   })
 
   test('is written before a later event, but not before one that clients cause', () => {

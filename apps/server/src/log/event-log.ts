@@ -61,7 +61,7 @@ export class EventLog {
       // Earlier events come first, so that `damage-healed`, for example, follows the events of its repair.
       this.#bursts.flush()
       write(fields)
-    } else if (row.repeats === 'combined') this.#bursts.add(row, fields, write)
+    } else if (row.repeats !== 'limited') this.#bursts.add(row, fields, write)
     else {
       const kind = prefix + (sentence ?? sentenceOf(row, fields))
       const report = (suppressed: number): void =>

@@ -22,9 +22,10 @@ export interface EventRow {
   /**
    * How to log an event that can recur quickly. Other events get a line each.
    * - `combined`: a burst becomes one line, see `Bursts`.
+   * - `retried`: the same, for the failures of one job. They may differ in numbers, as in the names of new files.
    * - `limited`: only for events that clients or other outsiders can cause at will, see `RateLimit`.
    */
-  readonly repeats?: 'combined' | 'limited'
+  readonly repeats?: 'combined' | 'retried' | 'limited'
   /** The fields whose values differ between the partitions of a combined line. */
   readonly perPartition?: readonly string[]
 }

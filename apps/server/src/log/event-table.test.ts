@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { caskade } from '../testing/caskade-process.js'
 import { eventsIn, loggedEvents } from '../testing/logged-events.js'
 import type { EventRow } from './event-row.js'
 import { adviceOf, eventTable, rowOf, sentenceOf } from './event-table.js'
@@ -42,6 +43,11 @@ test('every warning has a sentence and advice, which an encrypted node does not 
   expect(warnings.filter(({ text, advice = '' }) => !/ .* /.test(text) || !advice.endsWith('.'))).toEqual([])
   const texts = rows.flatMap((row) => [row.text, adviceOf(row)])
   expect(texts.map((text) => hideData('msg', text))).toEqual(texts)
+})
+
+test('"caskade manual" prints the page of each row', async () => {
+  for (const page of new Set(rows.flatMap(({ page }) => page ?? [])))
+    expect(await caskade(['manual', page]), page).toMatchObject({ code: 0, err: '' })
 })
 
 function manualRow(row: EventRow): string {

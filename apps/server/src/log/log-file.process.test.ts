@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { readFile, rename, rm } from 'node:fs/promises'
+import { readFile, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { startServer } from '../testing/caskade-process.js'
@@ -73,6 +73,23 @@ test('a log file that cannot be reopened stays in use, and a full disk is no err
   for (const message of ['lost', 'lost too']) expect(() => full.log.info(message)).not.toThrow()
   expect(received).toEqual(['lost', 'lost too'])
   full.close()
+})
+
+test('lines that a full disk has refused are counted once the log works again', async () => {
+  const path = join(await temporaryDirectory(), 'node.log')
+  await symlink('/dev/full', path)
+  const { log, reopen, close } = createLog({ level: 'info', file: path })
+  for (const message of ['lost', 'lost too']) log.info(message)
+  log.debug('not wanted')
+  await rm(path)
+  reopen()
+  log.info('kept')
+  close()
+  expect(await linesOf(path)).toMatchObject([
+    { event: 'log-reopened' },
+    { event: 'log-lines-lost', level: 'warn', lines: 2 },
+    { msg: 'kept' },
+  ])
 })
 
 test('a process that exits without closing its log still writes the waiting lines and counts', () => {

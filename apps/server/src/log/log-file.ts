@@ -54,8 +54,8 @@ export function hideData(name: string, value: unknown): unknown {
 
 /**
  * Writes JSON lines to a file or to standard error. Writes are synchronous, so that no line is lost if the process
- * crashes. Lines that cannot be written, for example to a full disk, are dropped. Keys, values and passwords must not
- * be logged.
+ * crashes. Lines that cannot be written, for example to a full disk, are dropped and counted. Keys, values and
+ * passwords must not be logged.
  */
 export function createLog({ level, file, hidesData = false, onLine, runtime = realRuntime }: LogOptions): Log {
   const open = (path: string) => openSync(path, 'a')
@@ -67,16 +67,28 @@ export function createLog({ level, file, hidesData = false, onLine, runtime = re
   }
   // Set when a line was only partly written, as on a full disk. The next line then starts with a line feed.
   let endsMidLine = false
-  const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
-  const write = (json: string) => {
-    const fields = JSON.parse(json, hidesData ? hideData : undefined) as LogLine
-    const line = hidesData ? `${JSON.stringify(fields)}\n` : json
-    onLine?.(fields)
-    if (descriptor === undefined || rank(fields.level) < rank(level)) return
+  let lostLines = 0
+  const append = (to: number, line: string): boolean => {
     const bytes = Buffer.from(endsMidLine ? `\n${line}` : line)
     try {
-      endsMidLine = writeSync(descriptor, bytes) < bytes.length
-    } catch {}
+      endsMidLine = writeSync(to, bytes) < bytes.length
+      return !endsMidLine
+    } catch {
+      return false
+    }
+  }
+  const rank = (name: string) => levels.values[name] ?? Number.POSITIVE_INFINITY
+  const write = (json: string): void => {
+    const fields = JSON.parse(json, hidesData ? hideData : undefined) as LogLine
+    onLine?.(fields)
+    if (descriptor === undefined || rank(fields.level) < rank(level)) return
+    if (!append(descriptor, hidesData ? `${JSON.stringify(fields)}\n` : json))
+      lostLines += fields.event === 'log-lines-lost' ? Number(fields.lines) : 1
+    else if (lostLines > 0) {
+      const lines = lostLines
+      lostLines = 0
+      logEvent('log-lines-lost', { lines })
+    }
   }
   const log = pino(
     {

@@ -14,7 +14,7 @@ const failedTask = (event: string, text: string): EventRow => ({
   text,
   cause: 'reason',
   advice: commonAdvice.retriedTask,
-  repeats: 'combined',
+  repeats: 'retried',
 })
 
 /** The events about a node's start, stop, settings and background tasks. */
@@ -119,6 +119,12 @@ export const nodeEvents: readonly EventRow[] = [
     text: 'the admin page could not be updated',
     advice: commonAdvice.report,
     repeats: 'limited',
+  },
+  {
+    event: 'log-lines-lost',
+    level: 'warn',
+    text: 'earlier lines of this log could not be written: {lines}',
+    advice: 'Check the disk of the log, or the program that reads it. The admin page still has the latest warnings.',
   },
   {
     event: 'log-not-reopened',

@@ -79,7 +79,13 @@ export const repairEvents: readonly EventRow[] = [
     advice: 'Run "caskade check --cluster". Write or delete each key that it lists, which replaces it on all replicas.',
     page: 'operations/monitoring.md#if-replicas-differ',
   },
-  { event: 'scrub-ended', when: { foundDamage: true }, ...repairing, text: 'the scrub has found damage' },
+  {
+    event: 'scrub-ended',
+    when: { foundDamage: true },
+    ...repairing,
+    text: 'the scrub has found damage',
+    advice: 'Check the disks of the nodes that the log names.',
+  },
   { event: 'scrub-ended', level: 'info', text: 'the scrub has ended' },
   {
     event: 'scrub-not-noted',
@@ -87,7 +93,7 @@ export const repairEvents: readonly EventRow[] = [
     text: 'the progress of the scrub could not be saved',
     cause: 'reason',
     advice: commonAdvice.checkDirectory,
-    repeats: 'combined',
+    repeats: 'retried',
   },
   {
     event: 'only-copy-damaged',
@@ -104,7 +110,7 @@ export const repairEvents: readonly EventRow[] = [
     cause: 'message',
     advice: commonAdvice.checkDisk,
     page: `${runbook}#if-automatic-repair-fails`,
-    repeats: 'combined',
+    repeats: 'retried',
   },
   {
     event: 'store-behind',
@@ -143,7 +149,7 @@ export const repairEvents: readonly EventRow[] = [
     cause: 'failure',
     advice: commonAdvice.checkDirectory,
     page: `${runbook}#if-automatic-repair-fails`,
-    repeats: 'combined',
+    repeats: 'retried',
   },
   {
     event: 'old-copy-detected',

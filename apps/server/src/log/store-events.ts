@@ -15,12 +15,20 @@ const retried = (event: string, text: string, advice: string, page?: string): Ev
   cause: ({ message, reason }) => message ?? reason,
   advice,
   ...(page && { page }),
-  repeats: 'combined',
+  repeats: 'retried',
 })
 
 /** The events of the storage engine, in any of a node's stores or in its journal. */
 export const storeEvents: readonly EventRow[] = [
-  retried('values-refused', 'the disk is nearly full, so new values are refused', freeSpace, fullDisk),
+  {
+    event: 'values-refused',
+    level: 'warn',
+    text: 'the disk is nearly full, so new values are refused',
+    cause: 'message',
+    advice: freeSpace,
+    page: fullDisk,
+  },
+  { event: 'values-accepted', level: 'info', text: 'the disk has {freeBytes} free, so new values are accepted again' },
   retried('disk-full', 'the disk is full, so flushes and compactions wait', freeSpace, fullDisk),
   retried('reserve-used', 'the disk is full, so the reserved space was released', freeSpace, fullDisk),
   retried('no-reserve', 'no space could be reserved for a full disk', freeSpace, fullDisk),
@@ -38,7 +46,8 @@ export const storeEvents: readonly EventRow[] = [
     'engine/lsm.md#short-lived-processes',
   ),
   retried('history-not-trimmed', 'old entries could not be removed from the history', retriedTask),
-  retried('index-not-built', 'an index could not be built or removed', retriedTask),
+  // Numbers may be all that tells two indexes apart.
+  { ...retried('index-not-built', 'an index could not be built or removed', retriedTask), repeats: 'combined' },
   {
     event: 'read-only',
     level: 'error',

@@ -247,12 +247,8 @@ async function openMember(
     stateOptions: { ...commonOptions(config), onEvent },
     sink: {
       waits,
-      stateEvent({ level, name, details }) {
-        if (level !== 'info' || name.startsWith('warmup-')) events.of('bucket-store')(name, details)
-      },
-      journalEvent({ level, name, details }) {
-        if (level !== 'info') events.of('journal')(name, details)
-      },
+      stateEvent: withoutRecovery(events.of('bucket-store')),
+      journalEvent: withoutRecovery(events.of('journal')),
       adopted(topology) {
         events.members = new Map(topology.members.map(({ id, number }) => [id, number]))
         if (!hasTopology) {
@@ -272,6 +268,13 @@ async function openMember(
   })
   return parts
 }
+
+/** Returns a listener for a store's events. It omits `recovered`, which a node logs once, for its main store. */
+const withoutRecovery =
+  (log: LogEvent) =>
+  ({ name, details }: StoreEvent): void => {
+    if (name !== 'recovered') log(name, details)
+  }
 
 function warnOfIgnoredReplicas(
   { replicas: given }: NodeConfig,

@@ -17,8 +17,21 @@ function volume() {
     writtenBytes: () => state.written,
     isFreeingSpace: () => state.isBusy,
   }
-  return { state, space: new DiskSpace(storage, '/', () => {}, user) }
+  const events: unknown[] = []
+  return { state, events, space: new DiskSpace(storage, '/', (event) => events.push(event), user) }
 }
+
+test('check() reports once that values are refused, and once that they are accepted again', () => {
+  const { state, events, space } = volume()
+  const starts = [200, 100, 90, 150, 300, 300].map(
+    (free) => Object.assign(state, { free: free * mib }) && space.check(),
+  )
+  expect(starts).toEqual([false, true, false, false, false, false])
+  expect(events).toEqual([
+    { level: 'warn', name: 'values-refused', details: { message: expect.stringContaining('only 100 MiB left') } },
+    { level: 'info', name: 'values-accepted', details: { freeBytes: 300 * mib } },
+  ])
+})
 
 test.each([2, 20, 200])('a writer of 1 GiB/s settles at the %i MiB/s that the store frees', (freedPerSecond) => {
   const { state, space } = volume()

@@ -89,7 +89,7 @@ export class DiskSpace {
     this.#onEvent = onEvent
   }
 
-  /** Measures free space and updates `refusal`. Returns whether this call started rejecting puts. */
+  /** Measures free space, updates `refusal` and reports a change. Returns whether this call started rejecting puts. */
   check(): boolean {
     const disk = this.#storage.space(this.#directory)
     const { free } = disk
@@ -106,7 +106,10 @@ export class DiskSpace {
     this.refusal = accepts ? undefined : refusalOf(this.#directory, free, needed)
     this.delayPerMiB = accepts ? spaceDelayPerMiB(disk, free - needed - this.#consumer.debtBytes(), neededMin) : 0
     if (wasRefused) this.reserve(true)
-    return this.refusal !== undefined && !wasRefused
+    if (wasRefused && accepts) this.#onEvent({ level: 'info', name: 'values-accepted', details: { freeBytes: free } })
+    if (wasRefused || accepts) return false
+    this.#onEvent({ level: 'warn', name: 'values-refused', details: { message: this.refusal!.message } })
+    return true
   }
 
   #toleratesShortage(disk: DiskBytes, neededBytes: number): boolean {

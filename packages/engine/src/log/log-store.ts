@@ -447,10 +447,7 @@ export abstract class LogStore<S extends SegmentWriter> {
   }
 
   protected checkSpace(): void {
-    if (!this.#space.check()) return
-    const { message } = this.#space.refusal!
-    this.#options.onEvent({ level: 'warn', name: 'values-refused', details: { message } })
-    this.rotateForSpace()
+    if (this.#space.check()) this.rotateForSpace()
   }
 
   /**
