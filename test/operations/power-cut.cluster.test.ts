@@ -144,6 +144,14 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
     expect(Math.max(...agesMs.strong)).toBeLessThan(10_000)
     expect(reportsLoss()).toBe(true)
     for (const machine of machines.all) expect(machine.output).toContain('multi-master replicas has lost power')
+    for (const machine of machines.all)
+      await vi.waitFor(async () => {
+        type Report = { node: number; nodes: { node: number; partitionsWithLosses?: number }[] }
+        const { node, nodes } = await machine.get<Report>('cluster')
+        const losses = machine.output.match(/^.*"event":"writes-may-be-lost".*$/gm)!
+        const named = new Set(losses.flatMap((line) => JSON.parse(line).partitions))
+        expect(named.size).toBe(nodes.find((each) => each.node === node)!.partitionsWithLosses)
+      }, pollOptions)
   })
 
   test('sync: neither one machine nor all lose anything', async () => {

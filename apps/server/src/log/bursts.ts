@@ -5,6 +5,8 @@ const firstWaitMs = 1000
 const waitMsMax = 60_000
 /** The longest wait of a warning that names partitions, for which an operator may already be looking. */
 const warningWaitMsMax = 4000
+/** A burst ends if no event follows for this long after a wait. */
+const quietMs = 60_000
 /** Keeps a line below the 16 KiB at which Docker splits it. */
 const partitionCharsMax = 12_000
 
@@ -18,15 +20,30 @@ interface Burst {
   /** The partitions of those events, each with the values of `row.perPartition`, keyed by their JSON text. */
   readonly partitions: Map<string, readonly [partition: number, ...values: unknown[]]>
   chars: number
+  /** The time between the next line and the one after it. */
+  waitMs: number
+  /** Whether the last line is too recent for another. */
+  isWaiting: boolean
   cancel?: Cancel
 }
+
+const newBurst = (row: EventRow, write: Burst['write']): Burst => ({
+  row,
+  write,
+  common: {},
+  count: 0,
+  partitions: new Map(),
+  chars: 0,
+  waitMs: firstWaitMs,
+  isWaiting: false,
+})
 
 /**
  * Combines events that are equal, or differ only in their partition, into few lines. A line names its `partitions`,
  * and has a `count` if it stands for more events than it names.
  *
  * The first line is not delayed beyond the current turn of the event loop, so that a crash does not hide the burst.
- * The next one follows after a second, and the wait then doubles for as long as the burst lasts.
+ * The next one waits for a second, and the wait then doubles for as long as the burst lasts.
  */
 export class Bursts {
   readonly #runtime: Runtime
@@ -40,8 +57,8 @@ export class Bursts {
     const perPartition = (partition !== undefined && row.perPartition) || []
     const common = Object.fromEntries(Object.entries(fields).filter(([name]) => !perPartition.includes(name)))
     const key = row.repeats === 'retried' ? JSON.stringify(common).replace(/\d+/g, '') : JSON.stringify(common)
-    const running = this.#bursts.get(key)
-    const burst: Burst = running ?? { row, common, write, count: 0, partitions: new Map(), chars: 0 }
+    const burst = this.#bursts.get(key) ?? newBurst(row, write)
+    this.#bursts.set(key, burst)
     if (typeof partition === 'number') {
       const entry = [partition, ...perPartition.map((name) => fields[name])] as const
       const text = JSON.stringify(entry)
@@ -51,11 +68,10 @@ export class Bursts {
     }
     burst.common = common
     burst.count++
-    if (running !== undefined) return
-    this.#bursts.set(key, burst)
+    if (burst.isWaiting) return
+    this.#wait(key, burst)
     if (partition === undefined) this.#write(burst)
     else this.#runtime.soon(() => this.#write(burst))
-    this.#wait(key, burst, firstWaitMs)
   }
 
   /** Writes all events that are waiting. The bursts continue. */
@@ -70,13 +86,21 @@ export class Bursts {
     this.#bursts.clear()
   }
 
-  #wait(key: string, burst: Burst, ms: number): void {
-    burst.cancel = this.#runtime.after(ms, () => {
-      if (burst.count === 0) return void this.#bursts.delete(key)
-      const isUrgent = burst.partitions.size > 0 && burst.row.level !== 'info'
-      this.#write(burst)
-      this.#wait(key, burst, Math.min(2 * ms, isUrgent ? warningWaitMsMax : waitMsMax))
+  /** Starts the wait that follows a line. Call it before the line is written. */
+  #wait(key: string, burst: Burst): void {
+    const isUrgent = burst.partitions.size > 0 && burst.row.level !== 'info'
+    burst.isWaiting = true
+    burst.cancel?.()
+    burst.cancel = this.#runtime.after(burst.waitMs, () => {
+      if (burst.count > 0) {
+        this.#wait(key, burst)
+        this.#write(burst)
+      } else {
+        burst.isWaiting = false
+        burst.cancel = this.#runtime.after(quietMs, () => this.#bursts.delete(key))
+      }
     })
+    burst.waitMs = Math.min(2 * burst.waitMs, isUrgent ? warningWaitMsMax : waitMsMax)
   }
 
   #write(burst: Burst): void {

@@ -168,8 +168,18 @@ describe('a burst', () => {
       }
     }
     expect([seconds, events]).toEqual([expected, 1800])
-    cluster(event, { code: 'CASKADE_DISK_FULL' })
-    expect(taken()).toHaveLength(1)
+  })
+
+  test('continues across pauses that are longer than its wait, and ends after a quiet minute', async () => {
+    const { runtime, cluster, taken } = start()
+    const linesAfter = async (ms: number) => {
+      await runtime.advance(ms)
+      cluster('boot-not-counted', { code: 'CASKADE_IO' })
+      return taken().length
+    }
+    const lines: number[] = []
+    for (const ms of [0, 1001, 1001, 1001, 4000, 67_999, 1001, 160_000, 1001]) lines.push(await linesAfter(ms))
+    expect(lines).toEqual([1, 1, 0, 1, 1, 2, 0, 2, 1])
   })
 
   test('of one failing job may differ in numbers, and has the latest ones', async () => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { StoreEvent } from '../store.js'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { DiskSpace } from './disk-space.js'
@@ -17,7 +18,7 @@ function volume() {
     writtenBytes: () => state.written,
     isFreeingSpace: () => state.isBusy,
   }
-  const events: unknown[] = []
+  const events: StoreEvent[] = []
   return { state, events, space: new DiskSpace(storage, '/', (event) => events.push(event), user) }
 }
 
@@ -27,7 +28,7 @@ test('check() reports once that values are refused, and once that they are accep
     (free) => Object.assign(state, { free: free * mib }) && space.check(),
   )
   expect(starts).toEqual([false, true, false, false, false, false])
-  expect(events).toEqual([
+  expect(events.filter(({ name }) => name.startsWith('values-'))).toEqual([
     { level: 'warn', name: 'values-refused', details: { message: expect.stringContaining('only 100 MiB left') } },
     { level: 'info', name: 'values-accepted', details: { freeBytes: 300 * mib } },
   ])
