@@ -74,15 +74,12 @@ export class Bursts {
     else this.#runtime.soon(() => this.#write(burst))
   }
 
-  /** Writes all events that are waiting. The bursts continue. */
-  flush(): void {
-    for (const burst of this.#bursts.values()) this.#write(burst)
-  }
-
-  /** Writes all events that are waiting, and cancels the timers. */
+  /** Writes all events that are waiting, and ends their bursts. */
   close(): void {
-    this.flush()
-    for (const { cancel } of this.#bursts.values()) cancel?.()
+    for (const burst of this.#bursts.values()) {
+      burst.cancel?.()
+      this.#write(burst)
+    }
     this.#bursts.clear()
   }
 

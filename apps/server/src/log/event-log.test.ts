@@ -60,6 +60,18 @@ describe('a line', () => {
     expect(taken()).toMatchObject([{ component, event, msg: `${event}: ${sentence}` }])
   })
 
+  test('about a refused connection has a member only if the peer is known', () => {
+    const { cluster, taken } = start()
+    for (const address of ['00aa', '10.0.0.1']) cluster('peer-refused', { address, reason: 'a frame is too long' })
+    expect(taken().map(({ member }) => member)).toEqual([5, undefined])
+  })
+
+  test('has no advice if its row has only a page', () => {
+    const { log, taken } = start()
+    log('admin-action')
+    expect(taken()).toEqual([{ level: 'info', event: 'admin-action', msg: expect.any(String) }])
+  })
+
   test('of the server has the plain sentence, or that of the caller, and no member', () => {
     const { events, log, taken } = start()
     events.of('http')('request-failed', { code: 'CASKADE_UNAVAILABLE' })
@@ -197,12 +209,19 @@ describe('a burst', () => {
     ])
   })
 
-  test('is written before a later event, but not before one that clients cause', () => {
+  test('is ended by the end of a failure, and not by other events', () => {
     const { log, cluster, taken } = start()
-    cluster('records-discarded', { partition: 1, ranges: 2 })
-    log('login-refused')
+    for (const _ of range(2)) cluster('store-damaged', { where: 'a file' })
+    log('admin-action')
     cluster('damage-healed')
-    expect(taken().map(({ event }) => event)).toEqual(['login-refused', 'records-discarded', 'damage-healed'])
+    cluster('store-damaged', { where: 'a file' })
+    expect(taken().map(({ event }) => event)).toEqual([
+      'store-damaged',
+      'admin-action',
+      'store-damaged',
+      'damage-healed',
+      'store-damaged',
+    ])
   })
 
   test('does not include events that report a change of state', () => {

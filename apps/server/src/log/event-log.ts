@@ -57,11 +57,9 @@ export class EventLog {
     const row = rowOf(event, fields) ?? unknownRow(event)
     const prefix = namingComponents.some((each) => each === component) ? `${event}: ` : ''
     const write = (line: Fields): void => this.#write(row, line, prefix + (sentence ?? sentenceWithCause(row, line)))
-    if (row.repeats === undefined || !openLogs.has(this)) {
-      // Earlier events come first, so that `damage-healed`, for example, follows the events of its repair.
-      this.#bursts.flush()
-      write(fields)
-    } else if (row.repeats !== 'limited') this.#bursts.add(row, fields, write)
+    if (row.endsBursts) this.#bursts.close()
+    if (row.repeats === undefined || !openLogs.has(this)) write(fields)
+    else if (row.repeats !== 'limited') this.#bursts.add(row, fields, write)
     else {
       const kind = prefix + (sentence ?? sentenceOf(row, fields))
       const report = (suppressed: number): void =>
@@ -71,8 +69,8 @@ export class EventLog {
   }
 
   /** Returns the number of the node that a cluster event names by its id, or `null` for a node that has none. */
-  #memberIn({ peer, node, from }: Fields): Fields | undefined {
-    const id = peer ?? node ?? from
+  #memberIn({ peer, node, from, address }: Fields): Fields | undefined {
+    const id = peer ?? node ?? from ?? (this.members.has(address) ? address : undefined)
     return id === undefined ? undefined : { member: this.members.get(id) ?? null }
   }
 

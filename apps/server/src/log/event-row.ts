@@ -26,6 +26,8 @@ export interface EventRow {
    * - `limited`: only for events that clients or other outsiders can cause at will, see `RateLimit`.
    */
   readonly repeats?: 'combined' | 'retried' | 'limited'
+  /** Whether the event ends a failure or the process. All bursts then end, and their waiting lines come before it. */
+  readonly endsBursts?: true
   /** The fields whose values differ between the partitions of a combined line. */
   readonly perPartition?: readonly string[]
 }
@@ -34,7 +36,7 @@ export interface EventRow {
 export const commonAdvice = {
   checkDirectory: 'Check the free space and the permissions of the data directory.',
   checkDisk: 'Check the disk and its free space.',
-  freeSpace: 'Free some space, or delete keys. Reads and deletes still work, and the node needs no restart.',
+  freeSpace: 'Free some space, or delete keys, but never files in the data directory. Stop no other node meanwhile.',
   raiseOpenFiles: 'Raise the limit of open files (ulimit -n, or LimitNOFILE with systemd).',
   restartAfterDiskFailure: 'Check the disk, then restart the node. Until then it may refuse all writes.',
   scrub: 'Check the disk, and run "caskade check --cluster".',

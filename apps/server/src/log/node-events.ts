@@ -25,6 +25,7 @@ export const nodeEvents: readonly EventRow[] = [
     text: 'the node is stopping because of an internal error (a broken invariant): please report it with this log line',
     advice: 'Start the node again.',
     page: 'runbooks/broken-invariant.md',
+    endsBursts: true,
   },
   {
     event: 'close-failed',
@@ -118,7 +119,7 @@ export const nodeEvents: readonly EventRow[] = [
     level: 'error',
     text: 'the admin page could not be updated',
     advice: commonAdvice.report,
-    repeats: 'limited',
+    repeats: 'combined',
   },
   {
     event: 'log-lines-lost',
@@ -147,7 +148,7 @@ export const nodeEvents: readonly EventRow[] = [
   { event: 'waiting', level: 'info', text: 'the start waits, for example for the cluster' },
   { event: 'listening', level: 'info', text: 'the node accepts clients' },
   { event: 'draining', level: 'info', text: 'the node is stopping, and lets running requests finish' },
-  { event: 'stopped', level: 'info', text: 'the node has stopped' },
+  { event: 'stopped', level: 'info', text: 'the node has stopped', endsBursts: true },
   { event: 'backup-made', level: 'info', text: 'a backup is complete' },
   { event: 'certificate-reloaded', level: 'info', text: 'new connections get the reloaded certificate' },
   { event: 'log-reopened', level: 'info', text: 'the log file was reopened' },

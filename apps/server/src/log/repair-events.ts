@@ -6,6 +6,8 @@ const repairing = {
   advice: 'Check the disk. Do not stop another node until "caskade status" reports no damage and no missing copies.',
   page: `${runbook}#what-the-node-does`,
 } as const
+const loadSaved =
+  'Load the records that the cluster lacks, then delete that directory. An import overwrites newer values, so select them.'
 const lossCheck = 'Compare the data with the records of your application or with a backup.'
 const difference = { repeats: 'combined', perPartition: ['nodes', 'keyCount', 'keys', 'kept'] } as const
 
@@ -32,7 +34,7 @@ export const repairEvents: readonly EventRow[] = [
   {
     event: 'store-damaged',
     ...repairing,
-    text: 'this node has damaged records, and fetches them from the other replicas',
+    text: 'this node has damaged records, and fetches them from the other replicas, if there are any',
     cause: ({ where, message }) => where ?? message,
     repeats: 'combined',
   },
@@ -46,7 +48,8 @@ export const repairEvents: readonly EventRow[] = [
   {
     event: 'records-discarded',
     ...repairing,
-    text: 'damaged multi-master records of {partitions} were discarded, and are fetched from the other replicas',
+    text: 'damaged multi-master records of {partitions} were discarded',
+    advice: `A record is lost if no other node has a copy. ${repairing.advice}`,
     repeats: 'combined',
     perPartition: ['ranges'],
   },
@@ -76,7 +79,8 @@ export const repairEvents: readonly EventRow[] = [
     level: 'error',
     text: 'the scrub has found replicas that differ in {partitions}, and cannot repair them',
     cause: 'reason',
-    advice: 'Run "caskade check --cluster". Write or delete each key that it lists, which replaces it on all replicas.',
+    advice:
+      'Remove the cause, and run "caskade check --cluster". If no majority agrees on a key, write its correct value.',
     page: 'operations/monitoring.md#if-replicas-differ',
   },
   {
@@ -85,8 +89,9 @@ export const repairEvents: readonly EventRow[] = [
     ...repairing,
     text: 'the scrub has found damage',
     advice: 'Check the disks of the nodes that the log names.',
+    endsBursts: true,
   },
-  { event: 'scrub-ended', level: 'info', text: 'the scrub has ended' },
+  { event: 'scrub-ended', level: 'info', text: 'the scrub has ended', endsBursts: true },
   {
     event: 'scrub-not-noted',
     level: 'warn',
@@ -131,7 +136,7 @@ export const repairEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'this node has moved its files aside, and joins as a new member',
     cause: 'path',
-    advice: 'Load the records that only that directory has, then delete it.',
+    advice: loadSaved,
     page: `${runbook}#load-saved-records`,
   },
   {
@@ -139,7 +144,7 @@ export const repairEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'this node has saved its records, because they may include writes that the cluster has lost',
     cause: 'directory',
-    advice: 'Load the missing records into the cluster, then delete that directory.',
+    advice: loadSaved,
     page: `${runbook}#load-saved-records`,
   },
   {
@@ -173,7 +178,7 @@ export const repairEvents: readonly EventRow[] = [
     advice: 'Check the disk, and replace the node.',
     page: 'runbooks/dead-machine.md#replace-the-machine',
   },
-  { event: 'damage-healed', level: 'info', text: 'the damage on this node has been repaired' },
+  { event: 'damage-healed', level: 'info', text: 'the damage on this node has been repaired', endsBursts: true },
   {
     event: 'partition-refetched',
     level: 'info',

@@ -528,7 +528,7 @@ export class PeerTransport {
       received: (frame) => sink.received(id, frame),
       writable: () => sink.writable(id),
       ended: (reason) => {
-        if (reason !== undefined) sink.event('peer-refused', { peer: id, address: id, reason })
+        if (reason !== undefined) sink.event('peer-refused', { address: id, reason })
         if (this.#isClosed) return
         if (!isBulk) sink.disconnected(id, true)
         if (peer.link !== link) return

@@ -107,7 +107,7 @@ describe('cgroup v1', () => {
       'memory/memory.limit_in_bytes': unlimited,
       'memory/memory.stat': 'cache 1\nhierarchical_memory_limit 100\nhierarchical_memsw_limit 50',
     }
-    expect(limitWith('4:memory:/pod/id', v1Mounts('/pod/id'), files)).toBe(100)
+    expect(limitWith('12:memory:/pod/id', v1Mounts('/pod/id'), files)).toBe(100)
   })
 })
 

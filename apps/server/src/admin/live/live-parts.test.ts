@@ -130,7 +130,11 @@ test('warnings are kept also if the log is silent: counted, with advice, and at 
   for (const message of ['one file', 'another']) events.of('store')('disk-full', { message })
   expect(warnings.list()).toMatchObject([
     { text: 'Node 3 is dead.', times: 1, isError: false },
-    { advice: expect.stringContaining('Free some space'), times: 2, details: 'disk-full {"message":"another"}' },
+    {
+      advice: expect.stringContaining('Free some space'),
+      times: 2,
+      details: expect.stringMatching(/^disk-full .*another/),
+    },
   ])
   for (let i = 0; i < 100; i++) log.error(`error ${i}`)
   expect(warnings.list().slice(19)).toMatchObject([{ text: 'error 99', isError: true }])
@@ -144,12 +148,16 @@ test('the text of a warning, which all users see, has no cause and no sentence o
   log('needs-one-partition', {}, 'keys under secret: span partitions')
   log('scrub-ended', { foundDamage: false }, 'No damage was found.')
   for (let i = 0; i < 11; i++) log('login-refused')
+  log('clients-closed', { count: 33 })
+  for (let i = 0; i < 5; i++) log('backup-failed')
   for (const partition of [1, 2]) log('records-discarded', { partition })
   close()
   expect(warnings.list().map(({ text, times }) => [text, times])).toEqual([
     ['The eviction of keys has failed.', 1],
     [expect.stringMatching(/^A client uses scripts or commands that span partitions/), 1],
     ['A login was refused.', 10],
+    [expect.stringMatching(/^Client connections were closed/), 1],
+    ['Background save failed.', 5],
     [expect.stringMatching(/^Damaged multi-master records of some partitions were discarded/), 1],
   ])
 })

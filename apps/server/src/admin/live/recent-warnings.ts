@@ -1,4 +1,4 @@
-import { commonAdvice } from '../../log/event-row.js'
+import { commonAdvice, type EventRow } from '../../log/event-row.js'
 import { rowOf, sentenceOf } from '../../log/event-table.js'
 import type { LogLine } from '../../log/log-file.js'
 import type { Warning } from './update.js'
@@ -7,9 +7,7 @@ const warningsMax = 20
 const detailsCharsMax = 300
 
 /** Returns the sentence of the line's row. It has neither the cause nor the partitions, so that repeats are equal. */
-function textOf(line: LogLine): string {
-  const row = rowOf(line.event ?? '', line)
-  if (row === undefined) return line.msg ?? String(line.event)
+function textOf(row: EventRow, line: LogLine): string {
   return sentenceOf(row, { ...line, partitions: undefined })
     .replace(/^./, (first) => first.toUpperCase())
     .replace(/\.?$/, '.')
@@ -23,9 +21,13 @@ export class RecentWarnings {
   add(line: LogLine): void {
     const { level, time, event, msg, advice, err, pid: _pid, component: _component, stack: _stack, ...fields } = line
     if ((advice === undefined && !['warn', 'error', 'fatal'].includes(level)) || 'suppressed' in fields) return
-    const text = textOf(line)
-    const times = (this.#warnings.get(text)?.times ?? 0) + 1
-    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(0, detailsCharsMax)
+    const row = rowOf(event ?? '', line)
+    const text = row === undefined ? String(msg ?? event) : textOf(row, line)
+    const times = (this.#warnings.get(text)?.times ?? 0) + (row?.repeats === 'limited' ? 1 : Number(fields.count ?? 1))
+    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message, msg })}`.slice(
+      0,
+      detailsCharsMax,
+    )
     const isError = level === 'error' || level === 'fatal'
     const at = Date.parse(time)
     this.#warnings.delete(text)

@@ -170,7 +170,7 @@ export class Repair implements ColdReceiver {
     for (const partition of routes.topology.claim.keys()) this.#invalidate(partition)
     this.#rounds.discardReport(member)
     local.watermarks.withdrawFrom(stampMs)
-    if (partitions > 0) sink.event('repaired-time-withdrawn', { partitions, timeMs: stampMs })
+    if (partitions > 0) sink.event('repaired-time-withdrawn', { member, partitions, timeMs: stampMs })
   }
 
   /** Whether this node may still hold records of partitions that it does not own. */
