@@ -133,7 +133,7 @@ test('warnings are kept also if the log is silent: counted, with advice, and at 
     {
       advice: expect.stringContaining('Free some space'),
       times: 2,
-      details: expect.stringMatching(/^disk-full .*another/),
+      details: 'disk-full {"message":"another"}',
     },
   ])
   for (let i = 0; i < 100; i++) log.error(`error ${i}`)

@@ -24,7 +24,7 @@ export class RecentWarnings {
     const row = rowOf(event ?? '', line)
     const text = row === undefined ? String(msg ?? event) : textOf(row, line)
     const times = (this.#warnings.get(text)?.times ?? 0) + (row?.repeats === 'limited' ? 1 : Number(fields.count ?? 1))
-    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message, msg })}`.slice(
+    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(
       0,
       detailsCharsMax,
     )
