@@ -138,14 +138,16 @@ test.each([
   ['siblings:', 'SET', { hasContext: false, replacesAll: true }],
   ['siblings:', 'DEL', { hasContext: false, replacesAll: true }],
 ])('in %s, combined writes that end with %s are replicated as %j', async (prefix, name, expected) => {
-  const { all, writes } = await connect()
+  const { all } = await connect()
   const key = `${prefix}last-${name}`
   await all(`SET ${key} a`)
+  const submitted = vi.spyOn(cluster.node(1).server.clusterParts!.localMember.node.requests, 'submit')
   await all(`GET ${key}`, `SET ${key} b`, name === 'SET' ? `SET ${key} c` : `DEL ${key}`)
-  const sent = writes.mock.calls.slice(1).map(([, , write]) => ({
-    hasContext: write.context !== undefined,
-    replacesAll: write.replacesAll,
-  }))
+  const sent = submitted.mock.calls.flatMap(([request]) =>
+    request.type === 'put' || request.type === 'delete'
+      ? { hasContext: request.context !== undefined, replacesAll: request.replacesAll }
+      : [],
+  )
   expect(sent).toEqual([expected])
 })
 
