@@ -24,10 +24,7 @@ export class RecentWarnings {
     const row = rowOf(event ?? '', line)
     const text = row === undefined ? String(msg ?? event) : textOf(row, line)
     const times = (this.#warnings.get(text)?.times ?? 0) + (row?.repeats === 'limited' ? 1 : Number(fields.count ?? 1))
-    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(
-      0,
-      detailsCharsMax,
-    )
+    const details = `${event ?? msg} ${JSON.stringify({ ...fields, error: err?.message })}`.slice(0, detailsCharsMax)
     const isError = level === 'error' || level === 'fatal'
     const at = Date.parse(time)
     this.#warnings.delete(text)
