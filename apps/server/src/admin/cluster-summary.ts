@@ -153,4 +153,4 @@ export function readSummary({ partition, leader, copies: all }: Omit<Explanation
   return messages
 }
 
-const upperFirst = (text: string) => text[0]!.toUpperCase() + text.slice(1)
+export const upperFirst = (text: string): string => text[0]!.toUpperCase() + text.slice(1)

@@ -1,5 +1,5 @@
 import type { HoldReason } from '@caskade/cluster/internal'
-import { commonAdvice, type EventRow } from './event-row.js'
+import { commonAdvice, type EventRow, retried } from './event-row.js'
 import { holdReasons } from './hold-reasons.js'
 
 const deadMachine = 'runbooks/dead-machine.md'
@@ -17,15 +17,8 @@ const refusal = {
 } as const
 
 /** A warning about a write of the cluster's own state, which the node repeats until it succeeds. */
-const writeFailure = (event: string, text: string): EventRow => ({
-  event,
-  level: 'warn',
-  text,
-  cause: ({ code, reason }) => code ?? reason,
-  advice: commonAdvice.checkDirectory,
-  page: 'runbooks/full-disk.md',
-  repeats: 'retried',
-})
+const writeFailure = (event: string, text: string): EventRow =>
+  retried(event, text, commonAdvice.checkDirectory, 'runbooks/full-disk.md')
 
 /** The events about members, their connections and the placement of partitions. */
 export const clusterEvents: readonly EventRow[] = [

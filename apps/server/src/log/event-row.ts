@@ -32,6 +32,17 @@ export interface EventRow {
   readonly perPartition?: readonly string[]
 }
 
+/** A warning about a job that the node repeats until it succeeds. */
+export const retried = (event: string, text: string, advice: string, page?: string): EventRow => ({
+  event,
+  level: 'warn',
+  text,
+  cause: ({ message, reason, code }) => message ?? reason ?? code,
+  advice,
+  ...(page && { page }),
+  repeats: 'retried',
+})
+
 /** Advice that several rows share. */
 export const commonAdvice = {
   checkDirectory: 'Check the free space and the permissions of the data directory.',

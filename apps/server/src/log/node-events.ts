@@ -1,4 +1,4 @@
-import { commonAdvice, type EventRow } from './event-row.js'
+import { commonAdvice, type EventRow, retried } from './event-row.js'
 
 const unsafeSetup = {
   event: 'unsafe-setup',
@@ -7,15 +7,6 @@ const unsafeSetup = {
   page: 'operations/tls.md',
 }
 const backupBuckets = 'operations/backup.md#buckets'
-
-const failedTask = (event: string, text: string): EventRow => ({
-  event,
-  level: 'warn',
-  text,
-  cause: 'reason',
-  advice: commonAdvice.retriedTask,
-  repeats: 'retried',
-})
 
 /** The events about a node's start, stop, settings and background tasks. */
 export const nodeEvents: readonly EventRow[] = [
@@ -112,8 +103,8 @@ export const nodeEvents: readonly EventRow[] = [
     advice: 'To get more copies, raise the replication factor and then n.',
     page: backupBuckets,
   },
-  failedTask('keys-not-evicted', 'the eviction of keys has failed'),
-  failedTask('pages-not-removed', 'the pages of deleted collections could not be removed'),
+  retried('keys-not-evicted', 'the eviction of keys has failed', commonAdvice.retriedTask),
+  retried('pages-not-removed', 'the pages of deleted collections could not be removed', commonAdvice.retriedTask),
   {
     event: 'live-view-failed',
     level: 'error',

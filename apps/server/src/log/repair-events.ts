@@ -1,4 +1,4 @@
-import { commonAdvice, type EventRow } from './event-row.js'
+import { commonAdvice, type EventRow, retried } from './event-row.js'
 
 const runbook = 'runbooks/damaged-member.md'
 const repairing = {
@@ -92,14 +92,7 @@ export const repairEvents: readonly EventRow[] = [
     endsBursts: true,
   },
   { event: 'scrub-ended', level: 'info', text: 'the scrub has ended', endsBursts: true },
-  {
-    event: 'scrub-not-noted',
-    level: 'warn',
-    text: 'the progress of the scrub could not be saved',
-    cause: 'reason',
-    advice: commonAdvice.checkDirectory,
-    repeats: 'retried',
-  },
+  retried('scrub-not-noted', 'the progress of the scrub could not be saved', commonAdvice.checkDirectory),
   {
     event: 'only-copy-damaged',
     level: 'warn',
@@ -108,15 +101,12 @@ export const repairEvents: readonly EventRow[] = [
     advice: 'Check the disk. Read the runbook before you run "caskade repair", which drops the damaged records.',
     page: `${runbook}#if-automatic-repair-fails`,
   },
-  {
-    event: 'damage-not-removed',
-    level: 'warn',
-    text: 'a damaged file could not be rewritten',
-    cause: 'message',
-    advice: commonAdvice.checkDisk,
-    page: `${runbook}#if-automatic-repair-fails`,
-    repeats: 'retried',
-  },
+  retried(
+    'damage-not-removed',
+    'a damaged file could not be rewritten',
+    commonAdvice.checkDisk,
+    `${runbook}#if-automatic-repair-fails`,
+  ),
   {
     event: 'store-behind',
     level: 'warn',

@@ -1,4 +1,4 @@
-import { commonAdvice, type EventRow } from './event-row.js'
+import { commonAdvice, type EventRow, retried } from './event-row.js'
 
 const { checkDirectory, checkDisk, freeSpace, retriedTask, scrub } = commonAdvice
 const fullDisk = 'runbooks/full-disk.md'
@@ -6,17 +6,6 @@ const storageFailure = 'engine/durability.md#when-storage-fails'
 const afterCrash =
   'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.'
 const rebuilt = 'No record is lost. If it happens again, check the disk.'
-
-/** A warning about work that the engine repeats until it succeeds. */
-const retried = (event: string, text: string, advice: string, page?: string): EventRow => ({
-  event,
-  level: 'warn',
-  text,
-  cause: ({ message, reason }) => message ?? reason,
-  advice,
-  ...(page && { page }),
-  repeats: 'retried',
-})
 
 /** The events of the storage engine, in any of a node's stores or in its journal. */
 export const storeEvents: readonly EventRow[] = [

@@ -1,17 +1,15 @@
 import { commonAdvice, type EventRow } from '../../log/event-row.js'
 import { rowOf, sentenceOf } from '../../log/event-table.js'
 import type { LogLine } from '../../log/log-file.js'
+import { upperFirst } from '../cluster-summary.js'
 import type { Warning } from './update.js'
 
 const warningsMax = 20
 const detailsCharsMax = 300
 
 /** Returns the sentence of the line's row. It has neither the cause nor the partitions, so that repeats are equal. */
-function textOf(row: EventRow, line: LogLine): string {
-  return sentenceOf(row, { ...line, partitions: undefined })
-    .replace(/^./, (first) => first.toUpperCase())
-    .replace(/\.?$/, '.')
-}
+const textOf = (row: EventRow, line: LogLine): string =>
+  upperFirst(sentenceOf(row, { ...line, partitions: undefined })).replace(/\.?$/, '.')
 
 /** Keeps the most recent distinct log warnings for the admin page, each with advice and a repeat count. */
 export class RecentWarnings {
