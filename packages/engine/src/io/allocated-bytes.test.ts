@@ -1,9 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { allocatedBytes } from './allocated-bytes.js'
 import { installedMmap } from './load-mmap.js'
 import { openReadFile } from './node-read-file.js'
@@ -35,10 +36,20 @@ test('allocatedBytes leaves out files that are removed meanwhile, and fails for 
   const paths = Array.from({ length: 50 }, (_, i) => join(directory, String(i)))
   for (const path of paths) fs.writeFileSync(path, 'bytes')
   const before = await allocatedBytes(directory)
-  const during = allocatedBytes(directory)
-  await fs.promises.stat(directory).then(() => fs.promises.readdir(directory))
-  for (const path of paths) fs.rmSync(path)
-  expect(await during).toBeLessThan(before)
+  // Remove the files between the listing of the directory and their measurement.
+  const { readdir } = fs.promises
+  const listing = vi.spyOn(fs.promises, 'readdir').mockImplementationOnce((async (listed: string) => {
+    const names = await readdir(listed)
+    for (const path of paths) fs.rmSync(path)
+    return names
+  }) as typeof readdir)
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    listing.mockRestore()
+    syncBuiltinESMExports()
+  })
+  expect(await allocatedBytes(directory)).toBeLessThan(before)
+  expect(listing.mock.settledResults[0]!.value).toHaveLength(50)
   await expect(allocatedBytes(join(directory, 'missing'))).rejects.toMatchObject({ code: 'CASKADE_IO' })
 })
 
