@@ -1,4 +1,4 @@
-# A cluster of three nodes on one machine, with TLS and encrypted files: see docs/guides/run-as-a-service.md.
+# A cluster of three nodes on one machine, with TLS and encrypted files: see docs/operations/containers.md.
 #   caskade cert init --cert-dir deploy/secrets
 #   caskade cert issue node caskade-1 caskade-2 caskade-3 localhost 127.0.0.1 --cert-dir deploy/secrets
 #   (umask 077; caskade key new >deploy/secrets/files.key)

@@ -1,4 +1,4 @@
-# A cluster of three nodes, with TLS and encrypted files: see docs/guides/run-as-a-service.md. First, with your namespace:
+# A cluster of three nodes, with TLS and encrypted files: see docs/operations/containers.md. First, with your namespace:
 #   caskade cert init
 #   caskade cert issue node caskade caskade.NAMESPACE.svc '*.caskade-peers.NAMESPACE.svc' localhost 127.0.0.1
 #   (umask 077; mkdir -p deploy/secrets; caskade key new >deploy/secrets/files.key; openssl rand -hex 32 >deploy/secrets/password)
@@ -82,7 +82,7 @@ spec:
           args: [server]
           resources:
             # The default sizes assume 2 GiB; "caskade size" estimates what your data needs. The node detects a limit set
-            # here, but not one on the pod: see docs/operations/configuration.md#memory.
+            # here, but not one on the pod: see docs/reference/configuration.md#memory.
             requests: { memory: 2Gi }
           env:
             - name: POD_NAME

@@ -8,7 +8,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} does not answer Prometheus.
-          description: Check its machine and its log, and start it with the same data directory.
+          description: Check its machine and its log, and start it with the same data directory. See "caskade manual runbooks/dead-machine.md".
 
       - alert: CaskadePartitionsWithoutLeader
         expr: caskade_cluster_partitions_without_leader > 0
@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} knows no leader for some partitions, so requests for their keys fail.
-          description: Start the nodes that are dead, and check the network between the nodes.
+          description: Start the nodes that are dead, and check the network between the nodes. See "caskade manual runbooks/lost-majority.md".
 
       - alert: CaskadeBucketsWithoutQuorum
         expr: caskade_cluster_buckets_without_quorum > 0
@@ -24,7 +24,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} sees multi-master buckets with too few living replicas, so requests for some keys fail.
-          description: Start the nodes that are dead. If they are lost, "caskade doctor" names the command.
+          description: Start the nodes that are dead. If they are lost, "caskade doctor" names the command. See "caskade manual runbooks/lost-majority.md#a-bucket-has-lost-its-quorum".
 
       # The node has waited for 10 seconds already.
       - alert: CaskadePartitionsStalled
@@ -32,7 +32,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} sees partitions that commit nothing, although writes wait.
-          description: Run "caskade status" for their numbers, and follow the runbook for a stalled partition.
+          description: Run "caskade status" for their numbers, and see "caskade manual runbooks/stalled-partition.md".
 
       - alert: CaskadeWritesRefused
         expr: caskade_store_writes_refused == 1
@@ -40,7 +40,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} refuses writes.
-          description: Free space on its disk. If the disk has failed, repair it and restart the node.
+          description: Free space on its disk. If the disk has failed, repair it and restart the node. See "caskade manual runbooks/full-disk.md".
 
       - alert: CaskadeFewerCopies
         expr: caskade_cluster_partitions_with_fewer_copies > 0
@@ -48,7 +48,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} sees partitions with too few copies.
-          description: Start the nodes that are dead. The admin page shows whether copies are being made.
+          description: Start the nodes that are dead. The admin page shows whether copies are being made. See "caskade manual runbooks/dead-machine.md".
 
       - alert: CaskadeNoNewCopies
         expr: caskade_cluster_recopy_nodes{phase="held"} > 0
@@ -56,7 +56,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster cannot re-replicate automatically, because of the safety check {{ $labels.brake }}.
-          description: Run "caskade status", and follow the runbook for a dead machine.
+          description: Run "caskade status", and see "caskade manual reference/membership.md#brakes".
 
       - alert: CaskadeLinkBroken
         expr: caskade_cluster_broken_links > 0
@@ -64,7 +64,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} hears another node only through a third one.
-          description: Run "caskade status" for the link, and check the firewall and the route between its nodes.
+          description: Run "caskade status" for the link, and check the firewall and the route between its nodes. See "caskade manual runbooks/broken-link.md".
 
       - alert: CaskadeEtcdUnusable
         expr: caskade_cluster_etcd_unusable == 1
@@ -143,28 +143,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has multi-master changes that change streams and backups have not received for over a minute.
-          description: Run "caskade status", and follow the runbook for unpublished changes.
+          description: Run "caskade status", and see "caskade manual runbooks/unpublished-changes.md".
 
       - alert: CaskadeDamage
         expr: caskade_cluster_partitions_damaged > 0 or caskade_cluster_lasting_damage == 1
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has damaged files.
-          description: Check its disk, and run "caskade status". Stop no other node until the damage has healed.
+          description: Check its disk, and run "caskade status". Stop no other node until the damage has healed. See "caskade manual runbooks/damaged-member.md".
 
       - alert: CaskadeWritesMayBeLost
         expr: delta(caskade_cluster_partitions_with_losses[1h]) > 0 or (caskade_cluster_partitions_with_losses > 0 unless caskade_cluster_partitions_with_losses offset 1h)
         labels: { severity: critical }
         annotations:
           summary: Node {{ $labels.instance }} has found that acknowledged writes may be lost.
-          description: The warnings "writes-may-be-lost" in its log name the partitions and the cause.
+          description: The warnings "writes-may-be-lost" in its log name the partitions and the cause. See "caskade manual runbooks/damaged-member.md#if-writes-may-be-lost".
 
       - alert: CaskadeNodeUnfit
         expr: max without (instance, pod) (max_over_time(caskade_cluster_unfit[2m])) == 1
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.member }} is unfit ({{ $labels.reason }}).
-          description: Stop no other node. The runbook for an unfit node has the steps.
+          description: Stop no other node. See "caskade manual runbooks/unfit-node.md".
 
       - alert: CaskadeClockDiffers
         expr: abs(caskade_cluster_clock_offset_seconds) > 1
@@ -172,7 +172,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The clock of node {{ $labels.instance }} differs from those of the others.
-          description: Stop the node, set the clock of its machine, and start it again.
+          description: Stop the node, set the clock of its machine, and start it again. See "caskade manual runbooks/wrong-clock.md".
 
       - alert: CaskadeNoBackup
         expr: time() - caskade_backup_time_seconds > 26 * 3600 unless time() - caskade_backup_restorable_time_seconds < 26 * 3600

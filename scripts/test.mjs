@@ -114,7 +114,10 @@ function simulate(seeds, options) {
   if (status === 0) return checked(0)
   const { failingSeeds = [], unreached = [] } = stdout === '' ? {} : JSON.parse(stdout)
   if (failingSeeds.length === 0 && unreached.length > 0)
-    return checked(status, `no seed has reached ${unreached.join(', ')}: see docs/cluster/testing.md#situations`)
+    return checked(
+      status,
+      `no seed has reached ${unreached.join(', ')}: see docs/internals/cluster/testing.md#situations`,
+    )
   return checked(status, `seeds ${failingSeeds.join(', ')}: \`npm run -s sim -- --seed SEED\` shows a run`)
 }
 

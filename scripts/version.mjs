@@ -66,6 +66,6 @@ export async function applyChangesets() {
   const { version } = JSON.parse(read('apps/server/package.json'))
   replaceIn('package.json', /(?<="version": ")[^"]+/, version)
   replaceIn('CHANGELOG.md', /^(?=## )/m, changelogEntry(version, changesets))
-  replaceIn('docs/runbooks/rolling-upgrade.md', /(?<=^\| )\S+(?= \| `main` \|)/m, version)
+  replaceIn('CHANGELOG.md', /(?<=^\| )\S+(?= \| `main` \|)/m, version)
   return version
 }

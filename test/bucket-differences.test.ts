@@ -8,7 +8,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 
 test("the manual's comparison of the kinds of bucket has the differences that tests allow for", () => {
   const section = /^## What differs for a call\n(.*?)^## /ms.exec(
-    readFileSync(`${root}docs/guides/buckets.md`, 'utf8'),
+    readFileSync(`${root}docs/reference/multi-master-calls.md`, 'utf8'),
   )![1]!
   const rows = Array.from(section.matchAll(/^\| (.+?) \| .+? \| (.+) \|$/gm), ([, row, multiMaster]) => [
     row,

@@ -1,5 +1,5 @@
 // Holds the pages against each other, and against the code. e2e/page-run.ts runs their examples.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { startNode } from '@caskade/server'
@@ -11,11 +11,20 @@ import { isTest, readSourceTree } from './tidy/source-tree.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
+const withText = (path: string) => ({ path, text: read(path) })
 const tree = readSourceTree(root)
-const topPages = ['README.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'].map((path) => ({
-  path,
-  text: read(path),
-}))
+const topPages = [
+  'README.md',
+  'ARCHITECTURE.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'KNOWN-ISSUES.md',
+  'SECURITY.md',
+].map(withText)
+/** Files outside the source tree, with comments or alert texts that may name a page. */
+const otherFiles = globSync(['deploy/*.*', 'deploy/Dockerfile', '.ci/*', '.github/workflows/*', '*.{ts,yaml}'], {
+  cwd: root,
+}).map(withText)
 /** Pending changesets become part of the root's changelog, so their links are relative to the root. */
 const changesets = readdirSync(join(root, '.changeset'))
   .filter((name) => name.endsWith('.md'))
@@ -46,10 +55,12 @@ test('every link leads to a file and a heading', () => {
 })
 
 test('every page that a comment names is there', () => {
-  const named = tree
+  const pagePath = /\b((?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?)/g
+  const named = [...tree, ...otherFiles]
     .filter(({ path }) => path !== 'test/tidy.test.ts')
-    .flatMap(({ path, text }) => allOf(/\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g, text).map((target) => ({ path, target })))
+    .flatMap(({ path, text }) => allOf(pagePath, text).map((target) => ({ path, target })))
   expect(named.map(({ target }) => target)).toContain('docs/runbooks/damaged-member.md')
+  expect(named).toContainEqual({ path: 'deploy/nginx.conf', target: 'docs/operations/load-balancer.md#nginx' })
   expect(named.filter(({ target }) => !exists(target))).toEqual([])
 })
 
@@ -60,6 +71,37 @@ test('every page that a message names is there', () => {
   expect(named.filter((page) => !exists(`docs/${page}`))).toEqual([])
 })
 
+test('every page that an alert names is there', () => {
+  const rules = read('deploy/prometheus-alerts.yml')
+  const named = allOf(/"caskade manual ([^"]+)"/g, rules)
+  expect(named).toContain('runbooks/damaged-member.md#if-writes-may-be-lost')
+  expect(named.filter((page) => !exists(`docs/${page}`))).toEqual([])
+  // A runbook that is named in prose cannot be checked.
+  expect(rules).not.toMatch(/runbook\b/i)
+})
+
+// Released messages and alert rules name these by path or by title, and stay in use after the pages have changed.
+test.for([
+  ['docs/operations/tls.md', '# TLS'],
+  ['docs/operations/tls.md', '## Change a running cluster'],
+  ['docs/runbooks/damaged-member.md', '# A node has corrupt files'],
+  ['docs/runbooks/damaged-member.md', '## Load saved records'],
+  ['docs/runbooks/dead-machine.md', '# A machine is dead'],
+  ['docs/runbooks/dead-machine.md', '## If re-replication is on hold'],
+  ['docs/runbooks/stalled-partition.md', '# A partition is stalled'],
+  ['docs/runbooks/unfit-node.md', '# A node is unfit'],
+  ['docs/runbooks/unpublished-changes.md', '# Multi-master changes are not published'],
+  ['docs/runbooks/wrong-clock.md', '# A clock is wrong'],
+] as const)('%s keeps its heading "%s", to which releases refer', ([path, heading]) => {
+  expect(read(path).split('\n')).toContain(heading)
+})
+
+test('a page that is read through has at most 1,500 words', () => {
+  const readThrough = pages.filter(({ path }) => /^docs\/(?!reference\/|internals\/)/.test(path))
+  expect(readThrough.map(({ path }) => path)).toContain('docs/tutorial.md')
+  expect(readThrough.filter(({ text }) => text.trim().split(/\s+/).length > 1500).map(({ path }) => path)).toEqual([])
+})
+
 test('no message names a path under docs/, which an installation lacks', () => {
   const withoutComments = (text: string): string => text.replace(/^\s*\/\*.*?\*\/|(^|\s)\/\/[^\n]*/gms, '')
   expect(product.filter(({ text }) => /\bdocs\/\S+\.md/.test(withoutComments(text))).map(({ path }) => path)).toEqual(
@@ -67,7 +109,7 @@ test('no message names a path under docs/, which an installation lacks', () => {
   )
 })
 
-test('the index of the docs, or that of the runbooks, lists every page', () => {
+test('the index of the docs, or that of a folder, lists every page', () => {
   const listed = links.filter(({ path }) => path.endsWith('README.md') && path.startsWith('docs/'))
   const targets = ['docs/README.md', ...listed.map(({ target }) => target)]
   expect(pages.map(({ path }) => path).filter((path) => path.startsWith('docs/') && !targets.includes(path))).toEqual(
@@ -107,9 +149,9 @@ test('old releases and protocols appear only in the changelog, the upgrade runbo
 })
 
 test('errors.md has the codes of the source, and their HTTP statuses', () => {
-  const page = read('docs/server/errors.md')
+  const page = read('docs/reference/errors.md')
   const source = product.map(({ text }) => text).join('\n')
-  const flags = allOf(/^\| `--([a-z\d-]+)/gm, read('docs/operations/configuration.md'))
+  const flags = allOf(/^\| `--([a-z\d-]+)/gm, read('docs/reference/configuration.md'))
   const variables = ['config', ...flags].map((flag) => `CASKADE_${flag.toUpperCase().replaceAll('-', '_')}`)
   const codes = allOf(/'(CASKADE_[A-Z_]+)'/g, source).filter((name) => !variables.includes(name))
   expect(allOf(/`(CASKADE_[A-Z_]+)`/g, page)).toEqual(codes)
@@ -118,7 +160,7 @@ test('errors.md has the codes of the source, and their HTTP statuses', () => {
   expect(statuses.sort()).toEqual(allOf(/^ +(CASKADE_\w+: \d{3}),$/gm, source))
 })
 
-test('monitoring.md has the metrics of a node with either store', async () => {
+test('metrics.md has the metrics of a node with either store', async () => {
   let served = ''
   for (const store of ['lsm', 'bitcask'] as const) {
     using directory = new TemporaryDirectory()
@@ -129,6 +171,6 @@ test('monitoring.md has the metrics of a node with either store', async () => {
       await node.close()
     }
   }
-  const listed = allOf(/`(caskade_\w+)`/g, read('docs/operations/monitoring.md'))
+  const listed = allOf(/`(caskade_\w+)`/g, read('docs/reference/metrics.md'))
   expect(listed).toEqual(allOf(/^# TYPE (caskade_\w+)/gm, served.replace(/_level\d_/g, '_levelN_')))
 })

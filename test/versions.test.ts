@@ -1,4 +1,4 @@
-// Keeps the version table of the upgrade runbook in step with the packages, the changelog, the protocol and the fixtures.
+// Keeps the version table of the changelog in step with its entries, the packages, the protocol and the fixtures.
 import { readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -19,8 +19,8 @@ const version = versionOf('package.json')
 const isNewVersion = releases.at(-1)!.version !== version
 const packagePaths = packagesOf(rootPath).map((directory) => relative(rootPath, join(directory, 'package.json')))
 
-test('the runbook has the version, commit and protocol of main and of every release', () => {
-  const rows = read('docs/runbooks/rolling-upgrade.md').matchAll(/^\| (\S+) \| `(\w+)` \| (\w+) \|/gm)
+test('the changelog has the version, commit and protocol of main and of every release', () => {
+  const rows = read('CHANGELOG.md').matchAll(/^\| (\S+) \| `(\w+)` \| (\w+) \|/gm)
   const main = { version: isNewVersion ? version : 'unreleased', commit: 'main', protocol: highestProtocol }
   expect(Array.from(rows, (row) => row.slice(1))).toEqual(
     [main, ...releases.toReversed()].map(({ version, commit, protocol }) => [version, commit, `${protocol ?? 'none'}`]),

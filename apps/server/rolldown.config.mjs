@@ -1,5 +1,5 @@
 // Bundles the `caskade` command, its workers and its dependencies into dist/bundle. See
-// docs/design.md#the-command-is-a-bundle.
+// docs/internals/design.md#the-command-is-a-bundle.
 import { readFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { defineConfig } from 'rolldown'

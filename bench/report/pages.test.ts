@@ -16,12 +16,12 @@ const page = manual + diagnostics
 
 test('the docs have the figures of the results: `npm run -s bench -- docs` writes them', () => {
   for (const text of [page, readme, design]) expect(text).toBe(withFigures(text, results))
-  expect(readme.match(/^\| \*\*\d/gm)).toHaveLength(5)
+  expect(readme.match(/^\| \*\*\d/gm)).toHaveLength(6)
   expect(readme.match(/\*\*0\.\d+ ×.*slower/g)).toHaveLength(2)
   expect(design.match(/\*\*[\d.]+ ×/g)).toHaveLength(5)
 })
 
-test('the results of the manual come from one commit and one machine, except in its last section', () => {
+test('the main results come from one commit and one machine, except in its last section', () => {
   const [current, older] = manual.split('\n## Older results\n')
   const names = Array.from(current!.matchAll(/<!-- result (\S+) -->/g), ([, name]) => name!)
   const runs = names.flatMap((name) => resultsOf(name, results)).map(([, result]) => describeRun(result))

@@ -8,10 +8,10 @@ import { sizeFiguresPath, withSizeFigures } from './size-figures.js'
 import { details, rates, type Table, tables } from './tables.js'
 
 export const pagePaths: string[] = [
-  'docs/operations/benchmarks.md',
+  'bench/benchmarks.md',
   'README.md',
   'bench/README.md',
-  'docs/design.md',
+  'docs/internals/design.md',
 ].map((path) => join(root, path))
 
 const digits = (figure: number): string => figure.toLocaleString('en-US', { maximumSignificantDigits: 3 })
@@ -106,7 +106,13 @@ const headlines: [result: string, row: RegExp, figure: (row: Row) => string, tex
     'cluster',
     /^cluster-strong-p16 caskade redis-cluster$/,
     speedText,
-    'the speed of Redis Cluster with `WAIT 1`, by the CPU time of three nodes: Caskade is slower',
+    'the speed of Redis Cluster with `WAIT 1`, for strong keys on three nodes, by CPU time: Caskade is slower',
+  ],
+  [
+    'cluster-buckets',
+    /^cluster-multi-master-p16 caskade cluster-strong-p16$/,
+    speedText,
+    'the speed of those strong keys, for multi-master ones under the same load, by CPU time',
   ],
 ]
 
@@ -117,7 +123,7 @@ function headlinesOf(results: Results): string {
     )
     return row === undefined ? [] : [[`**${figure(row)}**`, text.replace('PEER', String(row.bestPeer))]]
   })
-  return markdownOf([['figure', '[benchmark](docs/operations/benchmarks.md)'], ...rows])
+  return markdownOf([['figure', '[benchmark](bench/benchmarks.md)'], ...rows])
 }
 
 /** Libraries that the hot path does not use. In each text, `{BENCH}` stands for the library's time divided by Caskade's. */

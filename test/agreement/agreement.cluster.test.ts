@@ -8,7 +8,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { testSeed } from '../support/test-seed.js'
 import { type AgreementBug, agreementBugs } from './deliberate-bugs.js'
 
-// A short `npm run agreement`: docs/cluster/testing.md#agreement. The runs mostly wait for clocks, so several run at once.
+// A short `npm run agreement`: docs/internals/cluster/testing.md#agreement. The runs mostly wait for clocks, so several run at once.
 
 const main = fileURLToPath(new URL('./agreement-main.js', import.meta.url))
 const withBug = ['--import', new URL('../chaos/bug-main.js', import.meta.url).href]

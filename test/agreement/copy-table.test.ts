@@ -15,7 +15,7 @@ const rowNames: Record<CopyMethod, string> = {
 }
 
 test('the docs say what each copy keeps as copy.ts does', () => {
-  const page = readFileSync(new URL('../../../docs/operations/backup.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/reference/backup-contents.md', import.meta.url), 'utf8')
   const table = /## Which copy keeps what\n.*?\n(\|.*?)\n\n/s.exec(page)![1]!
   const [head, , ...rows] = table.split('\n').map((line) => line.slice(2, -2).split(' | '))
   expect(rows.map((cells) => Object.fromEntries(cells.map((cell, i) => [head![i], cell])))).toEqual(

@@ -12,7 +12,7 @@ interface Measured {
   readonly descriptors: ResourceUse
 }
 
-/** docs/cluster/testing.md#chaos describes the fields. */
+/** docs/internals/cluster/testing.md#chaos describes the fields. */
 export type ChaosReport = ReturnType<typeof chaosReport>
 
 export const messagesMax = 10

@@ -5,7 +5,7 @@ import type { NodeProcess } from './node-process.js'
 import type { NodeProcesses } from './node-processes.js'
 import { waitedMsOfAll } from './resource-watch.js'
 
-/** What faults and plans note. docs/cluster/testing.md#chaos describes the fields. */
+/** What faults and plans note. docs/internals/cluster/testing.md#chaos describes the fields. */
 export interface Findings {
   readonly faults: Record<string, number>
   readonly writableAfterKillMs: number[]

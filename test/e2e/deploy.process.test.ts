@@ -101,8 +101,12 @@ test('a node has all metrics that the alerts and the dashboard use', async () =>
 })
 
 test('the systemd unit is the one of the guide, whose commands are tested', () => {
-  expect(read('docs/guides/run-as-a-service.md')).toContain(`caskade.service\n${read('deploy/caskade.service')}\`\`\``)
-  expect(read('docs/guides/run-as-a-service.md')).toContain(`secure.conf\n${read('deploy/caskade-secure.conf')}\`\`\``)
+  expect(read('docs/operations/run-as-a-service.md')).toContain(
+    `caskade.service\n${read('deploy/caskade.service')}\`\`\``,
+  )
+  expect(read('docs/operations/run-as-a-service.md')).toContain(
+    `secure.conf\n${read('deploy/caskade-secure.conf')}\`\`\``,
+  )
 })
 
 test.skipIf(isMissing('systemd-analyze')).each(['caskade.service', 'caskade-backup.service'])(
@@ -132,7 +136,7 @@ test('the unit waits for addresses, and systemd never gives up on a node whose a
 test.skipIf(isMissing('systemd-analyze')).each(['password', 'secure'])(
   "systemd finds nothing wrong in the guide's %s.conf",
   (name) => {
-    const [, lines] = new RegExp(`${name}\\.conf\\n(.*?)\`\`\``, 's').exec(read('docs/guides/run-as-a-service.md'))!
+    const [, lines] = new RegExp(`${name}\\.conf\\n(.*?)\`\`\``, 's').exec(read('docs/operations/run-as-a-service.md'))!
     const unit = `${lines!.replace(/%d/g, '/run/credentials/caskade.service')}ExecStart=true\n`
     expect(check(['systemd-analyze', 'verify'], 'caskade.service', unit)).not.toContain('caskade.service')
   },

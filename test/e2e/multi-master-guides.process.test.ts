@@ -2,12 +2,10 @@ import { multiMasterKind } from '@caskade/server/bucket-kinds'
 import { test } from 'vitest'
 import { guidesWithNode, runPage } from './page-run.js'
 
-/** Guides that say that they start with a strong default bucket. */
+/** Guides that choose the kind of their default bucket. */
 const strongOnly: readonly string[] = [
-  // It makes the default bucket multi-master itself.
+  // It starts its node with a multi-master default bucket.
   'docs/guides/buckets.md',
-  // It serves the directory of an embedded store.
-  'docs/guides/grow-and-shrink.md',
   // An import that follows its source writes transactions on any keys.
   'docs/guides/move-from-redis.md',
 ]

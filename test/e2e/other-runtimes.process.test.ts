@@ -1,4 +1,4 @@
-// What docs/guides/install.md#bun-and-deno says, with the real programs.
+// What docs/reference/platforms.md#bun-and-deno says, with the real programs.
 import { spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'

@@ -20,6 +20,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 // - Blocks that begin with a comment with a file name are written to that file.
 // - Other `js` blocks run as modules; the comment after a console.log must be what it prints.
 // - `sh`: packages to install, and commands of npm: test/packed runs those. The other blocks find the packages here.
+//   The flags of `npm start` apply to the page's node.
 // With a multi-master default bucket, each `caskade bucket put PREFIX --kind strong` in the page's text runs first.
 // Ports and directories of the system are replaced by those of the test.
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -34,9 +35,10 @@ const pages = [
   'README.md',
   'apps/loadgen/README.md',
   'apps/server/README.md',
-  ...['docs', 'docs/guides', 'docs/operations', 'docs/server'].flatMap(pagesOf),
+  ...['docs', 'docs/guides', 'docs/operations', 'docs/reference'].flatMap(pagesOf),
   ...packages,
   'packages/backup/README.md',
+  'scripts/api-reference/home.md',
 ].filter((page) => blocksOf(page).length > 0)
 
 const commandsOf = (page: string) =>
@@ -51,7 +53,9 @@ export const pagesWithoutCluster = pages.filter((page) => !startsCluster(page))
 
 /** The guides whose examples use a node. */
 export const guidesWithNode = pages.filter(
-  (page) => page.startsWith('docs/guides/') && blocksOf(page).some(({ text }) => /73[78]\d|^\$ caskade /m.test(text)),
+  (page) =>
+    /^docs\/(guides\/|operations\/run-as-a-service)/.test(page) &&
+    blocksOf(page).some(({ text }) => /73[78]\d|^\$ caskade /m.test(text)),
 )
 
 const bucketCommandsOf = (page: string): string[] =>
@@ -190,8 +194,9 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   await using servers = new Shell(directory.path, env)
   await using shell = new Shell(directory.path, env)
   const needsNode = commands.length > 0 || blocks.some(({ text }) => text.includes('caskade://127'))
+  const flags = blocks.flatMap(({ text }) => /^npm start -- ([^#\n]+)/m.exec(text)?.[1] ?? []).join(' ')
   if (needsNode && !isTyped(/caskade (server|demo)|systemctl/))
-    await servers.run('caskade server --data-dir srv/caskade/data &', / is ready /)
+    await servers.run(`caskade server --data-dir srv/caskade/data ${flags} &`, / is ready /)
   if (isTyped(/6379/))
     await servers.run(here(`${redisProgram} --port 6379 --save "" --repl-diskless-sync-delay 0 &`), /Ready to accept/)
   // redis-cli formats its output as on a terminal.

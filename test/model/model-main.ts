@@ -11,13 +11,13 @@ import { growingSchemes, hashScheme, searchVersions } from './versions.js'
 
 const usage = `npm run -s model -- [options]
 
-Looks for violations in the model of a strong partition (docs/cluster/testing.md), by default with random histories.
+Looks for violations in the model of a strong partition (docs/internals/cluster/testing.md), by default with random histories.
 Prints one JSON object per line. If it finds a violation, the exit code is 1.
 
   --histories N   default 10000
   --seed N        of the first history, default 1
   --all-states    goes through all states of some small settings
-  --history       the model of the history (docs/engine/history.md) instead; not with --all-states
+  --history       the model of the history (docs/internals/engine/history.md) instead; not with --all-states
   --conditions    the model of conditional writes in multi-master buckets instead; not with --all-states
   --versions      prints a violation for each way to make the versions of multi-master keys grow; the exit code is 1
                   if one has none

@@ -1,4 +1,4 @@
-/** What the model can leave out, each with the number of its rule in docs/cluster/strong.md. */
+/** What the model can leave out, each with the number of its rule in docs/internals/cluster/strong.md. */
 export const rules = {
   'promise-survives-restart': 3,
   'promise-outlives-data': 3,

@@ -1,5 +1,6 @@
 /*
- * Can the versions of an `lww` key grow, and still identify its value? See docs/cluster/multi-master.md#versions.
+ * Can the versions of an `lww` key grow, and still identify its value? See
+ * docs/internals/cluster/multi-master.md#versions.
  *
  * A version is a JSON number below 2^53, and those of release 0.4.0 lie below 2^48. A growing version must consist of an
  * order and a tag that tells concurrent writes apart. The search tries each way to divide the bits on all short

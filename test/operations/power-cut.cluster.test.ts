@@ -8,7 +8,7 @@ import { Writer } from './writer.js'
 /** The prefix of a multi-master bucket. */
 const bucket = 'm:'
 
-// The table of docs/engine/durability.md. The tests share one cluster, and run in this order.
+// The table of docs/reference/guarantees.md#power-loss. The tests share one cluster, and run in this order.
 describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () => {
   let machines: Machines
   beforeAll(async () => {

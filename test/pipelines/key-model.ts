@@ -2,8 +2,8 @@
 export type Stored = { readonly value: string; readonly expires: boolean } | undefined
 
 /**
- * The states that a key with a single client may be in (docs/server/guarantees.md). There is exactly one, until a write
- * ends as uncertain: that write may take effect at any later time.
+ * The states that a key with a single client may be in (docs/reference/guarantees.md). There is exactly one, until a
+ * write ends as uncertain: that write may take effect at any later time.
  */
 export class KeyModel {
   readonly key: string

@@ -8,7 +8,7 @@ import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 
-// The table "Restricted hosts" of docs/guides/install.md.
+// The table "Restricted hosts" of docs/reference/platforms.md.
 
 test('under the permission model, a directory is refused unchanged, and memory and a server work', async () => {
   using directory = new TemporaryDirectory()

@@ -101,7 +101,7 @@ test('the changesets become one version of all packages, and one entry of the ch
   expect(readdirSync(join(clone, '.changeset'))).toEqual(['config.json'])
 
   const [head, entry, ...older] = read(clone, 'CHANGELOG.md').split(/^(?=## )/m)
-  expect(head + older.join('')).toBe(changelog)
+  expect(head + older.join('')).toBe(changelog.replace(/^\| \S+ \| `main` /m, `| ${version} | \`main\` `))
   expect(entry).toMatch(new RegExp(`^## ${version}\n\n### Highlights\n\n- \\*\\*`))
   expect(entry).toContain('\n- **Lost writes.** They are kept.\n\n### Upgrade\n\n')
   expect(entry).toContain('\n- Restart.\n\n### New and changed\n\n')

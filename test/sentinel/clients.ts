@@ -8,7 +8,7 @@ import { Queue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
 import { createSentinel } from 'redis'
 
-/* Real clients in Sentinel mode, with the settings of the table in docs/guides/connect.md. */
+/* Real clients in Sentinel mode, with the settings of the table in docs/reference/redis-clients.md. */
 
 export interface Target {
   readonly sentinels: Address[]

@@ -9,7 +9,7 @@ import { clientNames, clients } from './clients.js'
 const directory = new TemporaryDirectory()
 const { files, secret } = makeCertificates(directory.path)
 const password = 'of-default'
-const page = readFileSync(new URL('../../../docs/server/sentinel.md', import.meta.url), 'utf8')
+const page = readFileSync(new URL('../../../docs/reference/sentinel.md', import.meta.url), 'utf8')
 const documentedRules = Array.from(page.matchAll(/`(\+p?subscribe &[^`]+)`/g), ([, rules]) => rules).join(' ')
 let cluster: TestCluster
 let admin: Redis

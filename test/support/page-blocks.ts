@@ -26,7 +26,7 @@ export const stepsOf = (text: string) =>
     output: output!.trimEnd(),
   }))
 
-/** Dates, times and the width of columns differ from those on the page. */
+/** Dates, times, versions of 15 digits and the width of columns differ from those on the page. */
 export function patternOf(output: string): RegExp {
   const pattern = output
     .replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
@@ -34,5 +34,6 @@ export function patternOf(output: string): RegExp {
     .replace(/ {2,}/g, ' {2,}')
     .replace(/\b20[\d-]+T[\d-]+Z/g, '20[\\d-]+T[\\d-]+Z')
     .replace(/\b1\d{12}\b/g, '\\d{13}')
+    .replace(/\b\d{15}\b/g, '\\d{1,15}')
   return new RegExp(`^${pattern}$`, 's')
 }

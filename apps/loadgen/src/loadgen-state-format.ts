@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 
 /*
- * The format of the load generator's state file (docs/server/internals.md#loadgen-state-format):
+ * The format of the load generator's state file (docs/internals/server.md#loadgen-state-format):
  *
  *   magic "CSKLOADG" | version u32 | value bytes u32 | record count u32 | tracked records u32 | prefix bytes u32 |
  *   prefix (latin1) | acknowledged u32 per tracked record | issued u32 per tracked record | crc32 of all before u32

@@ -5,7 +5,7 @@ import { damaged } from './errors.js'
 import { type BackupKey, newPrivateKey, publicKeyOf, rawPublicKey } from './keys.js'
 
 /*
- * docs/operations/backup-formats.md#backup-object-format
+ * docs/internals/backup-formats.md#backup-object-format
  *
  *   "CSKB" | version u8 | mode u8 | 32 bytes: a new public key, a salt, or zeros | deflated content | tag, 16 bytes
  */

@@ -3,7 +3,7 @@ import { copyBytes, type Entry, versionMin, viewOf } from '@caskade/engine'
 import { compareSlices, recordIs, tagIs } from '@caskade/engine/internal'
 
 /*
- * docs/operations/backup-formats.md#backup-record-format
+ * docs/internals/backup-formats.md#backup-record-format
  *
  *   kind and tag u8 | key length u32 | value length u32 | expires at f64 | stamp f64 | [time f64] | key | value
  */

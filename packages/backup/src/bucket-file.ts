@@ -15,7 +15,7 @@ import { syncDirectory } from './atomic-file.js'
 
 /*
  * The `BUCKETS` file, which a local backup or a restored directory contains in addition to its store:
- * docs/operations/backup-formats.md#the-file-buckets
+ * docs/internals/backup-formats.md#the-file-buckets
  *
  *   blocks of: CRC-32 of the rest u32 | length u32 | content. The last block is empty.
  *

@@ -5,7 +5,7 @@ import type { DeletedRange } from './record-merge.js'
 import type { DumpPage } from './source.js'
 
 /*
- * docs/operations/backup-formats.md#change-run-format
+ * docs/internals/backup-formats.md#change-run-format
  *
  *   run    a block with the deleted ranges | blocks of changes | an empty block
  *   block  length of the rest u32 | nonce, 12 bytes | encrypted: length of the last key u32, that key, records | tag, 16 bytes

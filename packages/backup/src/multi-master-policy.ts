@@ -10,7 +10,7 @@ import {
 
 /*
  * Determines from object names alone how recent the multi-master keys of a recovery point are. Times are hybrid
- * timestamps. See docs/operations/backup-formats.md#multi-master-pieces.
+ * timestamps. See docs/internals/backup-formats.md#multi-master-pieces.
  */
 
 /** Multi-master pieces that cover (`from`, `to`] without a gap, ordered by `from`. */

@@ -1,7 +1,7 @@
 import type { TimeSpan } from '@caskade/engine'
 
 /*
- * docs/operations/backup-formats.md#object-name-format
+ * docs/internals/backup-formats.md#object-name-format
  *
  * All times are hybrid timestamps. A timeline (the period between two database restarts) is given by its id, or by ''
  * for a database that records no timelines.

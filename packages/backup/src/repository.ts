@@ -73,7 +73,7 @@ interface RepositoryMetadata {
 }
 
 /**
- * One database's backup in S3 or a directory (the "target"): see docs/operations/backup-formats.md. It owns the
+ * One database's backup in S3 or a directory (the "target"): see docs/internals/backup-formats.md. It owns the
  * connection to the target and the encryption key, maintains `repository.json`, and encrypts and decrypts objects.
  *
  * Backups, restores, verification and pruning all access the target through it. Objects are authenticated together with

@@ -4,7 +4,7 @@ import { isStorable } from './record-codec.js'
 
 // The default stores of Keyv and unstorage accept any value. The adapters therefore store a value that the database
 // rejects, such as a Date or a Map, as bytes: this header, then the output of `v8.serialize`. See
-// docs/engine/adapter-value-format.md.
+// docs/internals/engine/adapter-value-format.md.
 
 const header = Buffer.from('\xffcaskade-v8\x01', 'latin1')
 

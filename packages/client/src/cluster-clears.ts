@@ -21,7 +21,7 @@ type Poll = (handle: string) => Promise<Reply>
 
 /**
  * Runs a client's `clear` calls as deletion jobs on the cluster's leaders, and polls each job until it finishes. See
- * docs/cluster/range-jobs.md#the-clients-clear.
+ * docs/internals/cluster/range-jobs.md#the-clients-clear.
  */
 export class ClusterClears {
   #running = 0

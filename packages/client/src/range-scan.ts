@@ -68,7 +68,7 @@ export const isUnordered = (range: object, reverse: boolean | undefined): boolea
  *
  * Nodes list multi-master keys in hash order, at the position of their bucket's prefix. A scan that needs key order
  * therefore passes pages on until it meets such a bucket, and then selects the first of the remaining keys. See
- * docs/cluster/range-jobs.md#limited-ranges.
+ * docs/internals/cluster/range-jobs.md#limited-ranges.
  */
 export class RangeScan {
   readonly #map: ClusterMap

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { valueBytesMax } from '@caskade/engine'
 import { pushChunk } from '@caskade/engine/internal'
 
-/* The subset of RESP2 that the commands in docs/server/client-commands.md need. */
+/* The subset of RESP2 that the commands in docs/internals/client-commands.md need. */
 
 export type Argument = string | number | Uint8Array
 /** An encoded command. A string is sent as UTF-8. */

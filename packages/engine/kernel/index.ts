@@ -1,6 +1,6 @@
 // Entry point of the WebAssembly kernel, which runs the per-record loops of flushes, compactions, ingests and log
 // replay. `npm run build` compiles this AssemblyScript to src/kernel/kernel-code.ts, and src/kernel/kernel.ts declares
-// the TypeScript types of these exports. See docs/engine/kernel.md.
+// the TypeScript types of these exports. See docs/internals/engine/kernel.md.
 export { addBatchRecords } from './batch-records'
 export { isWellFormed } from './block-reader'
 export { crc32 } from './checksum'

@@ -1,6 +1,6 @@
 import { crc16 } from './bytes/key-slot.js'
 
-/* Maps Redis's numbered databases to key prefixes in one store. See docs/server/internals.md#database-key-format. */
+/* Maps Redis's numbered databases to key prefixes in one store. See docs/internals/server.md#database-key-format. */
 
 /** Number of logical databases that Redis clients can choose with `SELECT`. */
 export const databaseCount = 16

@@ -3,7 +3,7 @@ let memoryBytes: number | undefined
 /**
  * Tunes the engine for a server process, where steady latency matters more than releasing idle resources: mappings are
  * pooled, background threads stay alive, and all segments are closed off the main thread. Call it before opening a
- * store. See docs/design.md.
+ * store. See docs/internals/design.md.
  */
 export function dedicateProcess(limitBytes = Infinity): void {
   memoryBytes = limitBytes

@@ -3,7 +3,7 @@ import type { ReadFile } from './io/storage.js'
 /*
  * A non-blocking read is an ordinary synchronous lookup that throws a `DiskMiss` where it would wait for the disk. Its
  * caller, `AsyncReads`, loads the missing bytes and repeats the lookup. A warm read thus searches only once.
- * docs/engine/lsm.md#asynchronous-reads
+ * docs/internals/engine/lsm.md#asynchronous-reads
  */
 
 /** How the current thread's point reads treat data that is not in memory. Only `AsyncReads` changes it. */

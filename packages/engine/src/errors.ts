@@ -1,7 +1,7 @@
 /**
  * The `code` of a `CaskadeError`, for errors that an operator or application can act on. A code never changes its
  * meaning. Invalid arguments, such as a wrong type or an oversized key, throw a `TypeError` or `RangeError` instead.
- * See docs/server/errors.md.
+ * See docs/reference/errors.md.
  */
 export type ErrorCode =
   | 'CASKADE_CORRUPTION'

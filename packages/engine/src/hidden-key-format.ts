@@ -3,7 +3,7 @@ import { databaseKeys } from './database-key-format.js'
 
 /*
  * Key format of hidden (internal) records, such as collection pages, index entries and history. The slot mark is a hash
- * tag that places the record in a hash slot. See docs/engine/history.md#hidden-key-format.
+ * tag that places the record in a hash slot. See docs/internals/engine/history.md#hidden-key-format.
  *
  *   "\0caskade\0db" | space u8 | any bytes without "{" | slot mark | any bytes
  */

@@ -30,7 +30,7 @@ export function exposingInvariants<T>(action: () => T): T {
 
 /**
  * Attributes broken invariants to one store or record log, which then becomes read-only. Other stores of the process
- * are unaffected. See docs/engine/durability.md#invariants.
+ * are unaffected. See docs/internals/engine/durability.md#invariants.
  */
 export class InvariantGuard {
   /** Makes the store read-only. */

@@ -7,7 +7,7 @@ import type { BorrowedRecord, Store } from './store.js'
  *
  * The one exception is a *plain read*: a lookup whose result goes only to a client. It trusts bytes that this process
  * has already written or verified, because the checksum would take longer than the lookup.
- * docs/engine/durability.md#when-checksums-are-verified
+ * docs/internals/engine/durability.md#when-checksums-are-verified
  */
 
 /**

@@ -27,6 +27,7 @@ export interface RecordLogOptions extends LockWaitOptions {
    * Allows opening a cluster member's journal, which otherwise fails with `CASKADE_READ_ONLY`. Only the node that owns
    * the directory should set this.
    * @default false
+   * @group Advanced
    */
   isMember?: boolean
   /** Called with events to log, such as recovery and failures. */

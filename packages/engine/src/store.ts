@@ -828,7 +828,7 @@ export interface CompactOptions extends AbortOptions {
 }
 
 /**
- * Which failures an acknowledged write survives. See docs/engine/durability.md.
+ * Which failures an acknowledged write survives. See docs/internals/engine/durability.md.
  * - `os`: a process crash. A power loss can lose about the last 30 seconds.
  * - `interval`: also a power loss, except for writes in the last `syncIntervalMs`.
  * - `sync`: also a power loss, because writes are acknowledged after an fsync.
@@ -858,7 +858,7 @@ export interface OpenOptions extends LockWaitOptions {
   /**
    * How much garbage (overwritten, deleted or expired records) the store may hold per byte of live data, from 0.1.
    * Files are sized for it, and writers are throttled beyond it. A higher ratio makes overwrites faster and uses more
-   * disk. With `Infinity`, and in stores above 2 GiB, files have their full size. See docs/engine/disk-use.md.
+   * disk. With `Infinity`, and in stores above 2 GiB, files have their full size. See docs/reference/disk-use.md.
    * @default 0.7
    */
   garbageRatio?: number
@@ -885,6 +885,7 @@ export interface OpenOptions extends LockWaitOptions {
    * Whether to shorten the first full-size log segment by a random amount, so that replicas receiving the same writes
    * flush at different times.
    * @default false
+   * @group Advanced
    */
   staggersFlushes?: boolean
   /**
@@ -923,6 +924,7 @@ export interface OpenOptions extends LockWaitOptions {
    * LSM stores that are opened with the same object share one budget for each of `mappedBytes`, `warmupBytes`,
    * `tableMemoryBytes` and `cacheBytes`. This option is for Caskade's own server, and any release may change it.
    * @default undefined (each store has its own budgets)
+   * @group Advanced
    */
   memoryGroup?: object
   /**
@@ -958,12 +960,14 @@ export interface OpenOptions extends LockWaitOptions {
    *   deletion.
    * - `'stop'`: the store becomes read-only.
    * @default 'set-aside'
+   * @group Advanced
    */
   damagedTables?: 'stop' | 'set-aside'
   /**
    * Whether to repair the store automatically, as `repairStore` does, if corruption prevents it from opening. A repair
    * may lose records, and sets `healing.wasRepaired`. LSM only.
    * @default false
+   * @group Advanced
    */
   repairs?: boolean
   /**
@@ -979,12 +983,14 @@ export interface OpenOptions extends LockWaitOptions {
    * Allows writing to a cluster member's directory, which otherwise opens read-only. Only the node that owns the
    * directory should set this.
    * @default false
+   * @group Advanced
    */
   isMember?: boolean
   /**
    * Declares that the application deletes records by overwriting them with much smaller ones, such as its own
    * tombstones. The store then reclaims that space as it does for deletions. LSM only.
    * @default false
+   * @group Advanced
    */
   softDeletes?: boolean
   /**
@@ -992,6 +998,7 @@ export interface OpenOptions extends LockWaitOptions {
    * straddles it is discarded entirely. The open throws `CASKADE_TOO_OLD` if tables hold later writes, which
    * `beforeFlush` can prevent. LSM only.
    * @default undefined (all writes are kept)
+   * @group Advanced
    */
   sequenceMax?: number
   /**
@@ -1001,6 +1008,7 @@ export interface OpenOptions extends LockWaitOptions {
    *
    * It may be called before `openStore` resolves. With this option, `ingest` waits for a call during which nothing is
    * written. LSM only.
+   * @group Advanced
    */
   beforeFlush?: () => Promise<void>
   /**
@@ -1010,6 +1018,7 @@ export interface OpenOptions extends LockWaitOptions {
    * - `false`, for servers whose writers all await `backpressure()`: writers share the same pauses, and the thread
    *   blocks only once a full second of pauses has accumulated.
    * @default true
+   * @group Advanced
    */
   blocksWriters?: boolean
   /**
@@ -1044,6 +1053,7 @@ export interface OpenOptions extends LockWaitOptions {
    * Timers and randomness for the history and background tasks. This option is for Caskade's own server and tests, and
    * any release may change it.
    * @default the real timers
+   * @group Advanced
    */
   runtime?: Runtime | undefined
   /** Called with events to log, such as recovery, warm-up and failures. */

@@ -1,4 +1,4 @@
-/* The record of one multi-master key, as a dotted version vector (docs/cluster/multi-master.md#causality). */
+/* The record of one multi-master key, as a dotted version vector (docs/internals/cluster/multi-master.md#causality). */
 
 export type Resolution = 'lww' | 'siblings'
 

@@ -9,7 +9,9 @@ export interface ConditionFinding {
   readonly history: readonly (readonly (string | number)[])[]
 }
 
-/** A round of repair, as early as it can collect the record of one replica (docs/cluster/repair.md#rounds). */
+/**
+ * A round of repair, as early as it can collect the record of one replica (docs/internals/cluster/repair.md#rounds).
+ */
 function collect(world: World): void {
   const { record } = world.random.pick(world.replicas)
   const through = latestStamp(record)

@@ -1,5 +1,5 @@
 /*
- * The model of the history in a cluster (docs/engine/history.md). It takes from the model of a strong partition what that
+ * The model of the history in a cluster (docs/internals/engine/history.md). It takes from the model of a strong partition what that
  * has shown: a committed entry stays unless a loss is reported. It adds clocks that go wrong, closed times, and
  * transactions over two partitions, each of which has one key.
  */

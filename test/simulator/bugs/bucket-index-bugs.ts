@@ -1,4 +1,4 @@
-/** Deliberate bugs that break the rules of docs/cluster/bucket-indexes.md. `seed` is a `bucketIndexPlan` that has found it. */
+/** Deliberate bugs that break the rules of docs/internals/cluster/bucket-indexes.md. `seed` is a `bucketIndexPlan` that has found it. */
 export const bucketIndexBugs = [
   {
     title: 'candidates come from the first response',

@@ -11,8 +11,8 @@ interface Claim {
 }
 
 /**
- * Compares a node's entries with a full scan of its records, by the format in docs/cluster/multi-master-formats.md. It
- * returns a missing entry, or with `isFinal` also an extra one.
+ * Compares a node's entries with a full scan of its records, by the format in
+ * docs/internals/cluster/multi-master-formats.md. It returns a missing entry, or with `isFinal` also an extra one.
  */
 export function wrongBucketEntry(
   store: ModelReplicaStore,

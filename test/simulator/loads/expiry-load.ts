@@ -137,7 +137,7 @@ export class ExpiryLoad {
       ),
     )
     if (!hasOld) return
-    // The race of docs/server/guarantees.md#changes-of-expiry.
+    // The race of docs/reference/guarantees.md#changes-of-expiry.
     const overlaps = changes.some(
       (each) => each.invokedAt < answeredAt && (each.outcome === 'unknown' || invokedAt < each.answeredAt),
     )

@@ -26,7 +26,7 @@ export function valuesOf({ paths }: CatalogIndex, value: string): string[] {
   return [...new Set(all.map((values) => values.join()))]
 }
 
-/** docs/engine/indexes.md#index-key-format. `undefined`: it is another key. */
+/** docs/internals/engine/indexes.md#index-key-format. `undefined`: it is another key. */
 export function readEntryKey(key: string): { number: number; values: string; record: string } | undefined {
   if (!isIndexKey(bytesOf(key), 0, key.length)) return undefined
   const number = [...key.slice(numberAt, valuesAt)].reduce((sum, digit) => 64 * sum + digit.charCodeAt(0) - 0x30, 0)

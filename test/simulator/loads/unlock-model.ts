@@ -7,7 +7,7 @@ import { hasExpired, type ModelRecords } from './index-model.js'
 /** In the key of a hidden record of the model store. The id of the attempt follows. */
 const kindAt = 2
 
-/** Rule 5 of docs/cluster/transactions.md: when a lock ends, its partition has all writes of the attempt, however many entries they took. */
+/** Rule 5 of docs/internals/cluster/transactions.md: when a lock ends, its partition has all writes of the attempt, however many entries they took. */
 export class UnlockModel {
   /** The first one. */
   failure: string | undefined

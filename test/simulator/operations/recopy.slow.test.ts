@@ -146,7 +146,7 @@ test.for(Object.entries(stories))('%s', async ([, story]) => {
   for (const seed of seeds) await story(seed, CoordinatedNode)
 })
 
-// Rule 13 of docs/cluster/strong.md: only the lost member may have an acknowledged write, so an operator must give it up.
+// Rule 13 of docs/internals/cluster/strong.md: only the lost member may have an acknowledged write, so an operator must give it up.
 test('if the deciding node loses unsynced writes, only the partitions that it shares with the lost one wait', async () => {
   const plan = decidingNodeEnds(3, 'crash', 'process')
   const { violations, topology } = await simulationRun(plan, { cluster: () => clusterOf(CoordinatedNode, plan) })

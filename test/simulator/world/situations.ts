@@ -20,7 +20,7 @@ export const mechanisms = [...bucketMechanisms, ...strongMechanisms]
 /** Work of several steps, which a restart can interrupt. */
 export type Mechanism = (typeof mechanisms)[number]
 
-/** The situations in which mistakes hide: docs/cluster/testing.md#situations. */
+/** The situations in which mistakes hide: docs/internals/cluster/testing.md#situations. */
 export const allSituations = [
   'two-siblings',
   'two-siblings-listed',

@@ -2,7 +2,7 @@
 import { bytesText, countText, durationText } from '../number-text.js'
 import type { TaskReport } from './cluster-schema.js'
 
-/** A node's background tasks, with the unit in which each counts its progress. See docs/engine/tasks.md. */
+/** A node's background tasks, with the unit in which each counts its progress. See docs/internals/engine/tasks.md. */
 export const taskUnits: Readonly<Record<string, 'records' | 'bytes' | undefined>> = {
   collector: 'records',
   evictor: 'records',

@@ -17,7 +17,7 @@ import { storageError } from '@caskade/engine/internal'
  * checkpoint and, if there are buckets, the file `BUCKETS`.
  */
 
-/** Name of the marker file that a checkpoint contains until it is complete. See docs/engine/durability.md. */
+/** Name of the marker file that a checkpoint contains until it is complete. See docs/internals/engine/durability.md. */
 export const unfinishedMarker = 'UNFINISHED'
 
 const workDirectoryOf = (path: string) => join(path, 'copying')

@@ -491,7 +491,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     examples: [
       'caskade manual',
       'caskade manual tutorial',
-      'caskade manual runbooks/dead-machine.md#a-node-that-returns',
+      'caskade manual reference/membership.md#a-node-that-returns',
     ],
     load: async () => (await import('./manual.js')).manual,
   },

@@ -1,4 +1,4 @@
-/** The process exit codes, documented in docs/server/cli.md. */
+/** The process exit codes, documented in docs/reference/cli.md. */
 export const exitCode = {
   ok: 0,
   /** A missing record, a failed condition, a rejected request, or any other failure. */

@@ -22,12 +22,12 @@ test.each([
 })
 
 test('manual prefers the page with the given path to others with its file name', async () => {
-  expect((await caskade(['manual', 'README'])).out).toMatch(/^# Documentation\n/)
+  expect((await caskade(['manual', 'README'])).out).toMatch(/^# The Caskade manual\n/)
   expect((await caskade(['manual', '../runbooks/README.md'])).out).toMatch(/^# Runbooks\n/)
 })
 
 test.each([
-  ['with-one-replica', '## With one replica', '\n## An old copy of a disk'],
+  ['if-automatic-repair-fails', '## If automatic repair fails', '\n## If writes may be lost'],
   ['multi-master-records', '### Multi-master records', '\n### Strong records'],
   ['load-saved-records', '## Load saved records', undefined],
 ])('manual prints the section #%s with its subsections, and nothing else', async (anchor, heading, next) => {

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { ConfigError } from './config-error.js'
 import { readTextFile } from './text-file.js'
 
-/* Parses the syntax shared by password, cluster secret and key files. See docs/operations/security.md#secret-files. */
+/* Parses the syntax shared by password, cluster secret and key files. See docs/reference/protection.md#secret-files. */
 
 interface Line {
   /** Line number, starting at 1. */

@@ -1,10 +1,10 @@
-// Generates the tables of docs/operations/configuration.md: npm run unit -- settings-page --update
+// Generates the tables of docs/reference/configuration.md: npm run unit -- settings-page --update
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { type Setting, settingNamed, settings } from './settings.js'
 
-const path = fileURLToPath(new URL('../../../../docs/operations/configuration.md', import.meta.url))
+const path = fileURLToPath(new URL('../../../../docs/reference/configuration.md', import.meta.url))
 const all: readonly Setting[] = settings
 /** The commands that connect to a node. */
 const clients = settingNamed.get('url')!.commands

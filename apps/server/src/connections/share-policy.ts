@@ -7,7 +7,7 @@ const clientsMin = 16
 const reserveMax = 512
 const excessMax = 64
 
-/** How a node divides its limit of open files. See docs/server/limits.md#open-files. */
+/** How a node divides its limit of open files. See docs/reference/limits.md#open-files. */
 export interface Share {
   /** The limit of open files, or `Infinity` if it is unknown. */
   readonly limit: number

@@ -28,7 +28,7 @@ import { RequestError } from './request-error.js'
 
 /*
  * Encodes and decodes the commands that a node forwards to a partition's leader, and their replies:
- * docs/server/internals.md#forwarded-command-format
+ * docs/internals/server.md#forwarded-command-format
  */
 
 /** The first byte of a command. */

@@ -2,8 +2,8 @@ import { commonAdvice, type EventRow, type Level } from './event-row.js'
 
 const { report, restartAfterDiskFailure, scrub } = commonAdvice
 const findLeak = `${commonAdvice.raiseOpenFiles} Or look for a program that leaks connections.`
-const openFiles = 'server/limits.md#open-files'
-const userLog = 'operations/users.md#what-is-logged'
+const openFiles = 'reference/limits.md#open-files'
+const userLog = 'reference/acl.md#what-is-logged'
 
 /** An event that clients can cause at will. */
 const limited = (event: string, level: Level, text: string, advice: string, page?: string): EventRow => ({
@@ -37,12 +37,12 @@ export const clientEvents: readonly EventRow[] = [
   failedRequest('CASKADE_EXHAUSTED', 'error', commonAdvice.raiseOpenFiles),
   failedRequest('CASKADE_READ_ONLY', 'error', restartAfterDiskFailure),
   failedRequest('CASKADE_CORRUPTION', 'error', scrub, 'runbooks/damaged-member.md'),
-  failedRequest(undefined, 'error', 'Look up the code.', 'server/errors.md'),
+  failedRequest(undefined, 'error', 'Look up the code.', 'reference/errors.md'),
   {
     ...limited('command-failed', 'error', 'a command failed', scrub, 'runbooks/damaged-member.md'),
     when: { code: 'CASKADE_CORRUPTION' },
   },
-  limited('command-failed', 'error', 'a command failed', 'Look up the code.', 'server/errors.md'),
+  limited('command-failed', 'error', 'a command failed', 'Look up the code.', 'reference/errors.md'),
   limited('command-crashed', 'error', 'a command failed unexpectedly', report),
   limited('large-command-failed', 'warn', 'a large command failed', 'Check the free memory, or split the command.'),
   limited('connection-crashed', 'error', 'connection closed: unexpected error in a command', report),
@@ -93,7 +93,7 @@ export const clientEvents: readonly EventRow[] = [
     'warn',
     'a client was refused at a TLS port',
     'Check that the client uses TLS, and that its certificates are valid.',
-    'operations/tls.md#client-certificates',
+    'reference/protection.md#client-certificates',
   ),
   limited(
     'login-refused',
@@ -133,14 +133,14 @@ export const clientEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'a change stream omits the keys of a multi-master bucket under its prefix',
     advice: 'If its consumer needs them, set the option multiMaster, or read the stream __all_changes__:PREFIX.',
-    page: 'guides/change-streams.md#which-keys-a-stream-has',
+    page: 'reference/change-events.md#which-keys-a-stream-has',
   },
   {
     event: 'needs-one-partition',
     level: 'warn',
     text: 'a client uses scripts or commands that span partitions, which a cluster refuses or runs slowly',
     advice: '"caskade doctor" lists them, with the remedy: a hash tag, or --partitions 1.',
-    page: 'operations/cluster.md#does-an-application-need-one-partition',
+    page: 'reference/membership.md#does-an-application-need-one-partition',
   },
   { event: 'admin-action', level: 'info', text: 'a user has requested an administrative action', page: userLog },
   { event: 'user-changed', level: 'info', text: 'a user was created, changed or deleted', page: userLog },

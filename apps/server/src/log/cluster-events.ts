@@ -4,7 +4,7 @@ import { holdReasons } from './hold-reasons.js'
 
 const deadMachine = 'runbooks/dead-machine.md'
 const wrongClock = 'runbooks/wrong-clock.md'
-const strangers = 'operations/cluster.md#a-stranger-at-the-address-of-a-member'
+const strangers = 'reference/membership.md#a-stranger-at-the-address-of-a-member'
 const startPeer = {
   advice: 'Unless that node was removed or replaced, read its log, and start it with the same data directory.',
   page: deadMachine,
@@ -39,8 +39,8 @@ export const clusterEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'the re-replication of the partitions of {member} is on hold',
     cause: ({ brake, brakeNode }) => holdReasons[brake as HoldReason](brakeNode as number | undefined),
-    advice: 'If that node is down, start it. "caskade status" names the reason, and the runbook the action for it.',
-    page: `${deadMachine}#brakes`,
+    advice: 'If that node is down, start it. "caskade status" names the reason, and the manual the action for it.',
+    page: 'reference/membership.md#brakes',
   },
   { event: 'recopy-waiting', level: 'info', text: 'the partitions of {member} will be re-replicated in {inSeconds}' },
   {
@@ -75,7 +75,7 @@ export const clusterEvents: readonly EventRow[] = [
     text: 'the writes that an absent node has missed are no longer kept, so it will need full snapshots',
     cause: 'reason',
     advice: 'Expect it to take longer to catch up. Check the disk and its free space, or raise --backlog-bytes-max.',
-    page: `${deadMachine}#a-node-that-returns`,
+    page: 'reference/membership.md#a-node-that-returns',
     repeats: 'combined',
     perPartition: ['reason'],
   },
@@ -124,7 +124,7 @@ export const clusterEvents: readonly EventRow[] = [
     text: 'a record is too large to replicate',
     cause: 'reason',
     advice: 'Delete the record, or split its value.',
-    page: 'guides/grow-and-shrink.md#add-nodes',
+    page: 'reference/membership.md#the-first-join',
     repeats: 'combined',
   },
   {
@@ -138,7 +138,7 @@ export const clusterEvents: readonly EventRow[] = [
     ...writeFailure('strong-storage-failed', 'the strong replicas on this node fall behind for lack of open files'),
     when: { code: 'CASKADE_EXHAUSTED' },
     advice: commonAdvice.raiseOpenFiles,
-    page: 'server/limits.md#open-files',
+    page: 'reference/limits.md#open-files',
   },
   writeFailure('strong-storage-failed', 'the disk refuses writes, so the strong replicas on this node fall behind'),
   writeFailure('strong-not-started', 'the strong partitions cannot start, because the disk refuses writes'),

@@ -68,13 +68,13 @@ function manualRow(row: EventRow): string {
 }
 
 // With --update, this test regenerates the list. test/docs.test.ts checks its links.
-test('monitoring.md has the events of the table', async () => {
-  const path = join(root, 'docs/operations/monitoring.md')
+test('events.md has the events of the table', async () => {
+  const path = join(root, 'docs/reference/events.md')
   const [, before, after] = /^(.*?<!-- Generated from \S+event-table.*?-->).*(<!-- End of .*)$/s.exec(
     readFileSync(path, 'utf8'),
   )!
   const sections = Object.entries(eventTable).map(([title, rows]) =>
-    [`### ${title}\n`, '| event | level | meaning | what to do |', '|---|---|---|---|', ...rows.map(manualRow)].join(
+    [`## ${title}\n`, '| event | level | meaning | what to do |', '|---|---|---|---|', ...rows.map(manualRow)].join(
       '\n',
     ),
   )

@@ -6,7 +6,7 @@ const unsafeSetup = {
   advice: '"caskade doctor" names the remedy.',
   page: 'operations/tls.md',
 }
-const backupBuckets = 'operations/backup.md#buckets'
+const backupBuckets = 'reference/backup-contents.md#buckets'
 
 /** The events about a node's start, stop, settings and background tasks. */
 export const nodeEvents: readonly EventRow[] = [
@@ -30,7 +30,7 @@ export const nodeEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'the start takes long',
     advice: 'The log says what the node waits for.',
-    page: 'operations/cluster.md#startup-behavior',
+    page: 'reference/membership.md#startup-behavior',
   },
   { ...unsafeSetup, when: { severity: 'problem' }, level: 'error' },
   { ...unsafeSetup, level: 'warn' },
@@ -59,35 +59,35 @@ export const nodeEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'the limit of open files allows fewer connections than --max-clients',
     advice: commonAdvice.raiseOpenFiles,
-    page: 'server/limits.md#open-files',
+    page: 'reference/limits.md#open-files',
   },
   {
     event: 'peer-port-taken',
     level: 'warn',
     text: 'the peer port cannot be opened, so other nodes cannot join this one',
     advice: 'For a cluster, start this node again with another --peer-port.',
-    page: 'operations/cluster.md#addresses',
+    page: 'reference/membership.md#addresses',
   },
   {
     event: 'replicas-ignored',
     level: 'warn',
     text: '--replicas {given} is ignored: the cluster has the replication factor {replicas}, which only "caskade replicas" changes',
     advice: 'Correct the flag, or change the factor.',
-    page: 'operations/cluster.md#change-the-factor',
+    page: 'reference/membership.md#the-replication-factor',
   },
   {
     event: 'default-bucket-ignored',
     level: 'warn',
     text: `--default-bucket {given} is ignored: the cluster's default bucket is {kind}, which only "caskade bucket" changes`,
     advice: 'Remove the flag, or change the bucket.',
-    page: 'operations/cluster.md#a-multi-master-cluster',
+    page: 'reference/bucket-settings.md#the-default-bucket',
   },
   {
     event: 'lfu-runs-as-lru',
     level: 'warn',
     text: 'an LFU eviction policy is set, but keys are evicted by LRU',
     advice: 'Set maxmemory-policy to allkeys-lru or volatile-lru.',
-    page: 'guides/cache.md',
+    page: 'reference/eviction.md#policies',
   },
   {
     event: 'buckets-not-restored',
@@ -134,7 +134,7 @@ export const nodeEvents: readonly EventRow[] = [
     event: 'cluster-client-port-taken',
     level: 'info',
     text: 'the default port for Redis Cluster clients is in use, so they are directed to another port',
-    page: 'operations/cluster.md#addresses',
+    page: 'reference/membership.md#addresses',
   },
   { event: 'waiting', level: 'info', text: 'the start waits, for example for the cluster' },
   { event: 'listening', level: 'info', text: 'the node accepts clients' },

@@ -4,7 +4,7 @@ const runbook = 'runbooks/damaged-member.md'
 const repairing = {
   level: 'warn',
   advice: 'Check the disk. Do not stop another node until "caskade status" reports no damage and no missing copies.',
-  page: `${runbook}#what-the-node-does`,
+  page: runbook,
 } as const
 const loadSaved =
   'Load the records that the cluster lacks, then delete that directory. An import overwrites newer values, so select them.'
@@ -71,7 +71,7 @@ export const repairEvents: readonly EventRow[] = [
     ...repairing,
     ...difference,
     text: 'the scrub has found replicas that differ in {partitions}, and repairs them',
-    page: 'operations/monitoring.md#if-replicas-differ',
+    page: 'reference/diagnostics.md#if-replicas-differ',
   },
   {
     event: 'copies-not-replaced',
@@ -81,7 +81,7 @@ export const repairEvents: readonly EventRow[] = [
     cause: 'reason',
     advice:
       'Remove the cause, and run "caskade check --cluster". If no majority agrees on a key, write its correct value.',
-    page: 'operations/monitoring.md#if-replicas-differ',
+    page: 'reference/diagnostics.md#if-replicas-differ',
   },
   {
     event: 'scrub-ended',
@@ -119,7 +119,7 @@ export const repairEvents: readonly EventRow[] = [
     text: 'the identity and votes of this node are damaged, so it waits to rejoin as a new member',
     cause: 'message',
     advice: 'Check the disk. The node continues once the cluster works without it.',
-    page: `${runbook}#what-the-node-does`,
+    page: runbook,
   },
   {
     event: 'state-set-aside',
@@ -151,7 +151,7 @@ export const repairEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'this node has started on an old copy of its disk, and fetches the writes that it has missed',
     advice: 'A write is lost only if no other node has it. "caskade status" reports whether that may have happened.',
-    page: `${runbook}#an-old-copy-of-a-disk`,
+    page: 'runbooks/dead-machine.md#an-old-copy-of-a-disk',
   },
   {
     event: 'records-corrupt',

@@ -2,7 +2,7 @@ import { commonAdvice, type EventRow, retried } from './event-row.js'
 
 const { checkDirectory, checkDisk, freeSpace, retriedTask, scrub } = commonAdvice
 const fullDisk = 'runbooks/full-disk.md'
-const storageFailure = 'engine/durability.md#when-storage-fails'
+const storageFailure = 'internals/engine/durability.md#when-storage-fails'
 const afterCrash =
   'This is expected after a crash. To keep all acknowledged writes in a power cut too, use --durability sync.'
 const rebuilt = 'No record is lost. If it happens again, check the disk.'
@@ -37,7 +37,7 @@ export const storeEvents: readonly EventRow[] = [
     'compaction-postponed',
     'a flush or compaction has failed at startup, and is left to the background',
     checkDisk,
-    'engine/lsm.md#short-lived-processes',
+    'internals/engine/lsm.md#short-lived-processes',
   ),
   retried('history-not-trimmed', 'old entries could not be removed from the history', retriedTask),
   // Numbers may be all that tells two indexes apart.

@@ -40,7 +40,7 @@ export interface CommandDescription {
   since: string
   complexity: string
   summary: string
-  /** How the command differs from Redis, as Markdown for docs/server/resp.md. */
+  /** How the command differs from Redis, as Markdown for docs/reference/resp.md. */
   differs?: string
   /** Whether the slow log and MONITOR must redact argument `index`. */
   isSecret?: (index: number, args: CommandArguments) => boolean

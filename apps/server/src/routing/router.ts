@@ -78,7 +78,7 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
  *
  * HTTP handlers call the promise-based methods such as `read`, `write` and `transact`. Redis connections call `refusal`
  * and `locate`, then use the route directly. Every request must pass `refusal` before it runs. See
- * docs/server/internals.md#the-path-of-a-request.
+ * docs/internals/server.md#the-path-of-a-request.
  */
 export class Router {
   readonly store: Store

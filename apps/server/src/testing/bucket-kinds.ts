@@ -2,7 +2,7 @@ import { expect } from 'vitest'
 
 /** One way in which a call means something else in a multi-master bucket than in a strong one. */
 interface Difference {
-  /** The first cell of its row in the comparison of docs/guides/buckets.md. */
+  /** The first cell of its row in the comparison of docs/reference/multi-master-calls.md. */
   readonly row: string
   /** Whether the call gets `CASKADE_WRONG_BUCKET_KIND` without effect, instead of another result. */
   readonly isRefused?: true

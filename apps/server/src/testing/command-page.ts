@@ -21,7 +21,7 @@ function joined(pairs: readonly (readonly [key: string, text: string])[]): [stri
 const table = (head: string, rows: readonly string[][]) =>
   [head, '|---|---|', ...rows.map((row) => `| ${row.join(' | ')} |`)].join('\n')
 
-/** Generates the command tables of docs/server/resp.md. */
+/** Generates the command tables of docs/reference/resp.md. */
 export function commandPage({ all, numbered }: CommandTable, redisDocs: CommandDocs): string {
   const namesOf = (commands: readonly Command[] = []) => commands.map(({ fullName }) => fullName)
   const known = new Set(namesOf(numbered))

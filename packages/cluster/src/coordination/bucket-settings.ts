@@ -74,7 +74,7 @@ export function alterBucket(topology: Topology, name: string, change: Partial<Bu
 
 /**
  * Ends a bucket's unfinished change by restoring its earlier settings. That needs no replica, because each interim
- * quorum contains an earlier one. See docs/cluster/placement.md#taking-a-change-back.
+ * quorum contains an earlier one. See docs/internals/cluster/placement.md#taking-a-change-back.
  */
 function takeBackChange(topology: Topology, name: string): Topology {
   const buckets = topology.buckets.map((bucket) => {

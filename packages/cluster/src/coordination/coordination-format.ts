@@ -8,7 +8,7 @@ import { topologyLimits } from './topology-limits.js'
 
 /*
  * Encoding of the consensus register's messages, the messages that distribute topologies, and the voter's state on
- * disk. See docs/cluster/peer-formats.md.
+ * disk. See docs/internals/cluster/peer-formats.md.
  */
 
 const etcdBytesMax = 255

@@ -30,7 +30,7 @@ const longOutageMs = 3000
 
 /**
  * The `Register` that stores the topology in an etcd key, used by `Coordination` instead of `Proposer`. At most one
- * etcd request is in flight. See docs/cluster/topology.md.
+ * etcd request is in flight. See docs/internals/cluster/topology.md.
  *
  * The topology in the key is usable only if its `etcd` field matches the etcd that it was read from, and it is at least
  * as new as this node's topology. Otherwise, changes wait until the key has been rewritten (see `KeyLossPoll`). A new

@@ -4,7 +4,7 @@ import type { Bucket, Topology } from '../port/topology.js'
 import { bucketsInUse, displayNameOf, lossOf, quorumsOf, servedBy } from './bucket-replicas.js'
 import { isAltering, restartMoves } from './bucket-settings.js'
 
-/* The multi-master part of `give-up`. See docs/cluster/topology.md#giving-up-lost-nodes. */
+/* The multi-master part of `give-up`. See docs/internals/cluster/topology.md#giving-up-lost-nodes. */
 
 type Replicas = readonly MemberNumber[]
 

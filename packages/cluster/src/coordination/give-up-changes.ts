@@ -9,8 +9,8 @@ import { ascending } from './partition-config-changes.js'
 
 /**
  * Forced reconfiguration: the cluster continues without lost members, even where they were a majority. This may lose
- * acknowledged writes. It is safe only after the steps in docs/cluster/topology.md, which fence the lost members at
- * every survivor.
+ * acknowledged writes. It is safe only after the steps in docs/internals/cluster/topology.md, which fence the lost
+ * members at every survivor.
  */
 export interface GiveUp {
   readonly type: 'giveUp'
@@ -56,7 +56,7 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
     const hasLeader = surviving.some(({ leads }) => leads)
     const withoutIntactLog = hasLeader ? [] : surviving.filter(({ whole }) => !whole).map(({ member }) => member)
     // A partition configuration is blocked if a new leader would have to wait for a lost replica before it can serve
-    // (rule 13 in docs/cluster/strong.md).
+    // (rule 13 in docs/internals/cluster/strong.md).
     const isBlocked = ({ owners }: PartitionConfig) =>
       owners.some((replica) => lost.includes(replica)) && !keepsMajority(owners, [...lost, ...withoutIntactLog])
     // A survivor can have a higher term than the topology, if that term came from a newer topology that only the lost
@@ -70,7 +70,7 @@ export function blockedPartitions(topology: Topology, { members: lost, copies }:
 
 /**
  * Sorts replicas best first: undamaged ones, then by highest last term, then by longest journal (rule 14 in
- * docs/cluster/strong.md).
+ * docs/internals/cluster/strong.md).
  */
 const bestFirst = (a: PartitionCopy, b: PartitionCopy) =>
   Number(a.damaged) - Number(b.damaged) || b.last.term - a.last.term || b.last.number - a.last.number

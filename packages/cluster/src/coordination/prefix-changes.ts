@@ -7,7 +7,7 @@ import { topologyLimits } from './topology-limits.js'
 
 /**
  * Creates, changes or deletes a bucket. If its keys would change their store, it first enters the state `creating` or
- * `deleting`. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ * `deleting`. See docs/internals/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export type PrefixStep = { readonly prefix: string } & (
   | /** Creates a bucket. Without `options`, it is strong. */

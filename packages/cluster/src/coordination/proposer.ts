@@ -84,7 +84,8 @@ interface Attempt {
  * not be chosen yet completes that value before proposing its own.
  *
  * Accepted values are ordered by epoch first and ballot second. Ordering by ballot alone would be wrong, because a
- * voter that missed some epochs can hold an old value with a high ballot. The proof is in docs/cluster/topology.md.
+ * voter that missed some epochs can hold an old value with a high ballot. The proof is in
+ * docs/internals/cluster/topology.md.
  */
 export class Proposer implements Register {
   /** Number of attempts that were preempted by a higher ballot. */

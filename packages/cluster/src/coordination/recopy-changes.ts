@@ -7,7 +7,7 @@ import { ChangeRefusal } from './change-outcome.js'
 import { memberOf, restoreShares, withTarget } from './member-changes.js'
 import { chooseVoters, voterCandidates } from './voter-policy.js'
 
-/* Topology changes for automatic re-replication. See docs/cluster/placement.md#automatic-re-replication. */
+/* Topology changes for automatic re-replication. See docs/internals/cluster/placement.md#automatic-re-replication. */
 
 /**
  * A topology change that puts dead members into the state `out`, so that their partitions are re-replicated to other

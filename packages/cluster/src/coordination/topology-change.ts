@@ -145,7 +145,7 @@ function apply(topology: Topology, change: TopologyChange): Topology {
 
 /**
  * Replaces the voters. Any set may follow any other, because majorities of both the old and the new voters must accept
- * the change. See docs/cluster/topology.md.
+ * the change. See docs/internals/cluster/topology.md.
  */
 function setVoters(topology: Topology, wanted: readonly MemberNumber[]): Topology {
   const voters = [...new Set(wanted)].sort((a, b) => a - b)

@@ -14,7 +14,8 @@ import { ascending } from './partition-config-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
 /*
- * Binary encoding of the topology. See docs/cluster/peer-formats.md#topology-format. Version 1, for protocol 5:
+ * Binary encoding of the topology. See docs/internals/cluster/peer-formats.md#topology-format. Version 1, for protocol
+ * 5:
  *
  *    u32 magic "CPT1" | u32 CRC-32 of the rest | u53 epoch | u32 next member | u8 replicas | u32 movesMax | members |
  *    claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes |

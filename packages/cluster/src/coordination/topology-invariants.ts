@@ -7,7 +7,7 @@ import { haveSameBucketReplicas, sameQuorums } from './bucket-replicas.js'
 import { originOf } from './bucket-settings.js'
 
 /**
- * Checks a topology change before it is proposed. See docs/cluster/topology.md#invariants.
+ * Checks a topology change before it is proposed. See docs/internals/cluster/topology.md#invariants.
  *
  * `before` came from a disk or a peer, so each rule is about the step, not about either topology. A forced change
  * (`give-up`) may replace a partition's replicas outright.

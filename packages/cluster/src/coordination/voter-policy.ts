@@ -4,7 +4,7 @@ import { isReplicaOfAny } from '../port/partition-config.js'
 import { gates, protocolOf } from '../port/protocol.js'
 import type { Member, Topology } from '../port/topology.js'
 
-/* Chooses which members vote in the consensus register. See docs/cluster/topology.md#voters. */
+/* Chooses which members vote in the consensus register. See docs/internals/cluster/topology.md#voters. */
 
 const votersMax = 5
 

@@ -1,6 +1,9 @@
 import { majorityOf } from '../port/partition-config.js'
 
-/* The rules by which a member chooses its time from the clocks of all members: docs/cluster/health.md#cluster-time. */
+/*
+ * The rules by which a member chooses its time from the clocks of all members:
+ * docs/internals/cluster/health.md#cluster-time.
+ */
 
 /** Clocks that differ by more than this disagree. */
 export const clockOffsetMaxMs = 1000

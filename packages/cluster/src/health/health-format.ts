@@ -4,7 +4,7 @@ import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 import { type HealthMetrics, type UnfitReason, unfitReasons } from './verdict-policy.js'
 
-/* Encoding of health messages and of the stored crash count: docs/cluster/peer-formats.md#health-format. */
+/* Encoding of health messages and of the stored crash count: docs/internals/cluster/peer-formats.md#health-format. */
 
 export const healthType = { ping: messageTypeBase.health, pong: messageTypeBase.health + 1 } as const
 

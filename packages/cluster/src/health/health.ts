@@ -88,8 +88,8 @@ const noReasons: readonly UnfitReason[] = []
 
 /**
  * Detects gray failures of this node: stalled fsyncs, CPU starvation, a wrong clock and crash loops
- * (docs/cluster/health.md). Once per second, it takes measurements, decides whether the node is fit to lead, and
- * exchanges reports and clock readings with all other members.
+ * (docs/internals/cluster/health.md). Once per second, it takes measurements, decides whether the node is fit to lead,
+ * and exchanges reports and clock readings with all other members.
  *
  * `CoordinatedNode` owns and drives it. Leader placement and re-replication read the results. Each member evaluates
  * only itself, and an unfit node keeps running.

@@ -1,4 +1,4 @@
-/* Decides whether a node that answers heartbeats is fit to lead: docs/cluster/health.md#the-verdict. */
+/* Decides whether a node that answers heartbeats is fit to lead: docs/internals/cluster/health.md#the-verdict. */
 
 /**
  * The reasons why a live node can be too unhealthy to lead partitions, in the order of their bits in

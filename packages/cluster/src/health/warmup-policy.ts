@@ -1,6 +1,6 @@
 /*
  * Decides how long a restarted node counts as warming up, and so leaves leadership to other nodes:
- * docs/cluster/health.md#a-warming-node.
+ * docs/internals/cluster/health.md#a-warming-node.
  */
 
 export interface WarmupProgress {

@@ -8,8 +8,8 @@ import type { GossipUpdate } from './gossip-update.js'
 import { nodesMax } from './membership-config.js'
 
 /*
- * Encoding of membership messages: docs/cluster/peer-formats.md#membership-format. Every message ends with a 2-byte
- * count and that many gossip updates.
+ * Encoding of membership messages: docs/internals/cluster/peer-formats.md#membership-format. Every message ends with a
+ * 2-byte count and that many gossip updates.
  */
 
 const base = messageTypeBase.membership

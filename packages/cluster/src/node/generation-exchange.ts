@@ -83,8 +83,8 @@ interface Peer extends PeerGenerations {
 }
 
 /**
- * Detects that this member's disk is an old copy, such as a restored snapshot (docs/cluster/topology.md#old-copies).
- * `CoordinatedNode` owns and drives it.
+ * Detects that this member's disk is an old copy, such as a restored snapshot
+ * (docs/internals/cluster/topology.md#old-copies). `CoordinatedNode` owns and drives it.
  *
  * A member counts up a generation for each peer, fsyncs it and sends it. The peer stores the highest one that it has
  * seen, and sends that back. If it exceeds the member's own, the disk has gone back in time. After a start, a generation

@@ -3,7 +3,9 @@ import { ByteReader } from '../wire/byte-reader.js'
 import { type ByteWriter, written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
-/* The message and the stored state of `GenerationExchange`: docs/cluster/peer-formats.md#generation-format. */
+/*
+ * The message and the stored state of `GenerationExchange`: docs/internals/cluster/peer-formats.md#generation-format.
+ */
 
 const version = 1
 

@@ -19,7 +19,7 @@ const unconfirmed: ErrorResult = {
 
 /**
  * The multi-master requests that wait until other members have checked this node's clock and disk
- * (docs/cluster/health.md#requests-before-the-time-is-known). `CoordinatedNode` owns it.
+ * (docs/internals/cluster/health.md#requests-before-the-time-is-known). `CoordinatedNode` owns it.
  */
 export class HeldRequests {
   /** The earliest deadline. */

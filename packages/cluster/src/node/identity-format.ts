@@ -3,7 +3,8 @@ import type { StoredIdentity } from './identity-store.js'
 import type { FoundingPlan } from './node-info.js'
 
 /*
- * Encoding of a node's stored identity: docs/cluster/peer-formats.md#identity-format. `life` is the data directory id.
+ * Encoding of a node's stored identity: docs/internals/cluster/peer-formats.md#identity-format. `life` is the data
+ * directory id.
  *
  * u32 magic "CPI1" | 8 cluster id | 8 node id | 8 life | u32 member | u32 incarnation
  */

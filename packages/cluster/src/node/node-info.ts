@@ -5,7 +5,7 @@ import type { MemberState, Topology } from '../port/topology.js'
 
 /**
  * The self-description that nodes with the same secret exchange for discovery, even across clusters. See
- * docs/cluster/topology.md#cluster-bootstrap.
+ * docs/internals/cluster/topology.md#cluster-bootstrap.
  */
 export type NodeInfo = NewNodeInfo | MemberNodeInfo | { readonly state: 'joining' | 'stranger' }
 

@@ -35,7 +35,7 @@ export interface OldCopyDeps {
 }
 
 /**
- * Brings a member up to date whose disk is an old copy (docs/cluster/topology.md#old-copies). `CoordinatedNode` owns it.
+ * Brings a member up to date whose disk is an old copy (docs/internals/cluster/topology.md#old-copies). `CoordinatedNode` owns it.
  *
  * The member keeps all its records, and treats them like those of a corrupt log: it refetches the multi-master
  * partitions, and starts the strong ones with a damaged journal. It has also forgotten its votes, so it abstains until

@@ -10,7 +10,7 @@ import {
 
 /*
  * Decides what a node with `--join` does until it is a member. `ClusterBootstrap` executes the steps. See
- * docs/cluster/topology.md#cluster-bootstrap.
+ * docs/internals/cluster/topology.md#cluster-bootstrap.
  *
  * A new node cannot distinguish a cluster that is down from one that never existed. A majority is therefore not enough
  * to bootstrap a cluster: every `--join` address must report a new node. Each node then stores the same bootstrap plan

@@ -3,8 +3,9 @@ import type { PeerGenerations, UnfencedWrite } from './generation-format.js'
 const [ownMax, handledMax] = [8, 32]
 
 /**
- * The writes that this member has stored without knowing the fence of some peer (docs/cluster/repair.md#wrong-clocks).
- * Such a peer may take them for deleted values until it has acknowledged them. `GenerationExchange` owns and stores it.
+ * The writes that this member has stored without knowing the fence of some peer
+ * (docs/internals/cluster/repair.md#wrong-clocks). Such a peer may take them for deleted values until it has
+ * acknowledged them. `GenerationExchange` owns and stores it.
  */
 export class UnfencedWrites {
   /** The entries, oldest first. A peer that has acknowledged one has acknowledged all before it. */

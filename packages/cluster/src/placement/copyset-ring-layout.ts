@@ -2,7 +2,7 @@ import type { MemberNumber } from '../port/identity.js'
 import { fairShares, groupsBy, hostOf, zoneOf } from './quota-policy.js'
 import type { PlacementMember } from './ring.js'
 
-/* Derives the copysets from the copyset ring, the cyclic order of members. See docs/cluster/placement.md. */
+/* Derives the copysets from the copyset ring, the cyclic order of members. See docs/internals/cluster/placement.md. */
 
 /** A group of members that together hold exactly `width` replicas of every partition, such as one of three zones. */
 export interface Track {

@@ -6,7 +6,7 @@ import type { PlacementMember } from './ring.js'
 
 /*
  * Chooses the order of the members on the copyset ring, in which neighbours form copysets. See
- * docs/cluster/placement.md.
+ * docs/internals/cluster/placement.md.
  */
 
 type CopysetRing = readonly PlacementMember[]

@@ -8,7 +8,7 @@ import { inRingOrder, type PlacementMember } from './ring.js'
 
 /*
  * Placements that start from where the records are (`held`), for a change during an unfinished one. See
- * docs/cluster/placement.md#changes-during-a-change. `members` must be in ascending order of member number.
+ * docs/internals/cluster/placement.md#changes-during-a-change. `members` must be in ascending order of member number.
  */
 
 /** Returns the placement on the copysets of `circle` that keeps the most of the `held` replicas. */

@@ -3,7 +3,7 @@ import { type Bucket, completeReplicasOf, type Topology } from '../port/topology
 
 /*
  * Decides how much of a disk the copies of partitions may use. All functions are pure. See
- * docs/cluster/placement.md#disk-space.
+ * docs/internals/cluster/placement.md#disk-space.
  */
 
 /** The free space of a node's disk, and the part of it that copies of partitions must leave. */

@@ -24,8 +24,9 @@ export interface RequestId {
 export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: number }
 
 /**
- * How a replica must mint a conditional write that a leader has ordered (docs/cluster/conditions.md). The write needs a
- * majority, and fails with CASKADE_CONDITION if the replica has a write that the leader's read has not seen.
+ * How a replica must mint a conditional write that a leader has ordered (docs/internals/cluster/conditions.md). The
+ * write needs a majority, and fails with CASKADE_CONDITION if the replica has a write that the leader's read has not
+ * seen.
  */
 export interface ConditionalMint {
   /** The write's timestamp. */

@@ -3,7 +3,7 @@ import type { MemberNumber } from './identity.js'
 /**
  * The leader and replicas of a strong partition during one term, as stored in the topology. Only `settled` ever
  * changes, once the term's first entry is committed. Each change of leader or replicas adds a configuration with the
- * next term (rule 1 of docs/cluster/strong.md).
+ * next term (rule 1 of docs/internals/cluster/strong.md).
  */
 export interface PartitionConfig {
   readonly term: number

@@ -12,7 +12,7 @@ const proposalTimeoutMs = 5000
 /**
  * Watches for absent members, which block tombstone collection because they may hold older records or hints. It logs an
  * absent member immediately, and proposes removing the member from the cluster after `awayMaxMs`
- * (docs/cluster/repair.md).
+ * (docs/internals/cluster/repair.md).
  *
  * `MultiMasterNode` owns it and calls `onTimer`. It never removes a member that may hold a write's only copy. If a
  * member is in a maintenance window, `awayMaxMs` counts from the end of that window.

@@ -3,7 +3,10 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* Wire format of the report that a member has paused the copies to its disk. See docs/cluster/peer-formats.md. */
+/*
+ * Wire format of the report that a member has paused the copies to its disk. See
+ * docs/internals/cluster/peer-formats.md.
+ */
 
 export const copyPauseType = { report: messageTypeBase.rebalance + 2 } as const
 

@@ -37,7 +37,7 @@ export interface CopyPauseDeps {
  *
  * `CoordinatedNode` owns it. The receiver alone decides, from its own disk, so the pause also works against senders of
  * earlier releases, and nothing is stored for it. The reports to the other members only serve their status and their
- * scheduling. See docs/cluster/placement.md#disk-space.
+ * scheduling. See docs/internals/cluster/placement.md#disk-space.
  */
 export class CopyPause implements ColdReceiver {
   readonly #deps: CopyPauseDeps

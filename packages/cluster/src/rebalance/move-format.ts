@@ -4,7 +4,7 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* Wire format of the progress reports for multi-master moves. See docs/cluster/multi-master-formats.md. */
+/* Wire format of the progress reports for multi-master moves. See docs/internals/cluster/multi-master-formats.md. */
 
 export const moveType = { ready: messageTypeBase.rebalance } as const
 

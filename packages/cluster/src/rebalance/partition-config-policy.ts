@@ -47,7 +47,7 @@ export interface ConfigPolicyView extends LivenessView {
   readonly isRepairing?: (partition: number, member: MemberNumber) => boolean
   /**
    * Whether this member promised the given term before it restarted, and therefore cannot lead in that term (rule 9 in
-   * docs/cluster/strong.md).
+   * docs/internals/cluster/strong.md).
    */
   readonly hasRestarted: (partition: number, term: number) => boolean
   /** Whether the given member has all or nearly all entries of the partition. */
@@ -60,7 +60,8 @@ export interface ConfigPolicyView extends LivenessView {
 }
 
 /**
- * Returns the configuration changes of strong partitions that this member should propose next (docs/cluster/strong.md).
+ * Returns the configuration changes of strong partitions that this member should propose next
+ * (docs/internals/cluster/strong.md).
  *
  * - Failover: a partition whose leader is dead gets a new leader. All members would choose the same successor, and they
  *   propose it at staggered times.

@@ -101,7 +101,7 @@ export type Urgency = 'planned' | 'lacking' | 'recopy'
  *
  * Heartbeats queue for the same event loop, sockets and CPUs as commands do, so their round-trip time stands in for
  * client latency. The speed rises while rebalancing adds less than the latency target to that time, and falls
- * otherwise. See docs/cluster/strong.md.
+ * otherwise. See docs/internals/cluster/strong.md.
  */
 export class PlannedPace {
   hasClients = false

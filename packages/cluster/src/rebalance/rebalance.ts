@@ -54,10 +54,10 @@ interface MoveProgress {
 }
 
 /**
- * Runs this node's side of moving multi-master partitions to new replicas (docs/cluster/placement.md). A new replica
- * fetches all records from the old replicas. One member, the driver, coordinates the moves. Every replica reports to
- * the driver when it has finished a phase of a move. Once all have, the driver proposes the topology change that begins
- * the next phase.
+ * Runs this node's side of moving multi-master partitions to new replicas (docs/internals/cluster/placement.md). A new
+ * replica fetches all records from the old replicas. One member, the driver, coordinates the moves. Every replica
+ * reports to the driver when it has finished a phase of a move. Once all have, the driver proposes the topology change
+ * that begins the next phase.
  *
  * `MultiMasterNode` owns it. Only the topology records the progress of a move, so after any crash the nodes derive the
  * remaining work from the topology.

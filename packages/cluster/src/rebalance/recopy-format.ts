@@ -4,7 +4,7 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* Wire format of the re-replication reports that members exchange. See docs/cluster/peer-formats.md. */
+/* Wire format of the re-replication reports that members exchange. See docs/internals/cluster/peer-formats.md. */
 
 export const recopyType = { report: messageTypeBase.rebalance + 1 } as const
 

@@ -12,7 +12,7 @@ import type { MemberFinding, RecopyReport } from './recopy-format.js'
 
 /*
  * Decides when a dead member is put into the state `out`, which re-replicates its partitions, and when a returned
- * member gets partitions again. All functions are pure. See docs/cluster/placement.md.
+ * member gets partitions again. All functions are pure. See docs/internals/cluster/placement.md.
  */
 
 /** What a member knows locally, in addition to the topology, when it plans re-replication. */
@@ -26,7 +26,7 @@ export interface RecopyView {
   readonly diskShareMax: number
 }
 
-/** Why re-replication is on hold. docs/runbooks/dead-machine.md explains each reason. */
+/** Why re-replication is on hold. docs/reference/membership.md#brakes explains each reason. */
 export type HoldReason =
   | 'upgrade'
   | 'off'

@@ -7,7 +7,7 @@ import { heldBy, type Topology } from '../port/topology.js'
 
 /*
  * Estimates whether the copies that topology changes need fit on the members' disks. All functions are pure. See
- * docs/cluster/placement.md#disk-space.
+ * docs/internals/cluster/placement.md#disk-space.
  */
 
 /** What a member has measured for a plan. A field is absent if the member cannot tell. */

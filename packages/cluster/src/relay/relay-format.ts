@@ -4,7 +4,7 @@ import { written } from '../wire/byte-writer.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../wire/message-type.js'
 
-/* Wire format for forwarding frames through a third member: docs/cluster/peer-formats.md#relay-format. */
+/* Wire format for forwarding frames through a third member: docs/internals/cluster/peer-formats.md#relay-format. */
 
 /** Message types of the relay protocol. The body of each message is an `Envelope`. */
 export const relayType = {

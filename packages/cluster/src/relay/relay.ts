@@ -47,7 +47,7 @@ const noBytes = new Uint8Array()
 
 /**
  * Sends frames through a third member while the direct link to a peer is broken. See
- * docs/cluster/health.md#broken-links.
+ * docs/internals/cluster/health.md#broken-links.
  *
  * It owns one `LinkState` per peer. `CoordinatedNode` places it between the node's outgoing frames and the transport.
  * The node that receives nothing finds a relay, and asks the peer to send through that relay. A relay forwards only

@@ -65,7 +65,7 @@ const lateMs = 10_000
  *
  * A read merges the history records of all leaders up to the lowest closed timestamp, so it fails while any partition
  * has no leader. The class also switches the history on and off through the shared catalog, and runs the retention
- * tasks. See docs/engine/history.md for the rules.
+ * tasks. See docs/internals/engine/history.md for the rules.
  */
 export class ClusterHistory implements StoreHistory {
   readonly sharedCatalog: ClusterCatalog
@@ -176,8 +176,9 @@ export class ClusterHistory implements StoreHistory {
 
   /**
    * Completes turning the change history on or off, which takes two changes of the catalog (cluster-wide metadata).
-   * This method makes the second, which records when the new setting took effect (rule 6 in docs/engine/history.md).
-   * Any node may call it, because the node that made the first change may have crashed.
+   * This method makes the second, which records when the new setting took effect (rule 6 in
+   * docs/internals/engine/history.md). Any node may call it, because the node that made the first change may have
+   * crashed.
    */
   async #finishSwitch(): Promise<void> {
     const begun = this.catalog

@@ -4,7 +4,7 @@ import type { NodeId } from '../port/identity.js'
 import { gates, highestProtocol, lowestProtocol } from '../port/protocol.js'
 
 /*
- * Encoding of the peer handshake. See docs/cluster/peer-formats.md#handshake-format.
+ * Encoding of the peer handshake. See docs/internals/cluster/peer-formats.md#handshake-format.
  *
  * hello: u32 magic "CPH1" | u8 lowest version | u8 highest version | u8 purpose | u8 0 | 8 bytes cluster |
  * 8 bytes node | u32 run | 16 random bytes

@@ -24,7 +24,7 @@ const retryMs = 50
  * were ahead of most members' wall clocks.
  *
  * To decide whether a list needs a new entry, it asks the live members for their clocks and latest timestamps
- * (`TimeReport`). See rules 8 and 9 in docs/engine/history.md.
+ * (`TimeReport`). See rules 8 and 9 in docs/internals/engine/history.md.
  */
 export class HistoryTimes {
   readonly #ownId: string

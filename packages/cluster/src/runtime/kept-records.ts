@@ -17,7 +17,7 @@ const hasMemberFiles = (directory: string): boolean =>
 
 /**
  * The store checkpoints in `lost/records-TIME`, which are taken before erasing records that may be the last copy of
- * acknowledged writes (rule 43 in docs/cluster/strong.md). Only an operator deletes a complete checkpoint.
+ * acknowledged writes (rule 43 in docs/internals/cluster/strong.md). Only an operator deletes a complete checkpoint.
  * `directories` also reports `lost/member` and its predecessors, which hold both stores of an earlier membership.
  */
 export class KeptRecords {

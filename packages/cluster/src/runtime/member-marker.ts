@@ -7,7 +7,7 @@ import type { NodeId } from '../port/identity.js'
 
 /**
  * The content of the `MEMBER` file, which identifies a member even if its state store is corrupt or missing. See
- * docs/cluster/peer-formats.md#identity-format.
+ * docs/internals/cluster/peer-formats.md#identity-format.
  */
 export interface MemberMarker {
   /** The cluster id. Both it and `id` are absent if the file is corrupt. */

@@ -7,7 +7,7 @@ import { HandshakeError, readBytes } from './handshake.js'
 
 /*
  * TLS 1.3 between nodes, with a pre-shared key instead of certificates. The peer handshake runs inside the TLS
- * connection. See docs/cluster/peer-formats.md#tls.
+ * connection. See docs/internals/cluster/peer-formats.md#tls.
  */
 
 /** A secret with which nodes connect, and whether they do so over TLS. */

@@ -150,7 +150,8 @@ interface Peer {
  * commands and one for bulk transfers. Frames may be lost, but are never resent.
  *
  * Connections are authenticated, bidirectional, and dialled on demand by whichever node has something to send. If two
- * nodes dial each other simultaneously, the connection from the lower node id wins. See docs/cluster/peer-formats.md.
+ * nodes dial each other simultaneously, the connection from the lower node id wins. See
+ * docs/internals/cluster/peer-formats.md.
  */
 export class PeerTransport {
   /** The cluster id for handshakes. Set it as soon as it is known. */

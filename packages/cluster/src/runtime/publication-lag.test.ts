@@ -47,7 +47,7 @@ test('one peer with a newer topology makes the lag of all buckets count', async 
   expect(await lag.status(Buffer.from('c'))).toEqual({ unpublishedMs: 5, unreachableNodes: 0 })
 })
 
-test('the responses have the text of docs/cluster/strong-formats.md', () => {
+test('the responses have the text of docs/internals/cluster/strong-formats.md', () => {
   const lag = lagOf([
     [1, 10],
     [2, 7],

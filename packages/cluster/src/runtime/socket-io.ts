@@ -3,8 +3,8 @@ import type { Socket } from 'node:net'
 
 /*
  * Socket reads and writes that bypass Node's streams, whose overhead exceeds that of the system calls for small
- * messages. See docs/design.md#sockets-bypass-nodes-streams. Both directions use private Node fields, and fall back to
- * the stream if a Node version does not have them.
+ * messages. See docs/internals/design.md#sockets-bypass-nodes-streams. Both directions use private Node fields, and
+ * fall back to the stream if a Node version does not have them.
  */
 
 /** Maximum size of a single socket read, in bytes. */

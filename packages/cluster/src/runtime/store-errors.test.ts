@@ -15,7 +15,7 @@ import { LogBacklog } from './log-backlog.js'
 import { openStrongDisk } from './open-strong-disk.js'
 
 // Sends each of the engine's error codes through the real storage adapters, into the code that handles it. The expected
-// treatments are those of docs/cluster/storage-failures.md.
+// treatments are those of docs/internals/cluster/storage-failures.md.
 
 const expected: Record<ErrorCode, Treatment> = {
   CASKADE_CORRUPTION: 'heal',

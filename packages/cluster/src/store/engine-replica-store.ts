@@ -34,8 +34,8 @@ const witnessKey = Buffer.from('witness')
 
 /**
  * Engine options that a node needs, in addition to those that the operator chooses. They make a compaction quarantine
- * corrupt tables, whose records the node then refetches from other replicas (docs/cluster/repair.md). Without them, the
- * engine would become read-only.
+ * corrupt tables, whose records the node then refetches from other replicas (docs/internals/cluster/repair.md). Without
+ * them, the engine would become read-only.
  */
 export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
 

@@ -11,8 +11,8 @@ const kind = { synced: 's', unsynced: 'u', lost: '!' } as const
 
 /**
  * Tells a killed process, which has lost nothing, from a power cut, a truncated log or a copy of a running node's disk
- * (docs/cluster/repair.md#after-a-power-cut). It keeps the sequence number of the last acknowledged write in shared
- * memory, and the name of that memory in an entry of the store. `EngineReplicaStore` owns it.
+ * (docs/internals/cluster/repair.md#after-a-power-cut). It keeps the sequence number of the last acknowledged write in
+ * shared memory, and the name of that memory in an entry of the store. `EngineReplicaStore` owns it.
  */
 export class LossWitness {
   /** See `ReplicaStore.forgotWrites`. */

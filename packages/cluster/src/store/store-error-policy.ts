@@ -2,7 +2,7 @@ import type { ErrorCode } from '@caskade/engine'
 
 /**
  * What a member does about an error of its record store, state store, journal or backlog. Except for `stop`, the failed
- * call has had no effect, and the member keeps running. See docs/cluster/storage-failures.md.
+ * call has had no effect, and the member keeps running. See docs/internals/cluster/storage-failures.md.
  *
  * - `full`, `exhausted`: the disk is full, or the process is out of file descriptors or threads. The member refuses the
  *   write, and retries its own work until the shortage is over.

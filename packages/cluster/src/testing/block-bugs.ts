@@ -7,7 +7,9 @@ const sender = inFile('block-sender.js')
 const receiver = inFile('block-receiver.js')
 const data = inFile('replica-data.js')
 
-/** Deliberate bugs for mutation testing. Each breaks a rule of batched replication in docs/cluster/strong.md. */
+/**
+ * Deliberate bugs for mutation testing. Each breaks a rule of batched replication in docs/internals/cluster/strong.md.
+ */
 export const blockBugs: Record<string, StrongBug> = {
   'an entry of a block is taken after a gap': receiver(
     'numbers[line + column.last] === number - 1',

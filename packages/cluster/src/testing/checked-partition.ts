@@ -77,7 +77,7 @@ export class CheckedPartition {
 
   /**
    * Appends a configuration with the next term. Does nothing if the change of replicas is invalid (rule 6 of
-   * docs/cluster/strong.md).
+   * docs/internals/cluster/strong.md).
    */
   addConfig(leader: MemberNumber, owners: readonly MemberNumber[]): void {
     if (!this.#isValidNextReplicaSet(this.partitionConfigs, owners)) return

@@ -67,8 +67,8 @@ const healing = inFile('healing.js')
 const followerRole = inFile('follower-role.js')
 
 /**
- * Deliberate bugs that break rule 38 of docs/cluster/strong.md (erase only the damaged range), each with the steps that
- * expose it.
+ * Deliberate bugs that break rule 38 of docs/internals/cluster/strong.md (erase only the damaged range), each with the
+ * steps that expose it.
  */
 const cases: Record<string, readonly [StrongBug, (history: HealingHistory) => void]> = {
   'a deleted key that damage has brought back stays': [

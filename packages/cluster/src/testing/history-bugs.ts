@@ -4,7 +4,7 @@ const closedTime = inFile('closed-time-tracker.js')
 const steps = inFile('transaction-steps.js')
 const reader = inFile('history-reader.js')
 
-/** Deliberate bugs in the change history. Each breaks one rule of docs/engine/history.md. */
+/** Deliberate bugs in the change history. Each breaks one rule of docs/internals/engine/history.md. */
 export const historyBugs = {
   'time is closed beyond an entry that is not committed': closedTime(
     'this.firstUncommittedTime(replica))',

@@ -55,8 +55,8 @@ const records = inFile('range-records.js')
 const repair = inFile('range-repair.js')
 
 /**
- * Deliberate bugs that break the range repair rules 39 to 41 of docs/cluster/strong.md, each with the steps that expose
- * it.
+ * Deliberate bugs that break the range repair rules 39 to 41 of docs/internals/cluster/strong.md, each with the steps
+ * that expose it.
  */
 const cases: Record<string, readonly [StrongBug, (history: RepairHistory) => void]> = {
   'a repair keeps a deleted key that damage has brought back': [

@@ -2,7 +2,7 @@ import { inFile, type StrongBug } from './strong-bugs.js'
 
 const sharedReads = inFile('shared-reads.js')
 
-/** Deliberate bugs that each break a rule of docs/cluster/strong.md#shared-reads. */
+/** Deliberate bugs that each break a rule of docs/internals/cluster/strong.md#shared-reads. */
 export const sharedReadBugs: Record<string, StrongBug> = {
   'a read shares one that has already left': sharedReads('id <= command.sentAfterId', 'true'),
   'a shared read overtakes an earlier write of its client': sharedReads(

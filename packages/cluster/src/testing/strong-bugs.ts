@@ -19,7 +19,9 @@ const partitionConfig = inFile('partition-config.js')
 const sender = inFile('snapshot-sender.js')
 const healing = inFile('healing.js')
 
-/** Deliberate bugs in the replication of strong partitions. Each breaks one rule of docs/cluster/strong.md. */
+/**
+ * Deliberate bugs in the replication of strong partitions. Each breaks one rule of docs/internals/cluster/strong.md.
+ */
 export const strongBugs: Record<string, StrongBug> = {
   'a write is answered before a majority has it': leaderRole(
     'reachedByMajority(leaderState.partitionConfig.owners',

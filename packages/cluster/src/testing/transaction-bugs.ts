@@ -9,7 +9,7 @@ const scheduler = inFile('replica-scheduler.js')
 const pages = inFile('page-reader.js')
 const data = inFile('replica-data.js')
 
-/** Deliberate bugs in transactions. Each breaks one rule of docs/cluster/transactions.md. */
+/** Deliberate bugs in transactions. Each breaks one rule of docs/internals/cluster/transactions.md. */
 export const transactionBugs: Record<string, StrongBug> = {
   'a command runs although it has met a lock': pendingCommands('pending.lock = store.blockedBy;', ''),
   'a transaction that is refused because of a lock writes nevertheless': steps(

@@ -72,24 +72,24 @@ const lockedMaxMs = 5000
 const largeMaxMs = 30_000
 /**
  * Interval at which nodes run the cleanup, recovery and keepalive timers (rules 6, 7 and 16 of
- * docs/cluster/transactions.md).
+ * docs/internals/cluster/transactions.md).
  */
 const sweepMs = 100
 /**
  * The coordinator of a long transaction sends keepalives, which pause the timeouts of commands that wait for the
  * transaction. This is how long one keepalive lasts, unless the coordinator cancels it (rule 16 of
- * docs/cluster/transactions.md).
+ * docs/internals/cluster/transactions.md).
  */
 const keepaliveTtlMs = 2000 + sweepMs
 /**
  * Time within which a leader must remove the stored outcome of a finished transaction (rule 6 of
- * docs/cluster/transactions.md). It allows five intervals of the cleanup timer (`sweepMs`), which the leader needs to
- * visit all its partitions.
+ * docs/internals/cluster/transactions.md). It allows five intervals of the cleanup timer (`sweepMs`), which the leader
+ * needs to visit all its partitions.
  */
 const outcomeRemovalMs = 1500 + 5 * sweepMs
 /**
  * If a transaction's outcome has been stored for this long, the partition's leader stops waiting for the transaction's
- * coordinator, and resends the transaction's writes itself (rule 7 of docs/cluster/transactions.md).
+ * coordinator, and resends the transaction's writes itself (rule 7 of docs/internals/cluster/transactions.md).
  */
 const outcomeAgeMs = 2500
 const nothing = new Uint8Array()
@@ -141,7 +141,7 @@ export class TransactionWorld implements ListCluster {
   #isHealed = false
   /**
    * Number of messages that cancel a long transaction's keepalive, and that were lost or are still in flight (rule 16
-   * of docs/cluster/transactions.md).
+   * of docs/internals/cluster/transactions.md).
    */
   #undeliveredWithdrawals = 0
   /** For each partition, the time of the last leader change in the topology. */

@@ -4,7 +4,8 @@ import { MalformedFrameError } from './malformed-frame-error.js'
 import { type KeyMessage, type RequestRef, readOptional, writeOptional } from './replication-messages.js'
 
 // Encodes the messages of the packed path. A block is an id and a list of entries, and its reply lists the entries that
-// did not simply succeed. Decoded byte fields are views into the frame. See docs/cluster/multi-master-formats.md.
+// did not simply succeed. Decoded byte fields are views into the frame. See
+// docs/internals/cluster/multi-master-formats.md.
 
 export const blockEntriesMax = 1024
 /** Size of a reply without exceptions. */

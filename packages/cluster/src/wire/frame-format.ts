@@ -6,7 +6,7 @@ import type { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
 
 /*
- * docs/cluster/peer-formats.md#frame-format
+ * docs/internals/cluster/peer-formats.md#frame-format
  *
  * u32 magic "CPF2" | u32 crc of everything after it | u32 cluster id low, u32 high | u32 member | u32 incarnation |
  * u53 topology epoch | messages: (u8 type | u32 body length | body)*

@@ -4,7 +4,7 @@ import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 
 // Encodes the messages of multi-master requests. Decoded byte fields are views into the frame. See
-// docs/cluster/multi-master-formats.md.
+// docs/internals/cluster/multi-master-formats.md.
 
 /**
  * Codes for the `requester` field of a request. Each names the component that sent the request, and that gets the

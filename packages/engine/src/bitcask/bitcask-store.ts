@@ -123,7 +123,7 @@ const liveShare = 1 / 16
 
 /**
  * The Bitcask backend, which `openStore` creates for `store: 'bitcask'`. Records live in append-only data files, and an
- * in-memory keydir locates each key's newest record. See docs/engine/bitcask.md.
+ * in-memory keydir locates each key's newest record. See docs/internals/engine/bitcask.md.
  *
  * This class owns the keydir, the open data files and the snapshots, and implements reads. It delegates writes to
  * `KeydirLog`, and finalizing and merging to `BitcaskBackground`. The keydir stores only hashes, so every lookup must

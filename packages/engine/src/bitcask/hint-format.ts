@@ -6,7 +6,7 @@ import { offsetLimit } from './keydir/keydir.js'
 
 /**
  * A hint file lists the locations of one data file's records, so that an open can load the keydir without reading the
- * data file. See docs/engine/bitcask.md#hint-format.
+ * data file. See docs/internals/engine/bitcask.md#hint-format.
  *
  *   header (96 bytes) | entries of 24 bytes, ascending by slot | crc u32 of everything before it
  *

@@ -8,7 +8,7 @@ import { chunkRuns } from './keydir/keydir-memory.js'
 
 /**
  * A keydir snapshot is an image of the keydir at the time the store was closed. It lets the next open skip the hint
- * files. See docs/engine/bitcask.md#keydir-snapshot-format.
+ * files. See docs/internals/engine/bitcask.md#keydir-snapshot-format.
  *
  *   header (64 bytes) | data files | their `pinnedBy` file numbers | size of each slot's hash table | crc u32
  *   then groups (runs) of hash tables in their in-memory layout, each with a crc u32

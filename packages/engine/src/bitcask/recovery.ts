@@ -47,8 +47,8 @@ export interface RecoveryTarget {
 }
 
 /**
- * Opens a directory's data files and loads the keydir. docs/engine/durability.md lists what each kind of crash leaves
- * behind.
+ * Opens a directory's data files and loads the keydir. docs/internals/engine/durability.md lists what each kind of
+ * crash leaves behind.
  *
  * 1. Read the manifest that CURRENT names. Every data file that it lists must exist. A file with a recorded end offset
  *    is finalized, and fsynced up to that offset.

@@ -6,7 +6,7 @@ import { crc32 as nativeCrc32 } from 'node:zlib'
  * The algorithm is slicing-by-16 (Kounavis and Berry, 2005), reading words through a DataView. It takes 38 ns for 40
  * bytes and 96 ns for 140. The `crc-32` package takes 114 and 147 ns, and `zlib.crc32` 163 and 207 ns, because both
  * need a new view for each call. Long slices go to `zlib.crc32`, which is faster for them. See
- * docs/design.md#the-hot-path-does-not-use-the-usual-libraries.
+ * docs/internals/design.md#the-hot-path-does-not-use-the-usual-libraries.
  */
 const tables = makeTables()
 const nativeBytesMin = 768

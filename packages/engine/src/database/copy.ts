@@ -4,8 +4,8 @@ import type { StoreHistory } from '../store-history.js'
 import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 
 /*
- * Defines which metadata each way of copying a database preserves: see docs/operations/backup.md#which-copy-keeps-what.
- * For the records themselves, see spaces.ts.
+ * Defines which metadata each way of copying a database preserves: see
+ * docs/reference/backup-contents.md#which-copy-keeps-what. For the records themselves, see spaces.ts.
  */
 
 /**

@@ -107,7 +107,7 @@ export type CatalogEdit = (catalog: Catalog) => Catalog
 
 /**
  * The interface through which history, indexes and background tasks use a database, whether it is a standalone store
- * (`StoreEnv`) or a cluster. Ordinary puts and gets bypass it. See docs/engine/tasks.md.
+ * (`StoreEnv`) or a cluster. Ordinary puts and gets bypass it. See docs/internals/engine/tasks.md.
  */
 export interface DatabaseEnv {
   readonly runtime: Runtime

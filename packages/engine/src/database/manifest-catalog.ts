@@ -35,7 +35,7 @@ const readOnlyProblem = {
  *
  * Once history or an index has been enabled, it routes all writes through `Commits`, and is called *active*. Storing
  * only users and eviction settings does not activate it. It becomes inactive when `handOver` passes the catalog to a
- * cluster. See docs/engine/history.md#the-catalog.
+ * cluster. See docs/internals/engine/history.md#the-catalog.
  */
 export class ManifestCatalog implements StoreFeatures {
   readonly env: StoreEnv

@@ -101,7 +101,7 @@ const burstMs = 500
  * there, according to their `Pace`.
  *
  * Runs (rounds) of a task registered with `add` never overlap, and a failed run is retried, unless it broke an
- * invariant. The scheduler also keeps each task's status. See docs/engine/tasks.md.
+ * invariant. The scheduler also keeps each task's status. See docs/internals/engine/tasks.md.
  */
 export class Tasks {
   /**

@@ -6,7 +6,7 @@ import type { KeyRing } from '../key-ring.js'
 
 /**
  * An encrypted file wraps the bytes of a plaintext file in *parts*, each of which is one AES-GCM message. See
- * docs/engine/encrypted-file-format.md.
+ * docs/internals/engine/encrypted-file-format.md.
  *
  *   header, twice: magic u64 | version u32 | capacity u32 | key id 8 | random 32 | check 16
  *   part:          offset u32 | length u32 | count u32 | ciphertext | tag 16

@@ -24,7 +24,7 @@ export function mapWhole(
 
 /**
  * Unmaps a file but does not detach its ArrayBuffer, because detaching any buffer slows down all typed arrays (see
- * docs/design.md). Views of the unmapped file then read zeros.
+ * docs/internals/design.md). Views of the unmapped file then read zeros.
  */
 export function unmap(mapping: Mapping): void {
   mapping.close({ detach: false })

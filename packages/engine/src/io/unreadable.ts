@@ -3,7 +3,7 @@ import type { ReadFile, Storage } from './storage.js'
 
 /*
  * An unreadable sector is treated as corruption, like a checksum mismatch. See
- * docs/engine/durability.md#unreadable-sectors.
+ * docs/internals/engine/durability.md#unreadable-sectors.
  */
 
 export const unreadableMessage = 'the disk cannot read it (EIO): read the kernel log, then check the disk'

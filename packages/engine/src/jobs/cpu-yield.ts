@@ -23,7 +23,7 @@ export function enableCpuYield(): void {
 /**
  * Sleeps briefly if this thread's time slice is used up. Long jobs call this often, because Linux lets even a
  * low-priority thread keep its core until the next timer tick, up to 4 ms away. The sleep lets the main thread run
- * immediately, without reducing this thread's CPU share. See docs/design.md#tail-latency.
+ * immediately, without reducing this thread's CPU share. See docs/internals/design.md#tail-latency.
  */
 export function yieldCpu(): void {
   if (sleeper === undefined) return

@@ -92,7 +92,7 @@ export interface KernelHost {
 
 /**
  * An instance of the WebAssembly kernel, which runs the per-record loops of flushes, compactions, ingests and log
- * replay, and decompresses large values. See docs/engine/kernel.md.
+ * replay, and decompresses large values. See docs/internals/engine/kernel.md.
  *
  * Each thread caches one instance. Callers borrow it through `withKernel`, which frees all earlier allocations.
  */

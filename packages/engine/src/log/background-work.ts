@@ -22,7 +22,7 @@ const wakeMsMin = 1000
  */
 const wakeMsMax = 60_000
 
-/** Controls background work right after a store is opened. See docs/engine/lsm.md#short-lived-processes. */
+/** Controls background work right after a store is opened. See docs/internals/engine/lsm.md#short-lived-processes. */
 export interface StartOptions {
   /**
    * For this long after the store opens, compactions start only if they are overdue, meaning that earlier processes

@@ -3,7 +3,7 @@ import { crc32 } from '../bytes/checksum.js'
 
 /**
  * The CLOCK file has two slots, which are written alternately so that one is always intact. See
- * docs/engine/clock-format.md.
+ * docs/internals/engine/clock-format.md.
  *
  *   slot: magic u64 | version u32 | time f64 | crc u32
  */

@@ -2,7 +2,8 @@ import { crc32 } from '../bytes/checksum.js'
 import { CorruptionError, NewerFormatError } from '../errors.js'
 
 /**
- * The format of a log segment, which serves as both write-ahead log and memtable. See docs/engine/segment-format.md.
+ * The format of a log segment, which serves as both write-ahead log and memtable. See
+ * docs/internals/engine/segment-format.md.
  *
  *   page 0: header, two watermark copies         4096: frames, back to back, 8-byte aligned, then zeros
  *   frame:  crc u32 | payload length u32 | record count u32, then the records: one write, or one atomic batch

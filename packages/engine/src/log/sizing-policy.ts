@@ -1,6 +1,6 @@
 /*
  * Sizes a store's log segments and its limit on garbage by its live data. Garbage is the data that is overwritten,
- * deleted or expired, but still on disk. See docs/engine/disk-use.md.
+ * deleted or expired, but still on disk. See docs/reference/disk-use.md.
  */
 
 export interface SizingLimits {

@@ -1,6 +1,6 @@
 import type { DiskBytes } from '../io/storage.js'
 
-/* Throttles writers as the disk fills, before puts are rejected. See docs/engine/lsm.md#write-throttling. */
+/* Throttles writers as the disk fills, before puts are rejected. See docs/internals/engine/lsm.md#write-throttling. */
 
 const delayMsMax = 1000
 /**

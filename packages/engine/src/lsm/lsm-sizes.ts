@@ -8,7 +8,7 @@ import type { VersionSet } from './version-set.js'
 /** The garbage that one memtable may hold, as a fraction of the live data. */
 const liveShare = 1 / 8
 
-/** Derives an LSM store's memtable size and compaction policy from its live data. See docs/engine/disk-use.md. */
+/** Derives an LSM store's memtable size and compaction policy from its live data. See docs/reference/disk-use.md. */
 export class LsmSizes {
   readonly liveData: LiveData
   readonly sizer: StoreSizer

@@ -152,7 +152,7 @@ const smallClearBytes = 1 << 20
 const noBytes = new Uint8Array(0)
 
 /**
- * The LSM backend of `Store`, created by `openStore`. See docs/engine/lsm.md.
+ * The LSM backend of `Store`, created by `openStore`. See docs/internals/engine/lsm.md.
  *
  * It owns and connects the memtables (`MemtableLog`), the tables (`VersionSet`), the read path (`LsmReads`) and the
  * flush and compaction scheduler (`LsmBackground`). The class itself validates writes, and implements `clear` and

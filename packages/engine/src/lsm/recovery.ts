@@ -42,8 +42,8 @@ export interface RecoveryOptions {
 }
 
 /**
- * Recovers a directory to its last consistent state, for `LsmStore.open`. docs/engine/durability.md lists what a crash
- * at each point leaves behind.
+ * Recovers a directory to its last consistent state, for `LsmStore.open`. docs/internals/engine/durability.md lists
+ * what a crash at each point leaves behind.
  *
  * 1. Read the manifest that CURRENT names, to get the live tables and log segments. Each must exist.
  * 2. Replay the log.

@@ -23,7 +23,7 @@ interface QueuedTable {
 
 /**
  * Prefaults and verifies each mapped table in a background thread, so that the first read of a block pays for no page
- * fault or checksum. See docs/engine/lsm.md#warm-up.
+ * fault or checksum. See docs/internals/engine/lsm.md#warm-up.
  *
  * `LsmStore` starts the warm-up after the open, and each new version queues its new tables. One table is processed at a
  * time, and tables are queued only while the store fits into `warmupBytes`.

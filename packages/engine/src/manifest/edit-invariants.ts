@@ -3,7 +3,7 @@ import type { ManifestEdit, ManifestState, SegmentEntry } from './manifest-state
 
 /**
  * Checks an edit that this process has made against the current state, before the edit is written. Edits that are
- * replayed from disk are input, and are not checked here. See docs/engine/durability.md#invariants.
+ * replayed from disk are input, and are not checked here. See docs/internals/engine/durability.md#invariants.
  */
 export function checkEdit(state: ManifestState, edit: ManifestEdit): void {
   const droppedTables = checkDropped('table', state.tables, edit.dropTables)

@@ -10,7 +10,7 @@ import {
   manifestVersion,
 } from './manifest-format.js'
 
-// The expected bytes follow docs/engine/manifest-format.md.
+// The expected bytes follow docs/internals/engine/manifest-format.md.
 
 const u32 = (value: number): Buffer => Buffer.from(Uint32Array.of(value).buffer)
 const [first, second] = [encodeEdit({ sequence: 1 }, 16), encodeEdit({ sequence: 2 }, 38)]

@@ -4,7 +4,7 @@ import { CorruptionError, NewerFormatError, WrongKeyError } from '../errors.js'
 import type { ManifestEdit } from './manifest-state.js'
 
 /**
- * The format of the manifest, a log of edits to the set of live files. See docs/engine/manifest-format.md.
+ * The format of the manifest, a log of edits to the set of live files. See docs/internals/engine/manifest-format.md.
  *
  *   header: magic u64 | version u32 | crc u32
  *   frame:  crc u32 | length u32 | an edit as JSON in UTF-8; the checksum is seeded with the frame's offset

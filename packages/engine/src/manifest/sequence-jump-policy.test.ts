@@ -9,7 +9,7 @@ import {
   skippedSequences,
 } from './sequence-jump-policy.js'
 
-// The expected numbers follow docs/engine/durability.md#versions.
+// The expected numbers follow docs/internals/engine/durability.md#versions.
 
 const epochMs = Date.UTC(2026, 0)
 const nowMs = epochMs + 1000

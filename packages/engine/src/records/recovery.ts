@@ -23,8 +23,8 @@ export interface RecoveredLog {
 
 /**
  * Recovers a record log and opens its segments. A segment whose end offset is in the manifest is complete. The others
- * are replayed, and fsynced before the new manifest lists their ends. See docs/engine/record-log.md for what survives
- * each kind of crash.
+ * are replayed, and fsynced before the new manifest lists their ends. See docs/internals/engine/record-log.md for what
+ * survives each kind of crash.
  */
 export async function recover(
   storage: Storage,

@@ -72,7 +72,7 @@ const prepareEveryBytes = 64 << 10
  *
  * Before the first record is written, the manifest names a *witness*: a shared memory cell that holds the end of the
  * last commit, from which the next open detects lost commits. After a storage failure, the log rejects writes until it
- * is reopened. See docs/engine/record-log.md.
+ * is reopened. See docs/internals/engine/record-log.md.
  */
 export class StoredRecordLog implements RecordLog {
   readonly directory: string

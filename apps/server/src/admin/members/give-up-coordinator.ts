@@ -44,7 +44,7 @@ const retryMs = 100
  *
  * The node that receives the HTTP request coordinates. On every surviving node, this class also handles the
  * coordinator's requests. Before the topology changes, each surviving node must durably record that it rejects the lost
- * nodes. See docs/cluster/topology.md for the steps.
+ * nodes. See docs/internals/cluster/topology.md for the steps.
  */
 export class GiveUpCoordinator {
   readonly #localMember: LocalMember

@@ -13,7 +13,7 @@ export interface RouteCounter {
 
 /**
  * The reason why the fast path that parses requests straight from the socket left a request to node:http. See
- * docs/operations/monitoring.md#metrics.
+ * docs/reference/metrics.md.
  */
 export type DelegationReason = 'route' | 'checks' | 'syntax' | 'size' | 'pipelined' | 'slow' | 'fallback'
 

@@ -1,4 +1,4 @@
-/* The file format is described in docs/server/internals.md#scrub-notes-format. */
+/* The file format is described in docs/internals/server.md#scrub-notes-format. */
 
 /** The background scrub's state, which each member stores in `cluster/scrub.json`. */
 export interface ScrubNotes {

@@ -1,4 +1,4 @@
-// Formats a hash, list, set, sorted set or stream as export lines. See docs/server/import-and-export.md#collections.
+// Formats a hash, list, set, sorted set or stream as export lines. See docs/reference/import-and-export.md#collections.
 import type { CollectionType } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { keyJson } from '../../http/data/record-json.js'

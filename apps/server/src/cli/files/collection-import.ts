@@ -1,4 +1,4 @@
-// Converts the import lines of a collection into Redis commands. See docs/server/import-and-export.md#collections.
+// Converts the import lines of a collection into Redis commands. See docs/reference/import-and-export.md#collections.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'

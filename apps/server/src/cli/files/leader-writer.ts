@@ -10,7 +10,7 @@ const refusalStatuses = [400, 409, 412, 413]
 /**
  * Sends the NDJSON write requests of `BatchSender`. Idempotent requests go to the leader of their hash slot and are
  * retried. Each attempt carries a deadline, which limits how long a failed attempt can still take effect. See
- * docs/server/import-and-export.md#when-a-node-fails.
+ * docs/reference/import-and-export.md#when-a-node-fails.
  */
 export class LeaderWriter {
   readonly #failover: Failover

@@ -4,7 +4,7 @@ import { bitopScript, countScript, deleteScript, releaseScript, trimScript } fro
 
 /*
  * Translates replicated commands into commands that Caskade supports. See
- * docs/server/import-and-export.md#writes-of-redis-8-and-valkey-9.
+ * docs/reference/redis-import.md#writes-of-redis-8-and-valkey-9.
  *
  * A master replicates only writes whose conditions held, so conditions are dropped. An unknown option is never dropped:
  * it stays in the command, which is then rejected and reported.

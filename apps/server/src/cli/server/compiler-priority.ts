@@ -20,7 +20,7 @@ function nameOf(thread: number): string | undefined {
 
 /**
  * Lowers the priority of V8's compiler thread once the main thread has used `afterCpuMs` of CPU time, by when the hot
- * code is compiled. See docs/design.md#tail-latency.
+ * code is compiled. See docs/internals/design.md#tail-latency.
  */
 export function lowerCompilerPriority(afterCpuMs = 10_000): void {
   if (!isNode || process.platform !== 'linux') return

@@ -12,7 +12,7 @@ const setGrowth = (percent: number) => setFlagsFromString(`--heap-growing-percen
 
 /**
  * Lets a busy node's heap grow a lot between full GCs, so that they are rare. A quiet node's heap grows less, because
- * its memory would otherwise rise for a quarter of an hour and look like a leak. See docs/design.md.
+ * its memory would otherwise rise for a quarter of an hour and look like a leak. See docs/internals/design.md.
  */
 export function adaptHeapGrowth(set = setGrowth, afterMs = quietAfterMs): void {
   if (!isNode) return

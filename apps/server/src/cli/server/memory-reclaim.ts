@@ -11,7 +11,7 @@ const [mmapBytes, trimBytes] = [8 << 20, 16 << 20]
 
 /**
  * Periodically triggers GCs and malloc trims, so that dead buffers and free malloc blocks do not fill the memory. See
- * docs/design.md#memory-is-given-back.
+ * docs/internals/design.md#memory-is-given-back.
  */
 export function reclaimMemory(limitBytes: number): void {
   const sample = isNode ? openSampler() : undefined

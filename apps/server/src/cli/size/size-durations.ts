@@ -1,5 +1,5 @@
 // Estimates backup, restore and replacement times for `caskade size`. See
-// docs/operations/sizing.md#backups-and-replacements.
+// docs/internals/sizing-model.md#backups-and-replacements.
 import { defaultNodeConfig } from '@caskade/cluster/internal'
 import { measured } from './size-figures.js'
 import { causalityBytes, measuredReplicas, simulatedRecordBytes, type Workload } from './size-policy.js'

@@ -1,5 +1,5 @@
 // The capacity model of `caskade size`: pure functions from a workload to CPU, memory, disk and network needs.
-// docs/operations/sizing.md gives the formulas, and the source of each figure.
+// docs/internals/sizing-model.md gives the formulas, and the source of each figure.
 import { defaultNodeConfig, takeoverFactor } from '@caskade/cluster/internal'
 import { memtableBytesMaxFor } from '@caskade/engine'
 import { lookupBytesFor, memoryForTables } from '@caskade/engine/internal'

@@ -35,7 +35,7 @@ interface Body {
 
 /**
  * If a causal context's timestamp is further in the future than this, a node's rejection of it is not an error. A node
- * accepts timestamps only up to 5 seconds ahead of its own clock. See docs/cluster/multi-master-formats.md.
+ * accepts timestamps only up to 5 seconds ahead of its own clock. See docs/internals/cluster/multi-master-formats.md.
  */
 const contextAheadMsMax = 4000
 

@@ -39,7 +39,7 @@ const infoAccess: RoutePermission = { command: 'info' }
 const audited = (command: string): RoutePermission => ({ command, isAudited: true })
 const adminAccess = audited('config|set')
 
-/** The permission that each method and route requires. See docs/operations/users.md#over-http. */
+/** The permission that each method and route requires. See docs/reference/acl.md#over-http. */
 export const routePermissions: Readonly<Record<string, RoutePermission>> = {
   'GET /api/v1/kv/:key': byOperations,
   'PUT /api/v1/kv/:key': byOperations,

@@ -6,7 +6,7 @@ import type { WriteResult } from '../../routing/multi-master-route.js'
 import { responseBytesMax, responseTooLarge } from '../../routing/request/response-limits.js'
 import { escapedLength, type JsonWriter, jsonBytes, jsonResponse } from './json-writer.js'
 
-/* Serialises records as JSON. See docs/server/http.md#values. */
+/* Serialises records as JSON. See docs/reference/http.md#values. */
 
 /** Up to this length, checking for ASCII in a loop is faster than calling the native `isUtf8`. */
 const loopBytesMax = 48

@@ -44,7 +44,7 @@ export interface HttpPortOptions {
  *
  * Each request goes to the first of three handlers that accepts it: `SocketPath` (bypasses node:http and Fastify),
  * `DirectRoute` behind node:http (bypasses Fastify), or Fastify. All servers share the same budgets. See
- * docs/server/internals.md#the-http-socket-path.
+ * docs/internals/server.md#the-http-socket-path.
  */
 export class HttpPort {
   readonly counters = new HttpCounters()
@@ -187,7 +187,7 @@ export class HttpPort {
 
   /**
    * Stops listening and closes the connections, within `drainMs`. A second call with 0 closes all connections
-   * immediately. See docs/operations/configuration.md#stopping.
+   * immediately. See docs/reference/configuration.md#stopping.
    */
   async close(drainMs: number): Promise<void> {
     if (this.#closed !== undefined && drainMs === 0) this.#cutOff.abort()

@@ -13,7 +13,7 @@ import { SocketConnection } from './socket-connection.js'
  * the socket. `HttpPort` creates one instance per server.
  *
  * It owns the `SocketConnection` objects, their shared response writer, and the timer that checks their timeouts. See
- * docs/server/internals.md#the-http-socket-path.
+ * docs/internals/server.md#the-http-socket-path.
  */
 export class SocketPath {
   readonly port: HttpPort

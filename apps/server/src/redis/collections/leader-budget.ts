@@ -28,7 +28,7 @@ const membersMax = 50_000
 export class OffloadError extends LimitError {}
 
 /**
- * Limits how long a request blocks its leader's event loop: docs/cluster/transactions.md#large-commands.
+ * Limits how long a request blocks its leader's event loop: docs/internals/cluster/transactions.md#large-commands.
  *
  * `LeaderContext` calls `begin` for each request. Collection commands and key scans then report their work, measured in
  * B-tree page accesses. Over the limit, the reporting methods throw `OffloadError`, and the request runs again in a

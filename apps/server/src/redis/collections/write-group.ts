@@ -21,7 +21,7 @@ export function mayGroup(
 }
 
 /**
- * Coalesces the writes of consecutive collection commands: docs/engine/collections.md#write-groups.
+ * Coalesces the writes of consecutive collection commands: docs/internals/engine/collections.md#write-groups.
  *
  * Collections stay open from one command to the next, so each changed B-tree page and root record is written only once.
  * `PipelineGroup` and scripts use the group. Only commands with `joinsGroup` see its changes before they are written. A

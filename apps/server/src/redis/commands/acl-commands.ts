@@ -178,7 +178,8 @@ const help = [
 
 const publicFlags = 'noscript loading stale'
 const adminFlags = `admin ${publicFlags}`
-const stored = 'is persisted immediately, applies to [all nodes](../operations/users.md), and is rejected in `MULTI`'
+const stored =
+  'is persisted immediately, applies to [all nodes](acl.md#when-changes-take-effect), and is rejected in `MULTI`'
 const hashes =
   'shows salted scrypt hashes of passwords instead of SHA-256. There is no `sanitize-payload` flag: `RESTORE` ' +
   'always validates its payload'

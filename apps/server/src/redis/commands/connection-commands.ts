@@ -432,7 +432,7 @@ const clientSubcommands: readonly CommandSpec[] = [
     since: '7.2.0',
     complexity: 'O(1)',
     summary: 'Accepted without effect: access times are not stored',
-    differs: 'has no effect: each read counts as a use for [eviction](../guides/cache.md)',
+    differs: 'has no effect: each read counts as a use for [eviction](eviction.md)',
     run: clientSwitch((session, on) => {
       session.noTouch = on
     }),

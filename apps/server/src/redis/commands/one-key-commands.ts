@@ -12,7 +12,7 @@ import { isForwarded } from '../host/leader-listing.js'
 import { scriptIn } from '../scripts/undeclared-keys.js'
 import type { RespNode, Session } from '../sessions/session.js'
 
-/* Decides whether and how a script or an EXEC runs in a multi-master bucket: docs/cluster/conditions.md#scripts-and-multi */
+/* Decides whether and how a script or an EXEC runs in a multi-master bucket: docs/internals/cluster/conditions.md#scripts-and-multi */
 
 const request = new CommandRequest()
 

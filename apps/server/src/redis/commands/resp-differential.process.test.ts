@@ -37,7 +37,7 @@ function sameTimes(a: string, b: string): boolean {
   )
 }
 
-/** Returns whether the replies differ only in a way that docs/server/resp.md documents. */
+/** Returns whether the replies differ only in a way that docs/reference/resp.md documents. */
 function documented(words: CommandArgs, theirs: string, ours: string): boolean {
   const name = String(words[0]).toLowerCase()
   const sub = String(words[1] ?? '').toLowerCase()
@@ -67,7 +67,9 @@ function same(words: CommandArgs, theirs: string, ours: string): boolean {
   return documented(words, theirs, ours)
 }
 
-/** Matches commands that a multi-node cluster rejects or answers differently inside MULTI. See docs/server/resp.md. */
+/**
+ * Matches commands that a multi-node cluster rejects or answers differently inside MULTI. See docs/reference/resp.md.
+ */
 const differsInCluster = (words: CommandArgs) => /^(keys|scan|dbsize|randomkey|flush|wait)/i.test(String(words[0]))
 
 /** Whether the kind of bucket explains that this command was refused. */

@@ -115,8 +115,7 @@ export const trackingSubcommands: readonly CommandSpec[] = [
     arity: -3,
     since: '6.0.0',
     summary: 'Switch invalidations for a client-side cache on or off',
-    differs:
-      'needs RESP3, and refuses `BCAST` and `REDIRECT`. See [client-side caching](../guides/client-side-caching.md)',
+    differs: 'needs RESP3, and refuses `BCAST` and `REDIRECT`. See [client tracking](client-tracking.md)',
     run: clientTracking,
   },
   {

@@ -8,7 +8,7 @@ import type { ReplyLanes } from '../../routing/strong/reply-lanes.js'
 import { laneState } from '../../routing/strong/reply-lanes.js'
 
 /*
- * Failover for scripts that write: docs/server/scripts.md#when-a-leader-dies
+ * Failover for scripts that write: docs/reference/scripts.md#when-a-leader-dies
  *
  * Job queue libraries treat a script error as a failure of the job. So if a script's leader dies, the client's node
  * queries the new leader for the reply, and resends the script if it has not run.

@@ -1,6 +1,6 @@
 /*
  * The format of `partition-notes.json`, which records usage patterns that need a single partition:
- * docs/server/internals.md#partition-notes-format
+ * docs/internals/server.md#partition-notes-format
  */
 
 const kinds = ['spanning', 'script', 'multi'] as const

@@ -4,7 +4,7 @@ import { type Lua, luaType, type ValueSource } from '../../lua/lua.js'
 import { doubleText } from '../double-text.js'
 import { ReplyTooLargeError, type ReplyWriter } from '../reply-writer.js'
 
-/* Conversions between Redis replies and Lua values. See docs/server/scripts.md. */
+/* Conversions between Redis replies and Lua values. See docs/reference/scripts.md. */
 
 const depthMax = 1000
 /** Maximum length of a status or error reply. */

@@ -1,6 +1,6 @@
 /*
  * The peer requests with which a node tracks keys at their leader. They are JSON objects. Keys include their database
- * prefix, and are decoded as latin1. See docs/server/internals.md#tracking-format.
+ * prefix, and are decoded as latin1. See docs/internals/server.md#tracking-format.
  */
 
 /** Size of the keys at which a request or response is full. */

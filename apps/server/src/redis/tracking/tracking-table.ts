@@ -43,7 +43,7 @@ interface TrackedKey {
  * invalidation, and the table forgets the key. Keys include their database prefix, and are decoded as latin1.
  *
  * A key must be watched before the read begins. Any write that the read does not see is then applied later, and so is
- * reported. If that cannot be ensured, the key is invalidated early. See docs/server/internals.md#client-tracking.
+ * reported. If that cannot be ensured, the key is invalidated early. See docs/internals/server.md#client-tracking.
  */
 export class TrackingTable<Client extends Reader = Reader> {
   readonly clients: Set<Client> = new Set()

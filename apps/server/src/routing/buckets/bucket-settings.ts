@@ -55,7 +55,8 @@ interface BucketSettingsWriterDeps extends StoreChangeDeps {
  *
  * Each multi-master bucket has a store of its own, so a prefix may enter or leave one only while it has no keys. Such
  * a change first blocks requests for the prefix, then checks that the prefix is empty, and finally commits or rolls
- * back. Any node can finish an abandoned change. See docs/cluster/multi-master.md#creating-and-deleting-a-bucket.
+ * back. Any node can finish an abandoned change. See
+ * docs/internals/cluster/multi-master.md#creating-and-deleting-a-bucket.
  */
 export class BucketSettingsWriter {
   /** How often a new topology has assigned keys to another store. */

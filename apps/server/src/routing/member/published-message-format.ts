@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '@caskade/cluster'
 
 /*
- * Encodes the batches in which pub/sub messages are relayed to peers: docs/server/internals.md#published-message-format
+ * Encodes the batches in which pub/sub messages are relayed to peers: docs/internals/server.md#published-message-format
  */
 
 export interface PublishedMessage {

@@ -2,7 +2,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { afterEach, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../test-cluster/index.js'
 
-// Tests the effects of wrong clocks that the table in docs/runbooks/wrong-clock.md lists.
+// Tests the effects of wrong clocks that the table in docs/internals/cluster/wrong-clocks.md lists.
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
 /** The clock offset of each node. */

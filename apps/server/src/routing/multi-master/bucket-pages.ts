@@ -68,7 +68,7 @@ interface BucketPagesDeps {
  * all use it. It also answers the scan requests of peers.
  *
  * One replica scans its records, and others compare them by hash. Only the keys on which they disagree need an
- * individual quorum read. See docs/cluster/range-jobs.md#multi-master-buckets.
+ * individual quorum read. See docs/internals/cluster/range-jobs.md#multi-master-buckets.
  */
 export class BucketPages {
   readonly #deps: BucketPagesDeps

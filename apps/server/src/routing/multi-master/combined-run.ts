@@ -5,7 +5,7 @@ import { errorOf, isDefaultQuorum, type SuccessResult, withoutExpired } from './
 import type { QuorumDeps, QuorumRequest, QuorumRun } from './quorum-run.js'
 
 /*
- * Combines a connection's consecutive commands on one key (docs/server/internals.md#commands-on-one-multi-master-key).
+ * Combines a connection's consecutive commands on one key (docs/internals/server.md#commands-on-one-multi-master-key).
  * All of them had arrived before the first began, so its result is as fresh as any of them needs. Combined writes
  * are one change in the history, which promises only the states that replicas have stored.
  */

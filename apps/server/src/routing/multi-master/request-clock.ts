@@ -6,7 +6,7 @@ import type { LocalMember } from '../member/local-member.js'
 /**
  * The clock by which multi-master requests compute and check expiry times. It is that of the store, except on a
  * starting node that does not know the cluster's time: requests then use the node's guess, which the store never sees
- * (docs/cluster/health.md#requests-before-the-time-is-known). `MultiMaster` owns it.
+ * (docs/internals/cluster/health.md#requests-before-the-time-is-known). `MultiMaster` owns it.
  */
 export class RequestClock {
   readonly #localMember: Pick<LocalMember, 'node'>

@@ -4,7 +4,7 @@ import { valueTag, viewOf } from '@caskade/engine'
 import { decodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
 
 /*
- * Idempotency lanes: docs/server/internals.md#commands-in-a-lane
+ * Idempotency lanes: docs/internals/server.md#commands-in-a-lane
  *
  * A lane is a reusable idempotency key, with which a node can learn the outcome of a command whose leader has died. A
  * lane is used for one command at a time, and each command has a higher serial number than the previous one. So the

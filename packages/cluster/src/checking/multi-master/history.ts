@@ -1,6 +1,6 @@
 import type { Level } from '../../port/client-request.js'
 
-/** How a bucket resolves concurrent writes: see docs/server/guarantees.md#multi-master-buckets. */
+/** How a bucket resolves concurrent writes: see docs/reference/guarantees.md#multi-master-buckets. */
 export type Rule = 'lww' | 'siblings' | 'union'
 
 export interface Bucket {
@@ -75,7 +75,7 @@ export interface Operation {
   /**
    * Whether the write may have been applied more than once, because its client retried it after an uncertain outcome.
    * Its timestamp is then unknown, and it may reappear after being overwritten (see
-   * docs/cluster/multi-master.md#a-write).
+   * docs/internals/cluster/multi-master.md#a-write).
    */
   contested: boolean
   /** Whether a node should have responded by the deadline, and did not. */

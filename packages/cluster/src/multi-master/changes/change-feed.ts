@@ -19,9 +19,9 @@ export const publishesChanges = (topology: Topology): boolean =>
   topology.catalog?.value.history !== undefined && protocolOf(topology) >= gates.publication.protocol
 
 /**
- * Feeds the changes of multi-master buckets into the history (docs/cluster/publication.md). It has a `Publication`
- * while the topology calls for one, and does nothing otherwise. `MultiMasterNode` owns it, and `CoordinatedNode` runs its
- * timer, because it needs the strong partitions.
+ * Feeds the changes of multi-master buckets into the history (docs/internals/cluster/publication.md). It has a
+ * `Publication` while the topology calls for one, and does nothing otherwise. `MultiMasterNode` owns it, and
+ * `CoordinatedNode` runs its timer, because it needs the strong partitions.
  */
 export class ChangeFeed implements ColdReceiver {
   readonly #deps: MultiMasterDeps

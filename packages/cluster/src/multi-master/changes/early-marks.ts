@@ -4,9 +4,9 @@ import type { Marks } from './marks.js'
 type Dated = { sinceMs: number }
 
 /**
- * Corrects the times of the marks that a starting node adds before it knows the time (docs/cluster/health.md). They are
- * stored with its lower bound, which never hides a lag but may be days old. Once the time is known, they get that of the
- * node's start. `Publication` owns it.
+ * Corrects the times of the marks that a starting node adds before it knows the time
+ * (docs/internals/cluster/health.md). They are stored with its lower bound, which never hides a lag but may be days
+ * old. Once the time is known, they get that of the node's start. `Publication` owns it.
  */
 export class EarlyMarks {
   readonly #marks: Pick<Marks, 'all' | 'spilled'>

@@ -56,7 +56,7 @@ test.each([
   expect(() => readMarkedRecords(bytes(hex), partitions)).toThrow(MalformedFrameError)
 })
 
-test('stored marks have the bytes of docs/cluster/multi-master-formats.md', () => {
+test('stored marks have the bytes of docs/internals/cluster/multi-master-formats.md', () => {
   for (const [state, hex] of [
     [{ trustedAfterMs: 5, scanAfterMs: undefined }, '0500000000000000'],
     [{ trustedAfterMs: 5, scanAfterMs: 2 ** 40 }, '0500000000000000 0000000000010000'],
@@ -81,7 +81,7 @@ test('stored marks have the bytes of docs/cluster/multi-master-formats.md', () =
   expect(keyOfSpilled(spilledKey(0x205, key))).toEqual(key)
 })
 
-test('the keys of resets have the bytes of docs/cluster/multi-master-formats.md', () => {
+test('the keys of resets have the bytes of docs/internals/cluster/multi-master-formats.md', () => {
   same(resetKey, 'ffff0000')
   same(bucketResetKey(0x102, undefined), 'ffff0000 0102')
   same(bucketResetKey(0x102, bytes('00 0100 6b')), 'ffff0000 0102 00 0100 6b')

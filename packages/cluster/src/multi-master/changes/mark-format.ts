@@ -4,7 +4,10 @@ import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { messageTypeBase } from '../../wire/message-type.js'
 import { bucketOfKey, keyHeadBytes, leafOfKey } from '../replication/stored-key.js'
 
-/* The stored marks of unpublished changes, and their messages: docs/cluster/multi-master-formats.md#mark-format. */
+/*
+ * The stored marks of unpublished changes, and their messages:
+ * docs/internals/cluster/multi-master-formats.md#mark-format.
+ */
 
 export const markType = {
   /** Asks another replica whether it has these records without a mark. It answers only for those that it has. */

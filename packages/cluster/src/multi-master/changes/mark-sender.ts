@@ -53,8 +53,8 @@ interface BucketQueues {
 const groupOf = ({ partition, key }: Mark): number => groupIdOf(partition, bucketOfKey(key))
 
 /**
- * A replica's part of publication (docs/cluster/publication.md). It takes each mark through these stages, until a
- * confirmation clears it:
+ * A replica's part of publication (docs/internals/cluster/publication.md). It takes each mark through these stages,
+ * until a confirmation clears it:
  *
  * 1. A new write waits, because its leader publishes it anyway.
  * 2. The other replicas are asked whether the record is published already, as it is after most repairs. A majority

@@ -31,8 +31,8 @@ const cleanedPerCall = 1024
 const bytesOf = (key: Uint8Array): number => Math.max(keyBytesPerMark, key.length)
 
 /**
- * A node's marks of unpublished changes (docs/cluster/publication.md). A mark is stored ahead of its record, in the
- * same log, so no crash keeps a change and loses its mark. Methods that write throw the store's errors.
+ * A node's marks of unpublished changes (docs/internals/cluster/publication.md). A mark is stored ahead of its record,
+ * in the same log, so no crash keeps a change and loses its mark. Methods that write throw the store's errors.
  *
  * Most marks are cleared within milliseconds. They stay in a hash table, and are stored in numbered slots that later
  * marks overwrite, so that clearing one writes nothing. The others move to `spilled`.

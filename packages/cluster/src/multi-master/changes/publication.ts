@@ -43,8 +43,8 @@ const answerTimeoutMs = 500
 
 /**
  * The publication of multi-master changes on one node, from when the history is switched on until it is switched off
- * (docs/cluster/publication.md). It connects the marks with their sender and the publisher, answers the queries of
- * other replicas, and keeps track of which records the marks cover.
+ * (docs/internals/cluster/publication.md). It connects the marks with their sender and the publisher, answers the
+ * queries of other replicas, and keeps track of which records the marks cover.
  */
 export class Publication implements ChangeMarks, ColdReceiver {
   copied: ChangeMarks['copied']

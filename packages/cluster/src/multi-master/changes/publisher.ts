@@ -95,8 +95,8 @@ interface Entry {
 export type Confirm = (member: MemberNumber, cell: number, high: number, low: number) => void
 
 /**
- * The leader's part of publication (docs/cluster/publication.md). It reads each queued key from a majority, commits
- * the results to the partition's history, and confirms them to the replicas.
+ * The leader's part of publication (docs/internals/cluster/publication.md). It reads each queued key from a majority,
+ * commits the results to the partition's history, and confirms them to the replicas.
  *
  * A partition has one batch at a time for each bucket, and a batch commits only if this node has led since before its
  * reads began. So each state of a key in the history is at least as new as the one before, and no bucket waits for the

@@ -50,7 +50,7 @@ export interface RemovalJob {
 
 /**
  * Removes resurrected values: deleted values that reappeared on this node because it lost a tombstone that the other
- * replicas have already purged (docs/cluster/repair.md#removing-deleted-values).
+ * replicas have already purged (docs/internals/cluster/repair.md#removing-deleted-values).
  *
  * `PullScheduler` passes in suspect keys, and each is read at all other live replicas. A value is removed only if all
  * other replicas confirm the deletion. While a corrupt partition is being refetched, a value whose deletion only some

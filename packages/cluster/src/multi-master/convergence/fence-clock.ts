@@ -5,7 +5,7 @@ const speed = 0.5
 
 /**
  * The highest fence that this node has heard of, advancing at half the speed of the monotonic clock
- * (docs/cluster/repair.md#wrong-clocks). `RepairRounds` owns it.
+ * (docs/internals/cluster/repair.md#wrong-clocks). `RepairRounds` owns it.
  *
  * It keeps the hybrid clock above the fences of all members. While the wall clock is right it lags behind, and has no
  * effect. If a fence lies in the future, it replaces the wall clock, so that fences advance and tombstones are purged.

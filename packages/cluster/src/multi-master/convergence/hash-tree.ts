@@ -58,7 +58,7 @@ export class LeafTable {
 
 /**
  * A Merkle-style tree (Merkle 1987, as in Dynamo) that summarizes one replica's records of a partition in 32 KiB, for
- * anti-entropy (docs/cluster/repair.md). `PartitionTrees` builds and updates it.
+ * anti-entropy (docs/internals/cluster/repair.md). `PartitionTrees` builds and updates it.
  *
  * A node's hash is the XOR of the 64-bit hashes of all records below it, so the order of writes does not matter. A write
  * changes only its leaf. The nodes above are computed when repair asks for them.

@@ -29,8 +29,8 @@ export interface RefetchDeps {
 
 /**
  * Recovers partitions from local corruption (a "refetch"): it discards the corrupt ranges, and fetches the records from
- * all other live replicas (docs/cluster/repair.md#damaged-records). A dead replica is skipped if another one is intact.
- * `Repair` drives it.
+ * all other live replicas (docs/internals/cluster/repair.md#damaged-records). A dead replica is skipped if another one
+ * is intact. `Repair` drives it.
  *
  * Until the fetch completes, this node serves no client requests for the partition, even after a restart. It keeps its
  * readable records, which other damaged replicas may fetch. A sole replica discards nothing until it is drained or

@@ -6,7 +6,7 @@ import { isTreeNode } from './hash-tree.js'
 
 /*
  * The anti-entropy messages with which replicas compare and repair partitions:
- * docs/cluster/multi-master-formats.md#repair-format.
+ * docs/internals/cluster/multi-master-formats.md#repair-format.
  */
 
 /**

@@ -30,8 +30,8 @@ export interface RoundDeps {
 
 /**
  * Runs periodic anti-entropy: it fetches each partition from the other replicas once per `repairIntervalMs`, and
- * derives which tombstones are safe to purge (docs/cluster/repair.md). `Repair` drives it. There is no leader: each
- * cluster member reports to all others, and computes three timestamps in turn.
+ * derives which tombstones are safe to purge (docs/internals/cluster/repair.md). `Repair` drives it. There is no
+ * leader: each cluster member reports to all others, and computes three timestamps in turn.
  *
  * 1. `fencedMs`: this member neither issues nor accepts new writes up to this timestamp. It is the slowest member's
  *    clock minus the grace period, or the time of the `FenceClock` if that is later.

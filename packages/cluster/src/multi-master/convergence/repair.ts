@@ -32,7 +32,7 @@ const scrubsMax = 16
 
 /**
  * The background repair of multi-master partitions: anti-entropy, tombstone collection, recovery from corruption and
- * power cuts, scrubs, and dropping partitions that have moved away (docs/cluster/repair.md).
+ * power cuts, scrubs, and dropping partitions that have moved away (docs/internals/cluster/repair.md).
  *
  * This class only owns and connects the components. `MultiMasterNode` passes it timer ticks, topology changes and
  * repair messages, and only members' messages are accepted. Scans advance in small batches, so that they do not block

@@ -8,7 +8,7 @@ const pageSizeMax = 128
 
 /**
  * Purges tombstones and expired records once all replicas are known to have them, that is, once the partition's
- * repaired watermark has passed them (docs/cluster/repair.md).
+ * repaired watermark has passed them (docs/internals/cluster/repair.md).
  *
  * `Repair` schedules a partition whenever its watermark advances, and scans one batch of records per event loop turn.
  * Only the hash tree leaves that may hold such records are scanned.

@@ -32,7 +32,7 @@ const nameOf = ({ n, member }: PullSource): string => `${n} ${member}`
 
 /**
  * Compares the `UnverifiedPartitions` with their other replicas, and fetches what differs
- * (docs/cluster/repair.md#after-a-power-cut). `Repair` drives it.
+ * (docs/internals/cluster/repair.md#after-a-power-cut). `Repair` drives it.
  *
  * A bucket is verified in a partition once the replicas that were not compared cannot have the only copy of an
  * acknowledged write. While a dead one can, the node reports a possible loss. If that replica is given up, the

@@ -1,6 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 
-// Peer requests about the indexes of multi-master buckets: docs/cluster/bucket-indexes.md#messages. Keys are Latin-1 text.
+// Peer requests about the indexes of multi-master buckets: docs/internals/cluster/bucket-indexes.md#messages. Keys are Latin-1 text.
 
 interface AboutIndex {
   /** The sender's topology epoch. Only a node with the same epoch responds. */

@@ -99,8 +99,8 @@ interface PartitionProgress extends ScanProgress {
 const comparePositions = (a: Position, b: Position): number => a.partition - b.partition || compareBytes(a.key, b.key)
 
 /**
- * Reads one page of a bucket with the guarantees of quorum reads (docs/cluster/range-jobs.md#multi-master-buckets).
- * `BucketScans` creates one instance per page.
+ * Reads one page of a bucket with the guarantees of quorum reads
+ * (docs/internals/cluster/range-jobs.md#multi-master-buckets). `BucketScans` creates one instance per page.
  *
  * As in a digest read, one replica of each partition returns its records, and further replicas compare their own
  * against the hashes until a read quorum has responded. If the bucket's quorums do not overlap, it goes on until the

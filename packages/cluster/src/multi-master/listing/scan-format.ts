@@ -2,8 +2,8 @@ import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 
 /*
- * Messages of multi-master range scans: docs/cluster/range-jobs.md#scan-format. They are versioned by the cluster
- * protocol. Keys in JSON are Latin-1 strings.
+ * Messages of multi-master range scans: docs/internals/cluster/range-jobs.md#scan-format. They are versioned by the
+ * cluster protocol. Keys in JSON are Latin-1 strings.
  */
 
 /** The records of one bucket in some partitions, in the order of the store: by partition, then by stored key. */

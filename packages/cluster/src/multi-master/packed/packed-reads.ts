@@ -59,8 +59,8 @@ class ReadRun implements Run {
 
 /**
  * Coordinates the reads whose replicas agree, with one block for each peer and turn
- * (docs/cluster/multi-master.md#the-packed-path). If enough replicas have the same record, that is a quorum read with
- * nothing to merge or repair. In any other case, the read starts again in `GetCoordinator`.
+ * (docs/internals/cluster/multi-master.md#the-packed-path). If enough replicas have the same record, that is a quorum
+ * read with nothing to merge or repair. In any other case, the read starts again in `GetCoordinator`.
  */
 export class PackedReads {
   wakeAtMs = Number.POSITIVE_INFINITY

@@ -9,8 +9,9 @@ import type { Sibling } from './record-state.js'
 type Stamp = Pick<Sibling, 'stampMs' | 'stampLogical'>
 
 /**
- * Whether a replica that has `record` must refuse a conditional write (docs/cluster/conditions.md#minting). It must if
- * the record has a write that the leader's read has not seen, or if the write would overwrite a later timestamp.
+ * Whether a replica that has `record` must refuse a conditional write (docs/internals/cluster/conditions.md#minting).
+ * It must if the record has a write that the leader's read has not seen, or if the write would overwrite a later
+ * timestamp.
  */
 export function isOutdated(
   write: ConditionalMint,

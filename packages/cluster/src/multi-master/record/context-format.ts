@@ -19,7 +19,7 @@ import { decodeRecord, flagsAt, historyAt, historyCountAt, siblingsAt, stampMsAt
 
 /**
  * A causal context: the writes to a key that a client has seen. Format:
- * docs/cluster/multi-master-formats.md#context-format.
+ * docs/internals/cluster/multi-master-formats.md#context-format.
  */
 export interface Context {
   /**

@@ -18,7 +18,7 @@ import type { RecordState, Sibling } from './record-state.js'
 
 /**
  * First byte of every record. The encoding is canonical, so equal states have equal bytes. See
- * docs/cluster/multi-master-formats.md#record-format.
+ * docs/internals/cluster/multi-master-formats.md#record-format.
  */
 export const recordMagic = 0xc1
 

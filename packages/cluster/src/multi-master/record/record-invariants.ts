@@ -14,8 +14,8 @@ import {
 import { compareWinners, hasDot, type RecordState } from './record-state.js'
 
 /*
- * The invariants of minting and merging: docs/cluster/multi-master.md#invariants. Records from the local store have not
- * passed `checkRecord`, so a rule counts as broken only if the records that went in are valid.
+ * The invariants of minting and merging: docs/internals/cluster/multi-master.md#invariants. Records from the local
+ * store have not passed `checkRecord`, so a rule counts as broken only if the records that went in are valid.
  */
 
 const coversDots = 'history must cover the dot of each of its siblings'

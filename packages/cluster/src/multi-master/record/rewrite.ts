@@ -10,7 +10,7 @@ import { compareDots, type Sibling } from './record-state.js'
 
 /*
  * A rewrite stores a key's value again, as a change of expiry does. It must not bring that value back if another write
- * has replaced it meanwhile (docs/cluster/conditions.md#changes-of-expiry).
+ * has replaced it meanwhile (docs/internals/cluster/conditions.md#changes-of-expiry).
  */
 
 /** Whether writing `value` over this record is a rewrite. */

@@ -56,7 +56,7 @@ const isMintedLocally = ({ sloppy, w, ifVersion, conditional }: ClientWrite, buc
 
 /**
  * Forwards each client write from this node to one replica, whose `Minter` assigns the dot and replicates the write
- * (docs/cluster/multi-master.md). All nodes prefer the same replica. `MultiMasterNode` owns the forwarder.
+ * (docs/internals/cluster/multi-master.md). All nodes prefer the same replica. `MultiMasterNode` owns the forwarder.
  *
  * The next replica is tried only if the previous one certainly has not applied the write and never will, so forwarding
  * never duplicates a write. If that is unknown, the result is UNCERTAIN, at the deadline or as soon as the replica is

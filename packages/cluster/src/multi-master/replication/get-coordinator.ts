@@ -109,8 +109,8 @@ interface PendingRead extends PendingRequest {
 }
 
 /**
- * Coordinates quorum reads for this node's clients (docs/cluster/multi-master.md). It queries r replicas, hedges with
- * others if some are slow or fail, and merges their records. `MultiMasterNode` owns it.
+ * Coordinates quorum reads for this node's clients (docs/internals/cluster/multi-master.md). It queries r replicas,
+ * hedges with others if some are slow or fail, and merges their records. `MultiMasterNode` owns it.
  *
  * With r > 1, it responds only when enough replicas have the result durably that every later read of r replicas finds
  * it. Usually they already do. Otherwise the response waits for read repair.

@@ -19,8 +19,8 @@ export interface Hint {
 
 /**
  * The storage side of hinted handoff: keeps records for unreachable replicas in this node's metadata
- * (docs/cluster/multi-master.md). `Minter`, `Replica` and `PartitionHandoff` add hints, and `HintReplay` delivers and
- * removes them.
+ * (docs/internals/cluster/multi-master.md). `Minter`, `Replica` and `PartitionHandoff` add hints, and `HintReplay`
+ * delivers and removes them.
  *
  * There is one hint per target and key, into which later records are merged. The total size never grows beyond
  * `hintBytesMax`.

@@ -9,7 +9,7 @@ import {
 } from '../record/record-format.js'
 import { keyHeadBytes } from './stored-key.js'
 
-// The records in the store's `entriesPartition`: docs/cluster/multi-master-formats.md#index-entry-format.
+// The records in the store's `entriesPartition`: docs/internals/cluster/multi-master-formats.md#index-entry-format.
 
 /** A record's entries in one index: their encoded values, each with its expiry time, or Infinity. */
 export type RecordEntries = ReadonlyMap<string, number>

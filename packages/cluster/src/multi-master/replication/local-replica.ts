@@ -39,14 +39,16 @@ export interface Leaves {
   xor(partition: number, leaf: number, high: number, low: number): void
 }
 
-/** The hash trees, as far as they can stand in for a lookup (docs/cluster/multi-master.md#the-packed-path). */
+/**
+ * The hash trees, as far as they can stand in for a lookup (docs/internals/cluster/multi-master.md#the-packed-path).
+ */
 export interface LeafSource {
   leavesOf(partition: number, n: number): Leaves | undefined
   /** Called for a record whose leaf the caller has changed itself, so that the record is purged in time. */
   added(partition: number, leaf: number, record: Uint8Array): void
 }
 
-/** The marks of changes that the history lacks (docs/cluster/publication.md). */
+/** The marks of changes that the history lacks (docs/internals/cluster/publication.md). */
 export interface ChangeMarks {
   /** Set while a record is copied to a replica that may lack old records, with what its source knows about it. */
   copied: { readonly record: Uint8Array; readonly isPublished: boolean } | undefined

@@ -117,9 +117,9 @@ function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucke
 }
 
 /**
- * The write coordinator of a replica (docs/cluster/multi-master.md). It mints each write, which assigns a dot and
- * timestamp on top of the local record, and sends the record to all other replicas. Writes come from the `Forwarder` of
- * this or another node.
+ * The write coordinator of a replica (docs/internals/cluster/multi-master.md). It mints each write, which assigns a dot
+ * and timestamp on top of the local record, and sends the record to all other replicas. Writes come from the
+ * `Forwarder` of this or another node.
  *
  * It responds when w replicas have the record durably, in both the old and the new replica set during a move. A sloppy
  * write also counts fallbacks, and needs only one replica if fewer than w nodes respond. Replicas that do not
@@ -289,7 +289,7 @@ export class Minter {
 
   /**
    * Whether this node may mint with a timestamp that the leader has chosen. Like one from its own clock, it must lie
-   * above all fences, and be reported to the peers whose fences are not known yet (docs/cluster/repair.md#wrong-clocks).
+   * above all fences, and be reported to the peers whose fences are not known yet (docs/internals/cluster/repair.md#wrong-clocks).
    */
   #acceptsStamp(stampMs: number): boolean {
     const { clock, local, handshake } = this.#deps

@@ -21,7 +21,7 @@ export function firstEpochAfter(highest: number, wallMs: number, random: () => n
 
 /**
  * Guarantees that this node never reuses a dot (a write id: actor and counter), with two numbers
- * (docs/cluster/multi-master.md):
+ * (docs/internals/cluster/multi-master.md):
  * - The counter floor. `LocalReplica` raises it with every write to any key, so a key whose tombstone was purged never
  *   gets an old dot again.
  * - The epoch, which is part of the node's actor id. A new dot claims that its record has seen all earlier dots of this

@@ -86,8 +86,8 @@ class WriteRun implements Run {
 
 /**
  * Sends the records that `Minter` has minted in one block for each peer and turn, and counts their acknowledgements
- * (docs/cluster/multi-master.md#the-packed-path). It handles only success: after any other answer, a timeout, a
- * disconnect or a new topology, `Minter` adopts the write together with its acknowledgements.
+ * (docs/internals/cluster/multi-master.md#the-packed-path). It handles only success: after any other answer, a timeout,
+ * a disconnect or a new topology, `Minter` adopts the write together with its acknowledgements.
  */
 export class PackedWrites {
   wakeAtMs = Number.POSITIVE_INFINITY

@@ -74,7 +74,7 @@ export const fewestCopies = ({ n, w, change }: Bucket): number =>
 
 /**
  * Returns the replicas of the read set that a read of `r` must still hear from, because those of `responded` that are
- * `unverified` may have forgotten a write (docs/cluster/repair.md#after-a-power-cut).
+ * `unverified` may have forgotten a write (docs/internals/cluster/repair.md#after-a-power-cut).
  */
 export function unheardReplicas(
   readSets: readonly number[],

@@ -11,9 +11,9 @@ const legacyPrefix = 'repaired/'
 const incompletePrefix = 'incomplete/'
 
 /**
- * This node's persistent repair state (docs/cluster/repair.md): the timestamp up to which it rejects new writes, each
- * partition's timestamp up to which all replicas have every write, and the partitions that must be recovered from
- * corruption. `RepairRounds` and `Refetch` update it, and reads and writes consult it.
+ * This node's persistent repair state (docs/internals/cluster/repair.md): the timestamp up to which it rejects new
+ * writes, each partition's timestamp up to which all replicas have every write, and the partitions that must be
+ * recovered from corruption. `RepairRounds` and `Refetch` update it, and reads and writes consult it.
  *
  * Except for `forget`, each method writes to the store before it changes the memory, so the two agree after an error.
  */

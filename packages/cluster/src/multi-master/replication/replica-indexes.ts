@@ -35,8 +35,8 @@ export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boole
   bucket === bucketOfKey(key) && shape.covers(key, keyHeadBytes, key.length)
 
 /**
- * Keeps index entries for this node's own multi-master records (docs/cluster/bucket-indexes.md). `LocalReplica` writes
- * through it, and `IndexBuild` adds the entries of older records.
+ * Keeps index entries for this node's own multi-master records (docs/internals/cluster/bucket-indexes.md).
+ * `LocalReplica` writes through it, and `IndexBuild` adds the entries of older records.
  *
  * Its invariant: outside an index's `unbuilt` partitions, the store has an entry for every sibling that it has. The
  * build states are in the same store as the records and entries, so the invariant holds for any copy of the disk.

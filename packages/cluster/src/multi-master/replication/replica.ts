@@ -134,7 +134,7 @@ export class Replica {
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
     if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
     // Reject a new write whose timestamp is at most `fencedMs`. Anti-entropy assumes that no more writes this old will
-    // appear when it decides which tombstones can be purged (docs/cluster/repair.md).
+    // appear when it decides which tombstones can be purged (docs/internals/cluster/repair.md).
     if (stampMs <= local.watermarks.fencedMs) {
       const stored = hintFor === 0 && local.read(partition, key) === replyStatus.ok ? local.record : undefined
       return stored !== undefined && local.merge(stored, record, bucket) === stored

@@ -3,12 +3,13 @@ import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 
-/** Metadata key of the partitions, as a bitmap: docs/cluster/multi-master-formats.md#repair-format. */
+/** Metadata key of the partitions, as a bitmap: docs/internals/cluster/multi-master-formats.md#repair-format. */
 const metaName = 'unverified'
 
 /**
  * The partitions in which this node may have forgotten acknowledged writes, and which it has not yet compared with the
- * other replicas (docs/cluster/repair.md#after-a-power-cut). `Verification` removes them, and quorums consult them.
+ * other replicas (docs/internals/cluster/repair.md#after-a-power-cut). `Verification` removes them, and quorums consult
+ * them.
  *
  * Only whole partitions are stored, so after a restart their verified buckets are compared again.
  */

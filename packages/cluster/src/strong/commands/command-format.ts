@@ -8,7 +8,7 @@ import { messageTypeBase } from '../../wire/message-type.js'
 
 /*
  * Encodes the commands that nodes forward to partition leaders, and the responses. See
- * docs/cluster/strong-formats.md#command-format.
+ * docs/internals/cluster/strong-formats.md#command-format.
  */
 
 export const strongType = {

@@ -113,7 +113,7 @@ const clientInPartition = ({ client, partition }: Command): string => `${client}
  *
  * A partition's commands run in submission order: while some are in flight at one leader, none is sent to its
  * successor. Transaction steps are queued separately, outside this order. A write whose outcome is unknown is never
- * resent (rule 28 of docs/cluster/strong.md). Identical reads may wait in `SharedReads` instead of a queue.
+ * resent (rule 28 of docs/internals/cluster/strong.md). Identical reads may wait in `SharedReads` instead of a queue.
  */
 export class CommandRouter implements PendingCommandHost {
   /** The clock readings for the message, command or tick that is being handled. */
@@ -501,8 +501,8 @@ export class CommandRouter implements PendingCommandHost {
 
   /**
    * Starts the queued commands that are marked to run in a worker thread. Called once no command from this queue is in
-   * flight (rule 17 of docs/cluster/transactions.md). A marked command must not overtake an earlier waiting command of
-   * the same client. In that case it is unmarked, and is resent to the leader in its normal order.
+   * flight (rule 17 of docs/internals/cluster/transactions.md). A marked command must not overtake an earlier waiting
+   * command of the same client. In that case it is unmarked, and is resent to the leader in its normal order.
    */
   #beginLarge(route: Route): void {
     const clients = new Set<number>()
@@ -528,7 +528,10 @@ export class CommandRouter implements PendingCommandHost {
     this.submitLarge!({ command: sliceOf(command), home, isSpanning: false, writes, keys: [], answered })
   }
 
-  /** Extends the deadlines of all commands for these partitions by `ms` (rule 16 of docs/cluster/transactions.md). */
+  /**
+   * Extends the deadlines of all commands for these partitions by `ms` (rule 16 of
+   * docs/internals/cluster/transactions.md).
+   */
   extend(partitions: ReadonlySet<number>, ms: number): void {
     this.#pendingCommands.extend(partitions, ms)
     const queued = this.#waiting.flatMap(({ waiting }) => waiting)

@@ -67,9 +67,9 @@ const prefetchedMax = 32
  * `CommandRouter`.
  *
  * A command that runs into a lock waits here, and only the same client's later commands wait behind it (rule 8 of
- * docs/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, this class preserves the order
- * by also rejecting the later commands from the same queue of the sender. That ends when the sender resends them,
- * beginning with a command marked `isFirst`.
+ * docs/internals/cluster/transactions.md). After rejecting a forwarded command with `elsewhere`, this class preserves
+ * the order by also rejecting the later commands from the same queue of the sender. That ends when the sender resends
+ * them, beginning with a command marked `isFirst`.
  */
 export class PendingCommands {
   readonly #strong: StrongNode

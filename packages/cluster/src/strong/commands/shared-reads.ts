@@ -37,7 +37,7 @@ const noReads: readonly Command[] = []
 /**
  * Lets identical reads share one forwarded command, so that a hot key costs its leader one read per node and round trip.
  * Each partition has one group at a time. `CommandRouter` reports every client command here. The rules are described in
- * docs/cluster/strong.md#shared-reads.
+ * docs/internals/cluster/strong.md#shared-reads.
  */
 export class SharedReads {
   policy: ReadSharing | undefined

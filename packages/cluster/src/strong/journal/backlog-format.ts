@@ -6,7 +6,7 @@ import { readEntries, readId, writeEntries, writeId } from './strong-format.js'
 
 /*
  * Encodes the records of the backlog, the log that keeps entries for absent replicas. See
- * docs/cluster/strong-formats.md#backlog-format.
+ * docs/internals/cluster/strong-formats.md#backlog-format.
  */
 
 const backlogVersion = 1

@@ -31,7 +31,7 @@ interface ChunkChain {
 
 /**
  * Keeps committed entries on disk for absent or lagging replicas, so that they can catch up without a snapshot
- * (strong.md, rule 42).
+ * (docs/internals/cluster/strong.md, rule 42).
  *
  * Before `ReplicaData` trims the journal, the entries that such a replica is missing are copied here in per-partition
  * chunks and fsynced. `LeaderRole` reads them back. A partition's chunks are used only if they connect to its journal
@@ -190,7 +190,8 @@ export class Backlog {
       isDone = this.#copy(storage, isUrgent ? 0 : chunkEveryMs) && storage.sync()
     } catch (error) {
       const failure = storeErrorCode(error)
-      // Rethrow corruption: the node handles unreadable journal entries separately (strong.md, rule 34).
+      // Rethrow corruption: the node handles unreadable journal entries separately (docs/internals/cluster/strong.md,
+      // rule 34).
       if (failure === undefined || failure === 'CASKADE_CORRUPTION') throw error
       for (const replica of this.#replicas)
         if (replica !== undefined) this.#dropSlowestReplica(replica, `the disk has failed: ${failure}`)

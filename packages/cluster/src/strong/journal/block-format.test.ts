@@ -23,7 +23,7 @@ function headerOf(bytes: Uint8Array, at: number): ReturnType<typeof readEntryHea
   return readEntryHeader(reader)
 }
 
-test('an entry has the bytes of docs/cluster/strong-formats.md, and leaves its neighbours alone', () => {
+test('an entry has the bytes of docs/internals/cluster/strong-formats.md, and leaves its neighbours alone', () => {
   expect(sealed(header.number - 4, true).toString('hex')).toBe(`${'ee'.repeat(8)}${entryHex}${'ee'.repeat(8)}`)
   expect([0, 1, 8, 9].map(paddedBytes)).toEqual([0, 8, 8, 16])
 })

@@ -4,7 +4,7 @@ import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 
 /*
  * Encodes the entries of a replication block: the batch of entries that a leader sends to one follower in one event
- * loop turn. See docs/cluster/strong-formats.md#block-format.
+ * loop turn. See docs/internals/cluster/strong-formats.md#block-format.
  *
  * An entry has the same bytes in the leader's memory, on the wire and in every replica's log, where it is one part of a
  * journal record:

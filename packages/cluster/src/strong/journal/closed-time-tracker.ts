@@ -15,7 +15,7 @@ import type { TimeFloor, TimeFloorAck } from './strong-message.js'
  * The leader asks its followers to log a time floor, a lower bound on the times of their future promises and entries.
  * It closes a partition up to the floor that a majority has logged, but below any uncommitted entry. This class
  * implements both sides for `StrongNode`. It sends and writes nothing while there are no readers. See
- * docs/engine/history.md for the rules.
+ * docs/internals/engine/history.md for the rules.
  */
 export class ClosedTimeTracker {
   /**
@@ -85,7 +85,7 @@ export class ClosedTimeTracker {
 
   /**
    * Returns a closed timestamp: no future entry of these partitions will have a time at or below it. This holds once
-   * the log is fsynced up to `lsn` (rule 2 of docs/engine/history.md). Throws if the disk is full.
+   * the log is fsynced up to `lsn` (rule 2 of docs/internals/engine/history.md). Throws if the disk is full.
    */
   close(replicas: readonly Replica[]): { readonly time: number; readonly lsn: number } {
     let time = Number.MAX_SAFE_INTEGER

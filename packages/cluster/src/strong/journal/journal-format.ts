@@ -10,7 +10,7 @@ import { noRanges, readRange, writeRange } from './key-ranges.js'
 import { readResumePoint, writeResumePoint } from './resume-point.js'
 import { writeWrites } from './write-list.js'
 
-/* Encodes the records of a node's journal log. See docs/cluster/strong-formats.md#journal-format. */
+/* Encodes the records of a node's journal log. See docs/internals/cluster/strong-formats.md#journal-format. */
 
 /** The journal format version that introduced each feature. A log without a version record is version 1. */
 export const journalVersions = {

@@ -1,4 +1,4 @@
-/* Sizes the files of a node's shared log by its live data and its write rate. See docs/cluster/strong.md#the-size-of-the-log. */
+/* Sizes the files of a node's shared log by its live data and its write rate. See docs/internals/cluster/strong.md#the-size-of-the-log. */
 
 export interface EarlyTrimConfig {
   /** Size of a log file on a quiet node with little data. */

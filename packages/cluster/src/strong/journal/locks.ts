@@ -7,8 +7,8 @@ import { type AttemptId, lockedKeys, readLock } from './transaction-format.js'
 import { WriteCursor } from './write-list.js'
 
 /**
- * Kinds of the internal records that transactions store, hidden from clients (docs/cluster/transactions.md). Such a
- * record has the tag `hidden`, and its key consists of the partition's `hiddenPrefix`, the kind byte and a name.
+ * Kinds of the internal records that transactions store, hidden from clients (docs/internals/cluster/transactions.md).
+ * Such a record has the tag `hidden`, and its key consists of the partition's `hiddenPrefix`, the kind byte and a name.
  */
 export const hiddenKind = {
   /** The keys that a transaction attempt has locked, encoded by `writeLock`. */
@@ -20,7 +20,10 @@ export const hiddenKind = {
   outcome: 2,
   /** The stored reply for an idempotency token. */
   token: 3,
-  /** The timestamps that leaders have reserved for conditional multi-master writes (docs/cluster/conditions.md). */
+  /**
+   * The timestamps that leaders have reserved for conditional multi-master writes
+   * (docs/internals/cluster/conditions.md).
+   */
   reservation: 4,
 } as const
 
@@ -37,7 +40,7 @@ export function hiddenKey(prefix: Uint8Array, kind: number, name: Uint8Array): U
 
 /**
  * The empty key, which no record has. Locking it locks all keys of the partition (rule 21 of
- * docs/cluster/transactions.md).
+ * docs/internals/cluster/transactions.md).
  */
 export const everyKey: Uint8Array = new Uint8Array()
 

@@ -24,7 +24,7 @@ test('the garbage ratio scales the journal, and an unlimited one fixes its sizes
   ])
 })
 
-test('the defaults are those of docs/cluster/strong.md', () => {
+test('the defaults are those of docs/internals/cluster/strong.md', () => {
   expect(defaultStrongConfig).toMatchObject({
     durability: 'process',
     leaseMs: 500,

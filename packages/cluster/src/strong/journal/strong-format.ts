@@ -18,7 +18,7 @@ import type {
 } from './strong-message.js'
 import { writeWrites } from './write-list.js'
 
-/* Encodes the messages between replicas. See docs/cluster/strong-formats.md#strong-format. */
+/* Encodes the messages between replicas. See docs/internals/cluster/strong-formats.md#strong-format. */
 
 const kinds = [
   'append',

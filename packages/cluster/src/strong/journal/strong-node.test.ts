@@ -389,7 +389,7 @@ test('a node ignores messages that claim to come from itself', () => {
   expect([script.receive(1, prepare(2), append(2, '1/1'), heartbeat()), script.put('a')]).toEqual([[], true])
 })
 
-test('the failover of docs/cluster/strong.md: C fetches entry 8 from B, and A replaces entry 9', () => {
+test('the failover of docs/internals/cluster/strong.md: C fetches entry 8 from B, and A replaces entry 9', () => {
   const [a, b, c] = [1, 2, 3].map((self) => new ScriptedNode(self)) as [ScriptedNode, ScriptedNode, ScriptedNode]
   const passed = new Map<string, number>()
   /** Delivers the messages that `from` has sent to `to` since the last call, or drops them. */

@@ -105,7 +105,7 @@ const noTransactions: readonly OpenTransaction[] = []
  * It reads no clock and does no networking: each input is a call with the current time, and outputs go to a
  * `StrongSink`. `tick` ends an event loop turn, and sends the turn's messages as one batch per peer.
  *
- * docs/cluster/strong.md explains the protocol and numbers its rules.
+ * docs/internals/cluster/strong.md explains the protocol and numbers its rules.
  */
 export class StrongNode {
   /** Whether the disk has space for these bytes of a learner's copy. See `CopyPause.admitsStrong`. */

@@ -58,7 +58,7 @@ test.each<[format.TransactionStep, string]>([
   [commit, `0a 0100aa 05 0100bb 01000000cc 07000000 ${outcomeHex}`],
   [{ ...commit, partitionWrites: [], after: 9 }, '8a 09 0100aa 05 0100bb 01000000cc 07000000'],
   [{ kind: 'publish', id }, '0b 0100aa'],
-])('step %# has the bytes of docs/cluster/strong-formats.md', (step, hex) => {
+])('step %# has the bytes of docs/internals/cluster/strong-formats.md', (step, hex) => {
   const forgotten = [bytes('01'), bytes('0203')]
   const withForgotten = bytes(`02 010001 02000203 ${hex}`)
   expect([plain(format.writeStep(step)), plain(format.writeStep(step, forgotten))]).toEqual([

@@ -5,7 +5,7 @@ import { keyText } from './pending-writes.js'
 
 /*
  * Encodes the requests (steps) that a transaction's coordinator sends to partition leaders, their results, and the
- * stored records of locks and commit decisions. See docs/cluster/strong-formats.md#transaction-format.
+ * stored records of locks and commit decisions. See docs/internals/cluster/strong-formats.md#transaction-format.
  */
 
 /** Identifies one attempt to run a transaction. */

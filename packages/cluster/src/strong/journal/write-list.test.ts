@@ -42,7 +42,7 @@ test('where an entry lies does not depend on the entries of other nodes in the p
   ])
 })
 
-test('a write list has the bytes of docs/cluster/strong-formats.md', () => {
+test('a write list has the bytes of docs/internals/cluster/strong-formats.md', () => {
   const list = new WriteListBuilder()
   const bytes = Buffer.from('-abc-')
   list.put(bytes, 1, 2, bytes, 2, 4, 0, 0)

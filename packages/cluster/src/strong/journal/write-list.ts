@@ -18,7 +18,8 @@ interface PlacedEntry extends NumberedEntry {
 }
 
 /*
- * A write list is a command's writes, concatenated (docs/cluster/strong-formats.md#strong-format). Each write is:
+ * A write list is a command's writes, concatenated (docs/internals/cluster/strong-formats.md#strong-format). Each write
+ * is:
  *
  * flags u8 | key length u16 | value length u32, unless deleted | [expires at u53] | [stamp u53] | key | value
  */

@@ -10,9 +10,9 @@ const first = emptyHistoryAt({ keepMs: 1e9, bytesMax: 1e9, since: 0 }, hybridTim
 const idle = { member: 1, found: [], startedMs: startMs, clockMs: startMs, isInTimeline: false, ownId: '', revision: 0 }
 
 /**
- * A model of rule 8 of docs/engine/history.md. Three nodes stop and start, change stream readers get cursors, and all
- * disks are backed up and restored. A cursor must become invalid exactly when a restore rolls the disks back to a time
- * before the cursor was issued.
+ * A model of rule 8 of docs/internals/engine/history.md. Three nodes stop and start, change stream readers get cursors,
+ * and all disks are backed up and restored. A cursor must become invalid exactly when a restore rolls the disks back to
+ * a time before the cursor was issued.
  */
 function violationOf(seed: number, decide: typeof timelineStep): string | undefined {
   const random = new SeededRandom(seed)

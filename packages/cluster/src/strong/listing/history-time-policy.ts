@@ -5,7 +5,7 @@ import { majorityOf } from '../../port/partition-config.js'
 
 /*
  * Decides when the change history begins a new timeline (its stretch between two restarts of the cluster), and which
- * timestamps are ahead of the clocks (rules 8 and 9 of docs/engine/history.md).
+ * timestamps are ahead of the clocks (rules 8 and 9 of docs/internals/engine/history.md).
  */
 
 /** A member's report of its clock and stored times. Sent as JSON. */

@@ -3,7 +3,7 @@ import type { ByteWriter } from '../../wire/byte-writer.js'
 
 /*
  * Encodes the requests and responses for pages of results of a range scan. See
- * docs/cluster/strong-formats.md#page-format.
+ * docs/internals/cluster/strong-formats.md#page-format.
  */
 
 /** Selects the records of the next page of results of a cluster-wide range scan. */

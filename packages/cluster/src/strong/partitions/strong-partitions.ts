@@ -128,7 +128,7 @@ export interface DamageState {
  *
  * `CoordinatedNode` passes it messages and topologies, and calls `tick` at the end of each turn. The server submits
  * commands to it. All methods are synchronous, and results that need other nodes arrive through callbacks. See
- * docs/cluster/strong.md.
+ * docs/internals/cluster/strong.md.
  */
 export class StrongPartitions implements ColdReceiver, HistoryJournal {
   readonly #options: StrongPartitionsOptions

@@ -2,7 +2,7 @@ import type { PartitionWrites } from '../journal/transaction-format.js'
 
 /*
  * The messages between a `LargeAttempt` and the worker thread that runs its command. See
- * docs/cluster/transactions.md#large-commands.
+ * docs/internals/cluster/transactions.md#large-commands.
  */
 
 export interface LargeJob {

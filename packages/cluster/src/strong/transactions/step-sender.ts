@@ -37,7 +37,7 @@ export const forgetDelayMs = 1500
 export class StepSender implements Asker {
   /**
    * Whether the change history is enabled, in which case all writes of a transaction get the same timestamp. See
-   * docs/engine/history.md.
+   * docs/internals/engine/history.md.
    */
   hasHistory = false
   /**

@@ -43,8 +43,8 @@ const builder = new WriteListBuilder()
 
 /**
  * Runs one request (step) of a transaction at the leader of a partition, as one command, and returns its encoded
- * result. If `view.blockedBy` is set afterwards, the request must wait and run again. docs/cluster/transactions.md
- * describes the protocol and numbers its rules.
+ * result. If `view.blockedBy` is set afterwards, the request must wait and run again.
+ * docs/internals/cluster/transactions.md describes the protocol and numbers its rules.
  */
 export function runStep(
   view: CommandView,

@@ -186,7 +186,7 @@ const noRunner: LargeRunner = {
 
 /**
  * Coordinates this node's cross-partition transactions, with two-phase locking and two-phase commit.
- * docs/cluster/transactions.md describes the protocol.
+ * docs/internals/cluster/transactions.md describes the protocol.
  *
  * `StrongPartitions` submits transactions and calls `tick`. The coordinator keeps no durable state, and acts on
  * partitions only by sending requests (steps) to their leaders, which are routed like commands. It never retries a

@@ -15,7 +15,7 @@ import {
 
 /*
  * Binary format of a collection (hash, list, set, sorted set or stream): its head record, which is stored under the
- * user's key, and its B-tree pages. See docs/engine/collections.md#collection-format.
+ * user's key, and its B-tree pages. See docs/internals/engine/collections.md#collection-format.
  *
  *   head   format u8 | length, attributes | next page | id (8 bytes, if next page is not 0) | trees
  *   tree   count | root | if root is 0: length, leaf | else: height, pending count of first and last leaf (i32 each)

@@ -11,7 +11,7 @@ import { Stream, streamIdMax, streamIdText } from './stream.js'
 
 /*
  * JSON summaries that ordinary reads return for a collection's key, in place of the binary root (head) record stored
- * there. See docs/engine/collections.md#what-other-readers-see.
+ * there. See docs/internals/engine/collections.md#what-other-readers-see.
  */
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value))

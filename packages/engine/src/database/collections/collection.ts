@@ -67,7 +67,8 @@ const scratch = new Scratch()
  * *owner record*, which points back to the user's key.
  *
  * Redis commands open a collection, and use its trees directly or through `Members`, `Fields`, `SortedMembers` or
- * `Stream`. Changes stay in memory until `save`, which must run in an atomic batch. See docs/engine/collections.md.
+ * `Stream`. Changes stay in memory until `save`, which must run in an atomic batch. See
+ * docs/internals/engine/collections.md.
  */
 export class Collection {
   readonly type: CollectionType

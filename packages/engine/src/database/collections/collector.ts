@@ -40,7 +40,8 @@ const mapKeyOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1'
  * one.
  *
  * It finds candidates in the local store, then confirms and deletes each through `DatabaseEnv.collect`, which runs
- * atomically at the leader. It deletes no pages during a restore. See docs/engine/collections.md#the-collector.
+ * atomically at the leader. It deletes no pages during a restore. See
+ * docs/internals/engine/collections.md#the-collector.
  */
 export class Collector {
   readonly #env: DatabaseEnv

@@ -8,7 +8,7 @@ import { PageMemory } from './page-memory.js'
  * Cached B-tree pages are keyed by page number and by a *generation*, a number that identifies one cached copy of a
  * collection. For each collection id, a *marker* entry records the current generation, and the collection version for
  * which it is valid. Invalidating a collection only clears its marker: `PageMemory` evicts the unreachable pages later.
- * See docs/engine/collections.md#the-cache.
+ * See docs/internals/engine/collections.md#the-cache.
  */
 
 const versionAt = 0

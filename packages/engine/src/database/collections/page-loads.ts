@@ -21,7 +21,7 @@ const savedDrawsMax = 1024
  * Tracks the asynchronous page reads of the running request, so that a cache miss does not block the event loop. The
  * server brackets each retryable request with `begin` and `end`. In between, a miss starts a read and throws
  * `pageNotLoaded`, and the server retries the request once the reads finish. See
- * docs/engine/collections.md#pages-on-disk.
+ * docs/internals/engine/collections.md#pages-on-disk.
  */
 export class PageLoads {
   /**

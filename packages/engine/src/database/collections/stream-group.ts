@@ -2,7 +2,7 @@ import { noPage } from './collection-format.js'
 import { decodeStreamId, encodeNumbers, encodeStreamId, type Stream, type StreamId, streamIdMax } from './stream.js'
 import type { Tree, TreeEntry } from './tree.js'
 
-/* Consumer groups, which are stored in a stream's second tree. See docs/engine/collections.md#streams. */
+/* Consumer groups, which are stored in a stream's second tree. See docs/internals/engine/collections.md#streams. */
 
 /** Entry types in the B-tree that holds a stream's consumer groups. The type is the first byte of each key. */
 const kind = { group: 0, consumer: 1, pending: 2, pendingOfConsumer: 3 } as const

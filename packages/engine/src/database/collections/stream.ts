@@ -4,7 +4,7 @@ import { allocatePooled, entryBytes, entryParts, readEntry, writeLengths } from 
 import { Scratch } from './scratch.js'
 import type { Tree, TreeEntry } from './tree.js'
 
-/* The entries of a stream, which are stored in its first tree. See docs/engine/collections.md#streams. */
+/* The entries of a stream, which are stored in its first tree. See docs/internals/engine/collections.md#streams. */
 
 /**
  * A stream entry's id as a 128-bit integer: milliseconds in the upper 64 bits, and a sequence number in the lower 64.

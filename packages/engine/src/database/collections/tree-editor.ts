@@ -31,7 +31,8 @@ const copier = new SliceCopier()
 /**
  * A cursor that also modifies its B-tree, at the position that the last search found. It inserts and removes entries,
  * splits and merges pages, and maintains the subtree counts of a counted tree. Each `Tree` owns one. All changes are
- * made in memory through `Pages`, and invalidate the tree's other cursors. See docs/engine/collections.md#the-tree.
+ * made in memory through `Pages`, and invalidate the tree's other cursors. See
+ * docs/internals/engine/collections.md#the-tree.
  */
 export class TreeEditor extends TreeCursor {
   /** If set, the tree stays a single leaf inside the collection's root (head) record, however large it grows. */

@@ -35,7 +35,7 @@ export function* entriesFrom(cursor: TreeCursor, isReverse: boolean, skipped = 0
  * equal keys.
  *
  * Methods return copies, whereas cursors expose the bytes in the pages. Do not modify the tree while one of its
- * iterators is in use. See docs/engine/collections.md#the-tree.
+ * iterators is in use. See docs/internals/engine/collections.md#the-tree.
  */
 export class Tree {
   /** The tree's shared cursor. Lookups and modifications move it, but iterators have their own cursors. */

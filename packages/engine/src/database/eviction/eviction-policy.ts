@@ -3,7 +3,7 @@ import { ranksByUse } from './eviction-settings.js'
 
 /*
  * Decides which keys to evict, and when to measure the database again. A *walk* is one pass over all records. See
- * docs/engine/tasks.md#the-evictor.
+ * docs/internals/engine/tasks.md#the-evictor.
  */
 
 /**

@@ -38,7 +38,7 @@ const retryMs = 1000
  * runs the round's full scans (walks) through an `EvictionTarget`: the first scan measures, and later ones evict.
  *
  * Servers and embedded caches create one. Its settings are fixed, so a change of settings requires a new evictor. See
- * docs/engine/tasks.md#the-evictor.
+ * docs/internals/engine/tasks.md#the-evictor.
  */
 export class Evictor {
   readonly #tasks: Tasks

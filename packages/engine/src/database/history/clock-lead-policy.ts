@@ -4,7 +4,7 @@ import type { CatalogHistory, TimeSpan } from '../../catalog.js'
 /*
  * Tracks the periods in which commit timestamps run ahead of the clock, which can happen because timestamps never
  * decrease. A write acknowledged in such a period has a timestamp in the future, so a point-in-time restore to a moment
- * just after the write would miss it. See docs/engine/history.md#times-ahead-of-the-clock.
+ * just after the write would miss it. See docs/internals/engine/history.md#times-ahead-of-the-clock.
  */
 
 /** Tolerated lead of a timestamp over the clock. Correctly working clocks differ by less. */

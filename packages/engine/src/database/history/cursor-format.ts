@@ -4,7 +4,7 @@ import type { HistoryPosition } from '../../store-history.js'
 
 /*
  * A history (change log) cursor has the form of a Redis stream id, and sorts like one. See
- * docs/engine/history.md#cursor-format.
+ * docs/internals/engine/history.md#cursor-format.
  *
  *   milliseconds "-" (counter × 2^41 + slot mark × 2^25 + index in the commit) × 1000 + check digits of the database
  *

@@ -7,7 +7,7 @@ import { ordersPerCommit } from './cursor-format.js'
 import { decodeMultiMasterState, encodeMultiMasterState, multiMasterStateBytes } from './multi-master-format.js'
 
 /*
- * Binary format of history (change log) records. See docs/engine/history.md#history-format.
+ * Binary format of history (change log) records. See docs/internals/engine/history.md#history-format.
  *
  *   key:   prefix of internal key space 40 | commit timestamp, 9 digits of 6 bits | hash tag
  *          | 0xff, or the index of the record's last write as u32 BE

@@ -8,7 +8,7 @@ const scopeOf = (prefix: string, ...nested: string[]) =>
   )
 const prefixes = ['', 'a', 'ab', 'abc', 'abcd', 'abd', 'ac', 'b']
 
-test('a key scope has the bytes of docs/engine/history.md', () => {
+test('a key scope has the bytes of docs/internals/engine/history.md', () => {
   expect(Buffer.from(scopeOf('a', 'ab')).toString('hex')).toBe('00010061' + '0102006162')
   expect(Buffer.from(scopeOf('a'.repeat(258))).toString('hex', 0, 4)).toBe('00020161')
 })

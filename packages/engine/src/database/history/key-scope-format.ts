@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer'
 import { compareSlices } from '../../bytes/bytes.js'
 
 /*
- * The keys that a reset of multi-master buckets concerns. See docs/engine/history.md#key-scope-format.
+ * The keys that a reset of multi-master buckets concerns. See docs/internals/engine/history.md#key-scope-format.
  *
  *   scope: entries
  *   entry: 0 (included) or 1 (excluded from the included one before it) u8 | length u16 | prefix

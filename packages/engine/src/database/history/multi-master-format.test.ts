@@ -41,7 +41,7 @@ function changesOf(value: Uint8Array): HistoryChange[] {
   return changes
 }
 
-test('the states of multi-master keys have the bytes of docs/engine/history.md', () => {
+test('the states of multi-master keys have the bytes of docs/internals/engine/history.md', () => {
   const target = Buffer.alloc(200)
   const write = (at: number, key: Uint8Array, value: Uint8Array, tag: number, version: number) =>
     encodeWrite(target, at, key, 0, key.length, value, 0, value.length, 0, tag, version)

@@ -5,7 +5,7 @@ import type { HistorySibling, MultiMasterState } from '../../store-history.js'
 
 /*
  * The state of a multi-master key, as the value of a write in the history. See
- * docs/engine/history.md#multi-master-format.
+ * docs/internals/engine/history.md#multi-master-format.
  *
  *   state:   context length u32 | context | siblings, the latest first
  *   sibling: timestamp u48 | expires at u48 | value length u32 | tag u8 | value

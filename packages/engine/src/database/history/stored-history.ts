@@ -68,7 +68,7 @@ const changesPerPageMax = 2000
  * changes.
  *
  * A batch is returned only after the store's writes and metadata have reached their durability level. It never extends
- * past the closed timestamp, below which no new commit can appear. See docs/engine/history.md.
+ * past the closed timestamp, below which no new commit can appear. See docs/internals/engine/history.md.
  */
 export class StoredHistory implements StoreHistory {
   readonly #host: FeatureHost

@@ -6,7 +6,7 @@ import { isDowntime, timelineAt } from './timeline-policy.js'
 /*
  * A timeline is the history (change log) between two restarts. Each position given to a reader also encodes its
  * timeline, using values of `order` that no stored write has. Such *tagged* positions sort like stored ones, so clients
- * need not know about timelines. See docs/engine/history.md#timeline-format.
+ * need not know about timelines. See docs/internals/engine/history.md#timeline-format.
  *
  *   at a change:                       an offset derived from the timeline's id is added to the write's index
  *   after all commits of a timestamp:  the hash tag (`slotMark`) is derived from that id, above all real hash tags

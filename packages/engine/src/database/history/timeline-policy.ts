@@ -3,7 +3,7 @@ import type { CatalogHistory, Timeline } from '../../catalog.js'
 /*
  * A copied or restored database may reuse timestamps at which its original made different writes. To tell the two
  * histories apart, each start of the database begins a new *timeline* with a random id. Cursors and backups record the
- * timeline along with their timestamp. See docs/engine/history.md#timelines.
+ * timeline along with their timestamp. See docs/internals/engine/history.md#timelines.
  */
 
 /**

@@ -30,7 +30,7 @@ export interface TrimmerHost extends Pick<DatabaseEnv, 'catalog' | 'change'> {
 /**
  * Background task that keeps the history (change log) within its age and size limits, on a standalone store and on each
  * cluster member. It first advances the start of the retained history (`history.since`) in the database's metadata if
- * necessary. Only when that change is durable does it delete the older records. See docs/engine/history.md.
+ * necessary. Only when that change is durable does it delete the older records. See docs/internals/engine/history.md.
  */
 export class Trimmer implements Task {
   readonly name = 'trimmer'

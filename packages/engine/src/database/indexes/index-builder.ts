@@ -42,7 +42,7 @@ export function buildProblem(tasks: Tasks): IndexStatus['problem'] {
  * in a standalone store, and in a cluster at the first partition's leader.
  *
  * A backfill starts only once all writes maintain the index. Its progress is saved in the catalog after the entries are
- * durable, so a build resumes after a crash. See docs/engine/indexes.md.
+ * durable, so a build resumes after a crash. See docs/internals/engine/indexes.md.
  */
 export class IndexBuilder {
   readonly #source: IndexSource | DatabaseEnv

@@ -13,7 +13,7 @@ import {
 import type { IndexValue } from '../../store-indexes.js'
 
 /*
- * Key format of index entries. See docs/engine/indexes.md#index-key-format.
+ * Key format of index entries. See docs/internals/engine/indexes.md#index-key-format.
  *
  *   prefix of internal key space 32 | index id: 8 bytes | indexed values | hash tag | key of the record
  *

@@ -31,7 +31,7 @@ const countedMax = 10_000
  * and a cluster, through its source. For a store, get it with `indexesOf(store)`.
  *
  * It edits the catalog and reads index entries, but writes none: commits maintain them, and `IndexBuilder` backfills
- * them. See docs/engine/indexes.md.
+ * them. See docs/internals/engine/indexes.md.
  */
 export class Indexes implements StoreIndexes {
   readonly #source: Source

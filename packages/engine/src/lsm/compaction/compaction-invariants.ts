@@ -1,6 +1,6 @@
 /*
  * The invariants of an LSM store's levels and compactions. They restate what the policies must ensure, without using
- * them. See docs/engine/durability.md#invariants.
+ * them. See docs/internals/engine/durability.md#invariants.
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import { invariant } from '../../invariant.js'

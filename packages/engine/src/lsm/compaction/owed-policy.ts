@@ -1,6 +1,6 @@
 /*
  * Decides which background work is owed, meaning so overdue that `open` waits for it. A short-lived process may
- * otherwise exit before any background work finishes. See docs/engine/lsm.md#short-lived-processes.
+ * otherwise exit before any background work finishes. See docs/internals/engine/lsm.md#short-lived-processes.
  */
 import { chooseCompaction, chooseSmallBelowLevel0 } from './compaction-policy.js'
 import {

@@ -4,7 +4,7 @@
  *
  * All new runs are split into tables at the same keys. This divides the store into key ranges, called slices, which are
  * compacted one at a time. That keeps jobs short, and only one slice needs temporary disk space. See
- * docs/engine/lsm.md#large-stores.
+ * docs/internals/engine/lsm.md#large-stores.
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import {

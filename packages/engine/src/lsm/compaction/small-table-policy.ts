@@ -1,7 +1,7 @@
 /*
  * Compaction policy for small tables, which short-lived processes and small ingests leave behind. Such tables are
  * merged with each other, so that a few KiB do not cause a rewrite of the last level. See
- * docs/engine/lsm.md#small-tables.
+ * docs/internals/engine/lsm.md#small-tables.
  */
 import { tieredCount } from '../../log/tiered-policy.js'
 import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'

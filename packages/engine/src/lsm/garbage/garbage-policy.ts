@@ -1,6 +1,6 @@
 /*
  * The tombstone compaction trigger: finds key ranges in which deleted records waste enough disk space or scan time to
- * justify a compaction. See docs/engine/lsm.md#reclaiming-deleted-records.
+ * justify a compaction. See docs/internals/engine/lsm.md#reclaiming-deleted-records.
  */
 import { compareBytes } from '../../bytes/bytes.js'
 import type { KeyInterval } from '../../scan-range.js'

@@ -16,7 +16,7 @@ const otherReadsMax = 256
 
 /**
  * Looks up a batch of keys once, in the memtables, the row cache and the tables, and keeps the results for the plain
- * reads that follow. `LsmReads` owns it. See docs/engine/lsm.md#batched-lookups.
+ * reads that follow. `LsmReads` owns it. See docs/internals/engine/lsm.md#batched-lookups.
  *
  * The store may change between the lookup and a read. Any write may add a newer record, and may also install a flush or
  * a compaction, which unmaps tables. Their memory then reads as zeros. So each result is checked when it is taken.

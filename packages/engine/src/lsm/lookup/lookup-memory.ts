@@ -31,7 +31,7 @@ export const lookupBytesFor = (records: number, tableBytes: number): number =>
 
 /**
  * Owns the memory that speeds up an LSM store's batched lookups: the hash indexes of its tables, and its row cache. See
- * docs/engine/lsm.md#hash-indexes-and-the-row-cache.
+ * docs/internals/engine/lsm.md#hash-indexes-and-the-row-cache.
  *
  * Both are created once reads show that they will pay, and only in memory that the tables do not need. A background
  * thread builds one index at a time. When memory is short, the indexes are dropped first.

@@ -27,7 +27,7 @@ export const rowCacheBytes = (rowsBytes: number): number => rowsBytes + (16 * ro
 
 /**
  * A cache of decompressed table records, for the batched lookups of clients. See
- * docs/engine/lsm.md#hash-indexes-and-the-row-cache.
+ * docs/internals/engine/lsm.md#hash-indexes-and-the-row-cache.
  *
  * It lies below the memtables, so no write touches it: a newer record hides the row, and the owner calls `clear`
  * whenever the tables change. A key is admitted at its second read. Rows are appended to one buffer, and a full cache starts

@@ -2,7 +2,7 @@ import { kindDelete, type RecordFields } from '../../log/record.js'
 import type { BlockRef } from './block-memory.js'
 
 /**
- * Encoding and decoding of data blocks. docs/engine/table-format.md shows the layout.
+ * Encoding and decoding of data blocks. docs/internals/engine/table-format.md shows the layout.
  *
  * Keys are not prefix-compressed, so any record can be read in place, and only a compressed value needs a copy. A block
  * starts with one fingerprint byte per record. A point read thus touches the fingerprints, one offset and the record:

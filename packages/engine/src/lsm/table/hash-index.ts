@@ -44,7 +44,8 @@ export function buildHashIndex(records: IndexedRecords): HashIndexData | undefin
 
 /**
  * An in-memory hash table from a key's hash to the position of its newest record in one table. It saves a lookup the
- * search of the block index and of the block's fingerprints. See docs/engine/lsm.md#hash-indexes-and-the-row-cache.
+ * search of the block index and of the block's fingerprints. See
+ * docs/internals/engine/lsm.md#hash-indexes-and-the-row-cache.
  *
  * It uses linear probing. From the high bits down, a cell holds some bits of the hash (the tag), the block's number and
  * the record's offset in the block. A record follows its block's header, so only a free cell is 0. A matching tag does

@@ -7,7 +7,7 @@ import { PartChecksum } from './checksum.js'
 
 /**
  * Encodes and decodes a table's header, properties and footer. All numbers are little-endian. See
- * docs/engine/table-format.md.
+ * docs/internals/engine/table-format.md.
  */
 export const tableVersion = 1
 /** "CASKSST" followed by 0x89, a byte that never occurs in ASCII text. */

@@ -59,7 +59,7 @@ const indexedKeys = (at: number) => (args: CommandArguments, session: Session) =
 
 /**
  * The CASKADE.* commands, which provide what `@caskade/client` needs beyond Redis's commands. See
- * docs/server/client-commands.md.
+ * docs/internals/client-commands.md.
  */
 export const clientCommands: readonly CommandSpec[] = [
   {

@@ -12,7 +12,7 @@ import { readInteger } from '../../integer-text.js'
 import type { Session } from '../../sessions/session.js'
 import { argumentsPerOperation, field, writeTail } from './record-arguments.js'
 
-/* ACL checks that depend on the arguments of the CASKADE.* commands. See docs/operations/users.md#our-own-commands. */
+/* ACL checks that depend on the arguments of the CASKADE.* commands. See docs/reference/acl.md#our-own-commands. */
 
 /** Returns the ACL check for the key range in the first two arguments. */
 const rangeIn = (args: CommandArguments, permission: number): AclCheck => ({

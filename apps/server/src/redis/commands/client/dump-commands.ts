@@ -25,7 +25,7 @@ import { partitionsIn, wholeNumber } from './record-arguments.js'
 
 const loadSchemaChecks = lazyImport(() => import('typebox/value'))
 
-/* The commands that `@caskade/backup` uses. See docs/server/client-commands.md#backups. */
+/* The commands that `@caskade/backup` uses. See docs/internals/client-commands.md#backups. */
 
 type Handler = (session: Session, args: CommandArguments) => Promise<Reply>
 

@@ -118,7 +118,7 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
 
 /**
  * Runs CASKADE.CLEAR in a cluster. If the client passes a job handle, the deletion runs as a cluster-wide background
- * job that the client polls: see docs/cluster/range-jobs.md#the-clients-clear.
+ * job that the client polls: see docs/internals/cluster/range-jobs.md#the-clients-clear.
  */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   if (args.count !== 4 || !session.node.localMember!.hasRangeJobs) return void clear(session, args, out)

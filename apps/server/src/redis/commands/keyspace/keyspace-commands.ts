@@ -178,7 +178,7 @@ function scanPattern(args: CommandArguments): Uint8Array {
 }
 
 const coveredByPattern =
-  'the [user](../operations/users.md#permissions-for-key-ranges) needs read access to all keys that share the ' +
+  'the [user](acl.md#permissions-for-key-ranges) needs read access to all keys that share the ' +
   'literal prefix of the pattern'
 
 /** Parses SCAN's cursor and options. Returns `undefined` after writing an error reply. */

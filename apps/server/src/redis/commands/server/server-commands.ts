@@ -358,7 +358,7 @@ const configSubcommands: readonly CommandSpec[] = [
     summary: 'Change parameters',
     differs:
       'limits and slow log, latency and script parameters apply to this node until it restarts. ' +
-      '`notify-keyspace-events` applies to all nodes. [`maxmemory` and `maxmemory-policy`](../guides/cache.md) are ' +
+      '`notify-keyspace-events` applies to all nodes. [`maxmemory` and `maxmemory-policy`](eviction.md) are ' +
       'persisted cluster-wide, and cannot be set inside `MULTI`. `save` and `appendonly` accept their current ' +
       'values',
     ...configSet,
@@ -547,7 +547,7 @@ export const serverCommands: readonly CommandSpec[] = [
     complexity: 'Depends on subcommand.',
     summary: 'Show slow commands',
     differs:
-      'durations [include waits](../operations/monitoring.md#redis-latency-and-errors) for other nodes and the disk, and for other ' +
+      'durations [include waits](metrics.md#redis-latency-and-errors) for other nodes and the disk, and for other ' +
       'clients during long commands such as `KEYS`. An `EXEC` that waits has its own entry',
     subcommands: slowlogSubcommands,
   },

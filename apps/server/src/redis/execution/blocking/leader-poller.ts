@@ -46,7 +46,7 @@ export function readVersions(
 
 /**
  * Polls the leaders of a blocked client's keys, by running the non-blocking form of its command:
- * docs/server/internals.md#blocking-commands.
+ * docs/internals/server.md#blocking-commands.
  *
  * `Waiters` creates one poller per blocked command in a cluster. No write is missed: a poll that finds nothing has
  * either checked each key at its leader after subscribing to writes of that key, or has scheduled another poll.

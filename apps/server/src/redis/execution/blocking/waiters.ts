@@ -28,7 +28,7 @@ const noRecord = { tag: -1, sequence: 0 }
 const waiterBytes = (args: CommandArguments, keyCount: number): number => 2 * args.bytes.length + keyBytes * keyCount
 
 /**
- * Tracks and wakes a node's blocked clients: docs/server/blocking.md.
+ * Tracks and wakes a node's blocked clients: docs/reference/blocking.md.
  *
  * `dispatch` passes blocking commands to `wait`. On a standalone node, writes mark their keys as ready, and the waiters
  * on those keys are served, oldest first, before the next command runs. In a cluster, each waiter polls the leaders

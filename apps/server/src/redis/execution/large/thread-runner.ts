@@ -17,7 +17,7 @@ const killed: LargeRunEvent = { kind: 'done', reply: Buffer.from(`-ERR ${killedM
 
 /**
  * Runs commands of this node's clients in a worker thread, if they are too expensive for a leader's event loop:
- * docs/cluster/transactions.md#large-commands
+ * docs/internals/cluster/transactions.md#large-commands
  *
  * `RespServer` creates this runner, and the cluster's transaction code calls it, for one command at a time.
  */

@@ -3,8 +3,8 @@ import { commandKind } from '../../../keyspace/forwarded-command-format.js'
 
 /*
  * The peer messages of range jobs, the scatter-gather operations over key ranges:
- * docs/cluster/range-jobs.md#range-job-format. They are versioned by the cluster protocol. Keys in JSON are latin1
- * strings.
+ * docs/internals/cluster/range-jobs.md#range-job-format. They are versioned by the cluster protocol. Keys in JSON are
+ * latin1 strings.
  */
 
 /** The action that a scatter-gather job applies to each key in its ranges. */

@@ -124,7 +124,8 @@ export interface RangeJobsDeps extends SubtaskDeps {
 
 /**
  * Runs scatter-gather jobs over key ranges: counts, bulk deletions (clears), garbage collection and index maintenance.
- * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See docs/cluster/range-jobs.md.
+ * `ClusterEnv` owns it, and `StrongRoute` and `MultiMasterRoute` also start jobs. See
+ * docs/internals/cluster/range-jobs.md.
  *
  * The node that starts a job coordinates it: it sends each leader pieces of about a second of work (subtasks), and
  * polls for their results. A leader runs each subtask under a lease, which those polls renew. In a strong bucket, a

@@ -32,7 +32,7 @@ const commandBytes = 1024
 const rollBack = Symbol('the command was postponed')
 
 /**
- * Runs requests on the result of one quorum read, in memory (docs/cluster/conditions.md#batches). Each sees the writes of
+ * Runs requests on the result of one quorum read, in memory (docs/internals/cluster/conditions.md#batches). Each sees the writes of
  * those before it, and `fetched` holds the last one.
  */
 export class CommandBatch {

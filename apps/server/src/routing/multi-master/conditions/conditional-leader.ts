@@ -46,7 +46,7 @@ interface ConditionalLeaderDeps extends BatchDeps {
 
 /**
  * Runs the conditional writes to multi-master keys in the partitions that this node leads, one batch at a time for each
- * key (docs/cluster/conditions.md). It reads at a majority, runs the commands, and writes their result to a majority with
+ * key (docs/internals/cluster/conditions.md). It reads at a majority, runs the commands, and writes their result to a majority with
  * a reserved timestamp. `ConditionalWrites` calls it.
  */
 export class ConditionalLeader {

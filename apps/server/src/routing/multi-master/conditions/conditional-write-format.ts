@@ -3,7 +3,7 @@ import type { RestoredRecord } from '@caskade/cluster/internal'
 import { commandKind, readerOf, sharedWriter, takeBytes } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../../keyspace/request-error.js'
 
-// Encodes conditional writes and the reservations of their timestamps: docs/cluster/conditions.md#conditional-write-format
+// Encodes conditional writes and the reservations of their timestamps: docs/internals/cluster/conditions.md#conditional-write-format
 
 /** The first byte of a peer request that carries a conditional write. */
 export const conditionalWriteKind = 2

@@ -34,7 +34,7 @@ interface ConditionalWritesDeps {
 
 /**
  * Sends each conditional write to a multi-master key to the leader of the strong partition with the same number, and
- * receives those of other nodes (docs/cluster/conditions.md).
+ * receives those of other nodes (docs/internals/cluster/conditions.md).
  *
  * A write is sent again only if it has certainly not run.
  */

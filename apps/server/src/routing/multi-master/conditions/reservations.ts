@@ -11,7 +11,7 @@ type Member = Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'timeout
 
 /**
  * Commits this node's reservations of timestamps to the strong partitions that it leads, and confirms that it still
- * leads them (docs/cluster/conditions.md). `ConditionalLeader` uses it.
+ * leads them (docs/internals/cluster/conditions.md). `ConditionalLeader` uses it.
  *
  * A reservation also works as a fencing token, because a leader commits one before it reads any key.
  */

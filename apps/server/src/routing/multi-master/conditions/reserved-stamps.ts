@@ -28,7 +28,7 @@ export function granted(stored: Reservation, wanted: Reservation): Reservation {
 }
 
 /**
- * Issues the timestamps of one leadership's conditional writes in one partition (docs/cluster/conditions.md#timestamps).
+ * Issues the timestamps of one leadership's conditional writes in one partition (docs/internals/cluster/conditions.md#timestamps).
  * A write's timestamp exceeds that of every earlier conditional write to its key, even of one that its read has missed.
  */
 export class ReservedStamps {

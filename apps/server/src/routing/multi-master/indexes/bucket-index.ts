@@ -46,7 +46,7 @@ const noRecord = { value: new Uint8Array(), tag: 0, sequence: 0, version: 0, wri
 const textOf = (bytes: Uint8Array, start = 0): string => bufferOf(bytes, start).toString('latin1')
 
 /**
- * One request's access to an index of a multi-master bucket (docs/cluster/bucket-indexes.md). The replicas' entries name
+ * One request's access to an index of a multi-master bucket (docs/internals/cluster/bucket-indexes.md). The replicas' entries name
  * candidates, which it reads at a quorum. `Indexes` then drops those that do not match.
  */
 export class BucketIndex implements LeaderlessIndex {
