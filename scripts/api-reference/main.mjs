@@ -24,17 +24,28 @@ const moduleNames = new Map(
   ),
 )
 
+/** The home page links to the modules for applications, in the order of the navigation. All others are "Advanced". */
+const homePath = join(root, 'scripts/api-reference/home.md')
+const mainModules = Array.from(readFileSync(homePath, 'utf8').matchAll(/\{@link "?([^"!]+)"?! /g), ([, name]) => name)
+/** @type {(path: string) => number} */
+const rankOf = (path) => [...mainModules, moduleNames.get(path)].indexOf(moduleNames.get(path))
+
 install(['@caskade/scripts', '@caskade/api-reference', ...published.map(({ path }) => `{./${path}}...`)])
 for (const { path } of published) compile(path)
 
-const { Application, Converter, ReflectionKind, TSConfigReader } = await import('typedoc')
-const entryPoints = [...moduleNames.keys()].map((path) => path.replaceAll('\\', '/'))
+const { Application, Comment, CommentTag, Converter, ReflectionKind, TSConfigReader } = await import('typedoc')
+const entryPoints = [...moduleNames.keys()]
+  .sort((a, b) => rankOf(a) - rankOf(b))
+  .map((path) => path.replaceAll('\\', '/'))
 const application = await Application.bootstrap(
   {
     name: `Caskade ${version}`,
     entryPoints,
     tsconfig: join(root, 'scripts/api-reference/tsconfig.json'),
-    readme: 'none',
+    readme: homePath,
+    sortEntryPoints: false,
+    groupOrder: ['Packages', 'Functions', '*', 'Advanced'],
+    navigation: { includeGroups: true, includeFolders: false },
     // The declaration files are not in the repository, so links to them would lead nowhere.
     disableSources: true,
     excludeExternals: true,
@@ -49,6 +60,9 @@ application.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflectio
   if (!reflection.kindOf(ReflectionKind.Module)) return
   const { fileName } = context.getSymbolFromReflection(reflection).declarations[0]
   reflection.name = moduleNames.get(normalize(fileName))
+  const group = mainModules.includes(reflection.name) ? 'Packages' : 'Advanced'
+  reflection.comment ??= new Comment()
+  reflection.comment.blockTags.push(new CommentTag('@group', [{ kind: 'text', text: group }]))
 })
 
 const project = await application.convert()
