@@ -84,8 +84,9 @@ export function createTopology({
       state: 'up',
     }),
   )
+  const chainMax = protocol >= gates.longBalanceChains.protocol ? undefined : 2
   const placement =
-    protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas) : undefined
+    protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas, chainMax) : undefined
   const claim = placement?.target ?? claimPartitions(members, partitions, settings.replicas)
   const voters =
     protocol >= gates.fewerVoters.protocol

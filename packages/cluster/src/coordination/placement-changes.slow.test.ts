@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { countLeaders } from '../placement/leader-policy.js'
 import { fairShares, groupsBy, hostOf, spreadLimitsOf, zoneOf } from '../placement/quota-policy.js'
 import { loadsOf } from '../port/claim.js'
+import { highestProtocol } from '../port/protocol.js'
 import { defaultSettings, isPlaced, type Topology } from '../port/topology.js'
 import { replicaChanges } from '../testing/replica-changes.js'
 import { createTopology, type NewNode } from './create-topology.js'
@@ -176,11 +177,16 @@ test.for([
 })
 
 test('random changes keep hosts, zones and loads within their limits', () => {
-  for (let seed = 1; seed <= rounds(600, 60); seed++) {
+  // The first three need a chain of more than two transfers.
+  for (const seed of [469, 964, 1437, ...range(1, rounds(600, 60) + 1)]) {
     const random = new SeededRandom(seed)
     const [hosts, zones] = [1 + random.below(12), 1 + random.below(5)]
     const shape: Shape = () => [random.below(hosts), random.below(zones)]
-    const options = { replicas: 1 + random.below(5), partitions: random.pick([1, 16, 64, 256]) }
+    const options = {
+      replicas: 1 + random.below(5),
+      partitions: random.pick([1, 16, 64, 256]),
+      protocol: highestProtocol,
+    }
     let topology = found(shape, 3 + random.below(30), options)
     for (let step = 0; step < 10; step++) {
       checkReplicas(topology)
@@ -198,6 +204,31 @@ test('random changes keep hosts, zones and loads within their limits', () => {
       topology = changed(topology, random.pick(changes))
     }
   }
+})
+
+test('a cluster that 0.5.0 may found too gets its placement, although a longer chain would be more even', () => {
+  const places = [
+    [4, 2],
+    [3, 0],
+    [4, 1],
+    [1, 2],
+    [4, 1],
+    [2, 1],
+    [4, 1],
+    [4, 2],
+    [4, 1],
+    [1, 0],
+    [1, 0],
+    [4, 1],
+    [2, 2],
+    [3, 2],
+    [4, 0],
+    [0, 1],
+  ] as const
+  const loadsAt = (protocol: number) =>
+    loadsOf(found((i) => places[i]!, places.length, { partitions: 16, replicas: 4, protocol }).target)
+  // Node 2 has a share of 4.
+  expect([loadsAt(10).get(2), loadsAt(11).get(2)]).toEqual([5, 4])
 })
 
 describe.for([10, 40, 120])('one of %i nodes', (count) => {

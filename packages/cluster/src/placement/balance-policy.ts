@@ -30,8 +30,16 @@ const excess = ({ node }: Candidate): number => (node.load - node.share) / (node
  * Turns a draft placement into a valid one (a `Claim`: the table of each partition's replicas), moving one replica at a
  * time. Each partition gets `n` replicas within the per-host and per-zone limits, and each member's load ends within
  * its bounds. Members that already share partitions are preferred, which keeps the number of copysets small.
+ *
+ * `chainMax` limits the number of transfers through which load passes from one member to another. With a limit, a load
+ * may stay outside its bounds.
  */
-export function balanceClaim(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
+export function balanceClaim(
+  members: readonly PlacementMember[],
+  n: number,
+  draft: Claim,
+  chainMax: number = Number.POSITIVE_INFINITY,
+): Claim {
   const builder = new ClaimBuilder(members, draft.length, n, draft)
   const { candidates } = builder
   const claim = builder.finish().slice()
@@ -108,18 +116,31 @@ export function balanceClaim(members: readonly PlacementMember[], n: number, dra
   for (const partition of claim.keys())
     while (builder.missing(partition) > 0) apply(cheapest([undefined], candidates, partition)!)
   /**
-   * Moves load through a third member, which gives up one replica and receives another. Used when the host and zone
-   * limits allow no direct transfer.
+   * Moves load through other members, each of which gives up one replica and receives another. Used when the host and
+   * zone limits allow no direct transfer. The search is breadth-first, because only a shortest chain keeps those limits
+   * if two of its transfers concern the same partition.
    */
-  const transferIndirectly = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean =>
-    candidates.some((middle) => {
-      const outgoing = cheapest([middle], recipients)
-      const incoming = outgoing && cheapest(donors, [middle])
-      if (outgoing === undefined || incoming === undefined) return false
-      apply(outgoing)
-      apply(incoming)
-      return true
-    })
+  const transferIndirectly = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
+    /** The transfers from each member that has been reached to a recipient, last one first. */
+    const chains = new Map<Candidate, Transfer[]>(recipients.map((each) => [each, []]))
+    for (let length = 2, ends = recipients; length <= chainMax && ends.length > 0; length++) {
+      const reached: Candidate[] = []
+      for (const middle of candidates) {
+        const outgoing = chains.has(middle) ? undefined : cheapest([middle], ends)
+        if (outgoing === undefined) continue
+        const chain = [...chains.get(outgoing.to)!, outgoing]
+        const incoming = cheapest(donors, [middle])
+        if (incoming !== undefined) {
+          for (const each of [...chain, incoming]) apply(each)
+          return true
+        }
+        chains.set(middle, chain)
+        reached.push(middle)
+      }
+      ends = reached
+    }
+    return false
+  }
   const transfer = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean =>
     shift(donors, recipients) || transferIndirectly(donors, recipients)
   for (const each of candidates) while (isUnder(each)) if (!transfer(candidates.filter(canGive), [each])) break

@@ -11,7 +11,7 @@ import { inRingOrder, type PlacementMember } from './ring.js'
 
 /*
  * Copyset placement, used since protocol 8: pure functions that compute the copyset ring and the target replicas of
- * each partition after a membership change. See docs/cluster/placement.md.
+ * each partition after a membership change. See docs/internals/cluster/placement.md.
  *
  * All functions here expect `members` in ascending order of member number.
  */
@@ -30,12 +30,17 @@ const movementBound = 2
 
 /**
  * Computes the placement of a new cluster. Each bootstrap member computes it independently, so changing the result
- * requires a new protocol version.
+ * requires a new protocol version. `chainMax` is that of `balanceClaim`.
  */
-export function firstPlacement(members: readonly PlacementMember[], partitions: number, n: number): Placement {
+export function firstPlacement(
+  members: readonly PlacementMember[],
+  partitions: number,
+  n: number,
+  chainMax?: number,
+): Placement {
   checkPartitions(partitions)
   checkReplicas(n)
-  return nextPlacement(members, n, { circle: [], target: Array.from({ length: partitions }, () => []) })
+  return nextPlacement(members, n, { circle: [], target: Array.from({ length: partitions }, () => []) }, chainMax)
 }
 
 export interface PlacementHistory extends Placement {
@@ -56,12 +61,17 @@ export interface PlacementHistory extends Placement {
  * than `movementBound` allows, only some partitions move, and later changes converge on it. The host, zone and load
  * limits hold in either case.
  */
-export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
+export function nextPlacement(
+  members: readonly PlacementMember[],
+  n: number,
+  before: PlacementHistory,
+  chainMax?: number,
+): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
   const copysetRing = nextCopysetRing(members, n, before)
   return {
     circle: copysetRing.map(({ number }) => number),
-    target: inRingOrder(members, nextTarget(members, n, copysetRing, before)),
+    target: inRingOrder(members, nextTarget(members, n, copysetRing, before, chainMax)),
   }
 }
 
@@ -85,6 +95,7 @@ function nextTarget(
   n: number,
   copysetRing: readonly PlacementMember[],
   { target, held = target, joining = [], retired = 0 }: PlacementHistory,
+  chainMax: number | undefined,
 ): Claim {
   const shares = fairShares(members, target.length, n)
   const copysets = copysetsOf(copysetRing, tracksOf(members, n))
@@ -95,7 +106,7 @@ function nextTarget(
       .filter(({ member }) => joining.includes(member.number))
       .reduce((sum, { node }) => sum + Math.max(0, Math.floor(node.share + 1e-6) - node.load), 0)
     const vacated = (retired * from.length * valid.replicaCount) / (members.length + retired)
-    const ideal = balanceClaim(members, n, assignPartitions(copysets, shares, from))
+    const ideal = balanceClaim(members, n, assignPartitions(copysets, shares, from), chainMax)
     return { kept: valid.finish(), ideal, allowed: movementBound * Math.max(missing, owed, vacated) }
   }
   const { kept, ideal, allowed } = plan(target)
@@ -111,7 +122,7 @@ function nextTarget(
   for (let dropped = 0; ; dropped = 2 * dropped + Math.ceil(steps.length / 16)) {
     const chosen = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
     const draft = kept.map((replicas, partition) => (chosen.has(partition) ? ideal[partition]! : replicas))
-    const claim = balanceClaim(members, n, draft)
+    const claim = balanceClaim(members, n, draft, chainMax)
     if (chosen.size === 0 || (movesBetween(target, claim) <= allowed && fitsCombined(claim))) return claim
   }
 }

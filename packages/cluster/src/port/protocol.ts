@@ -228,6 +228,8 @@ export const gates = {
   },
   /** Enables index entries in the store of multi-master records, and the requests for them. */
   bucketIndexes: { protocol: 11, text: 'Multi-master buckets can have secondary indexes.' },
+  /** A new cluster evens out its members' loads through chains of more than two transfers. */
+  longBalanceChains: { protocol: 11 },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */
