@@ -206,7 +206,7 @@ test('random changes keep hosts, zones and loads within their limits', () => {
   }
 })
 
-test('a cluster that 0.5.0 may found too gets its placement, although a longer chain would be more even', () => {
+test('a bootstrap plan of protocol 10 gives the placement of 0.5.0, although a longer chain would be more even', () => {
   const places = [
     [4, 2],
     [3, 0],

@@ -194,6 +194,13 @@ test('single keys over HTTP add the measured share to the Redis port', () => {
   )
 })
 
+test('multi-master keys cost more at the leaders, but single HTTP requests at any node about the same', () => {
+  const times = (clients: object) => cpuUsPerOp(1, 0, 3, 'multi-master', clients) / cpuUsPerOp(1, 0, 3, 'strong', clients)
+  expect(times({})).toBeCloseTo(measured.bucketPipeline1Times, 1)
+  // Nine nodes measure 0.95: see docs/internals/sizing-model.md#multi-master-buckets.
+  expect(Math.abs(times({ isHttp: true, entryNodes: 9 }) - 0.95)).toBeLessThan(0.1)
+})
+
 test.for(['strong', 'multi-master'] as const)('larger HTTP batches cost less for each key, up to 100: %s', (kind) => {
   for (const replicas of [1, 3, 5]) {
     const us = (batch: number) => cpuUsPerOp(batch, 0, replicas, kind, { ...anyOfThree, isHttp: true })
