@@ -194,7 +194,7 @@ catalogs:
       version: 3.1203.0
     '@aws-sdk/credential-provider-node':
       specifier: ^3.973.5
-      version: 3.973.7
+      version: 3.973.8
     '@biomejs/biome':
       specifier: 2.6.13
       version: 2.6.13
@@ -702,7 +702,7 @@ importers:
         version: 3.1203.0
       '@aws-sdk/credential-provider-node':
         specifier: 'catalog:'
-        version: 3.973.7
+        version: 3.973.8
       '@smithy/core':
         specifier: 'catalog:'
         version: 3.45.0
@@ -1254,64 +1254,64 @@ packages:
     resolution: {integrity: sha512-M2mAMO5U1wbZ1Zp+pXkAMy41/eWqwvNpvgXJWu/xozbInScBKukNfc3bo9SfN2/Sabh+IO6+jPfYXoN8W48Evw==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/core@3.982.6':
-    resolution: {integrity: sha512-GI6ygkD4EmBV9tYnzYBP7pa2wFqH1DoxMCIsiLEPhxAxpNN+nMx72Do5cxtPEoMC4V2Rze9C7eDMsUc3aI8sPA==}
+  '@aws-sdk/core@3.982.7':
+    resolution: {integrity: sha512-NNyc06K7obJ2HlfgDnmh7shPwE0GY58mAHzEpNF69UvV3skE6ms6cTpYG/7lfCzIUOhqOkuvp/wPbFfm0XxUMg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-env@3.972.96':
-    resolution: {integrity: sha512-k0nk0Wzy1sNlzWHsTxHo8cppi6jisNKe3YzsrVkVfmKNUihZ3Bqd8//6jWQIB4l77r7J1nxvgdXEXlOQK6qDog==}
+  '@aws-sdk/credential-provider-env@3.972.97':
+    resolution: {integrity: sha512-YITSIADDveO2ioQwUIQEHa1k6T+eYHV5yMp5a5p48B84HaikX173rDuspHC1PRYDa/83t7c3RyfJaR++BlTERA==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-http@3.973.6':
-    resolution: {integrity: sha512-o1Wgt8rLxKW8yJ2pzp9H0NUX62xQhNnb5Yr/s/ZHRSukQ8IPVTnxH1tjPMVdOEpjgkr6TvCmBHvm7rT89HpSAA==}
+  '@aws-sdk/credential-provider-http@3.973.7':
+    resolution: {integrity: sha512-5VecuzmIvWgm2ju0hyNC+FqbH9FWc6Ip93HyHkd1UminXF5AdKJqgsv2rSv3leu7AbfD2qUjuAlFosGxAS1u7Q==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-ini@3.974.7':
-    resolution: {integrity: sha512-lN5IyJ1EIsbPLievIS6vmfX9M8/hR1GPTYP7BLcehD1Qu72bUV1qk/0iRoJvX8JhsvgzYhfx9p9PubO7O0F+sg==}
+  '@aws-sdk/credential-provider-ini@3.974.8':
+    resolution: {integrity: sha512-4jV8YA2id2v33IhpFnzs5GHgrof5+5/IP1FhO2pLdM7bwUtePmKOArTny/Aqx4sz+DaYPky14zM+bdVYO/rSlw==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-login@3.973.6':
-    resolution: {integrity: sha512-L4AXQP05IgkCGI4RU1PUNgGDMVOgJaogKiZf3EkTIj/7nTUUKPOh62IYLjY8eGfotUWtCV/hZx/dq/QjBflObA==}
+  '@aws-sdk/credential-provider-login@3.973.7':
+    resolution: {integrity: sha512-yQpLn/5QhDS2LmmbS8QnyvVGIqChoJApJRC4nCxZPKtslqiZfuob1eQGZyNU94zQFJZ4FFQI4Qpkl8I30cKB1w==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-node@3.973.7':
-    resolution: {integrity: sha512-2GBBtbToIiUj+yU1LLqAXHTTzAeEEFBYj4oF1Nh3TTft9yC41jxydsK8Z8FjADTgLJG47Yu6YnuTrzbaoOG1WA==}
+  '@aws-sdk/credential-provider-node@3.973.8':
+    resolution: {integrity: sha512-rrRgmi8R7LSGVUq/XIp5viwdaUvcpYqEccL7moxbQGtIk5uIA3w6Yh8VwwRq7DE79KWMUrYrypk4fPSmw7HeKA==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-process@3.972.96':
-    resolution: {integrity: sha512-vggF57SpSW/zUXuEr1OniRZ3JpaWoTsV1KdibuQpqKJTiTR2WtiA7oHoZv/O0eeUvItNPfkWo/IZIdOXaTBUZQ==}
+  '@aws-sdk/credential-provider-process@3.972.97':
+    resolution: {integrity: sha512-TZNujn6C1SlwxrZqcAxBXhR8hi8Ra0rgidQGn34ymhpvxCBP8lN564K/1ot3+rUxl4NWFkF3ICflgAA3TBIoDQ==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-sso@3.974.6':
-    resolution: {integrity: sha512-GajroLmQuJJn94bC4a/FB3NUFiF6xwf7MtOKSKXJS2BrFNq6bPgjl2bpN+oJ9Mkv1TLkiMKiiEWerHzOs8bA7g==}
+  '@aws-sdk/credential-provider-sso@3.974.7':
+    resolution: {integrity: sha512-1OFeAXOuGqbNo7cPgIewkc/lshS1s6ToDptkh32hGOz18IMqHN/WZkgNhpsl62zGDyqT2tGBYWzJjeOwttv/3g==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/credential-provider-web-identity@3.973.6':
-    resolution: {integrity: sha512-Qr7enk6QNBns++4BlkcOrvpoVAAMTwHU1Uly3+Oqwv6JAM9cZUOx9nISHjree0GW+1iTugKseQ21x1D2/MHiUw==}
+  '@aws-sdk/credential-provider-web-identity@3.973.7':
+    resolution: {integrity: sha512-PXj4CVvhoCBq/V2CKyB424XQG9Zr4xJ+/SKQpPZbxUHTNoha6BxfZQAuYwH4Vhxp49ZsvQjOvVUpRq7H47s/3A==}
     engines: {node: '>=20.0.0'}
 
   '@aws-sdk/middleware-sdk-s3@3.972.104':
     resolution: {integrity: sha512-J1sA7undUbRc7F2wG9/IT5vVS1CDVSqE2gwP0Q0pYKw7F9JmWZWULih27NP6eq8UwA1u3cP8SdTS0sh2zY5Xvg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/nested-clients@3.998.14':
-    resolution: {integrity: sha512-sTZh38925q8Xzv0wvq6/JGyWMb3yrPFOirQgNcSePVPEnBz8FSrZ1zHoYR7Jp8k96qGidLmwleW7m503YKZhgA==}
+  '@aws-sdk/nested-clients@3.998.15':
+    resolution: {integrity: sha512-/KSHX2RQ//Ic2EbeF2xA4+BtAb25yqKhuVOXMM719bWMYwjTw2raRXdXfJeRuIP510BWYug/p53RKazZvRYm8g==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/signature-v4-multi-region@3.996.57':
-    resolution: {integrity: sha512-JJyu8YQP6IJjsVpSrcIA42/xqeGMPVxeG+nYH/xtj8lnB4ept8BQN41C95thYQ6kwNT/4SJ1GQWTAZq2Dl4G6A==}
+  '@aws-sdk/signature-v4-multi-region@3.996.58':
+    resolution: {integrity: sha512-ZoiBnq9uX1oWbRznBEVeVjPUO1KODTN7c0Gy7HN6LFxXnMIrOgB9rP63PIK+TeOrVs/denufQ6MeYFGz0VHrcg==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/token-providers@3.1203.0':
-    resolution: {integrity: sha512-svE8/yWahKmt331OrQxXTmXZ8oqpkMyVZtadnIzgpn6ij+/TWWnM309HO7jsY9mo7061DQ9AhxeuwtXeTgrpzg==}
+  '@aws-sdk/token-providers@3.1204.0':
+    resolution: {integrity: sha512-Jjgs2/JeQvu0NFiLVMunLGKyV7SSI8rgJ3Wz+4DAEJ9HENSdAkfhQ8/rKcI2zsG/fpi5fQF1xynJrPqKUrcQRQ==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/types@3.975.4':
-    resolution: {integrity: sha512-W4Zw3naj539QBD9iF8rg641VWvtOvAuJENnQniLHpkEg6mqhGAuXca2CmNxpJeKT+tXzroVTkdApUSbfugNgIg==}
+  '@aws-sdk/types@3.975.5':
+    resolution: {integrity: sha512-JdQMHItDRYGD3ZXnc2JnXpva/BMmhfIcE77fAudE9tMd3uLzu7XsdTrIVmt7IqPfZbOH72AUP2OpjJgL6LL+1Q==}
     engines: {node: '>=20.0.0'}
 
-  '@aws-sdk/xml-builder@3.972.48':
-    resolution: {integrity: sha512-j/oHitL4WDWy+xCM9t8/UDdG08Sw/yL1HfUWn/wHoI4Uu9TqSu6lAdFuPB89hfm3JL1zx1pdhvdcuOppiuilow==}
+  '@aws-sdk/xml-builder@3.972.49':
+    resolution: {integrity: sha512-St73tR4tKlRK3VgYWdVrgjb4caraqH84ae8P9kagkSpTZ+L2jun1JNfDmH0cisZRGrQlfDIVn19UwxXLG57ing==}
     engines: {node: '>=20.0.0'}
 
   '@aws/lambda-invoke-store@0.3.0':
@@ -3259,8 +3259,8 @@ packages:
   base64-js@1.5.1:
     resolution: {integrity: sha512-AKpaYlHn8t4SVbOHCy+b5+KKgvR4vrsD8vbvrbiQJps7fKDTkjkDry6ji0rUJjC0kzbNePLwzxq8iypo41qeWA==}
 
-  baseline-browser-mapping@2.11.47:
-    resolution: {integrity: sha512-DgQO4E9pKdgLSv5X5TutYIdi6tAgKmOPYHSw3QIIrGcJwuLRk6RiPSjiwhX99KLmXpJ8PCwRh4ROJAMedCgIWQ==}
+  baseline-browser-mapping@2.11.48:
+    resolution: {integrity: sha512-F6P09Qj6RHdQTmd/vOzJftLDurmLi4zKRcVEFab2RGFqfU4Nl6IrgTTiCyqYeqe4olKboQUEC1k5xMF1EQ3sGg==}
     engines: {node: '>=6.0.0'}
     hasBin: true
 
@@ -6452,8 +6452,8 @@ snapshots:
 
   '@aws-sdk/checksums@3.1003.4':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
@@ -6461,21 +6461,21 @@ snapshots:
   '@aws-sdk/client-s3@3.1203.0':
     dependencies:
       '@aws-sdk/checksums': 3.1003.4
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/credential-provider-node': 3.973.7
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/credential-provider-node': 3.973.8
       '@aws-sdk/middleware-sdk-s3': 3.972.104
-      '@aws-sdk/signature-v4-multi-region': 3.996.57
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
       '@smithy/node-http-handler': 4.15.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/core@3.982.6':
+  '@aws-sdk/core@3.982.7':
     dependencies:
-      '@aws-sdk/types': 3.975.4
-      '@aws-sdk/xml-builder': 3.972.48
+      '@aws-sdk/types': 3.975.5
+      '@aws-sdk/xml-builder': 3.972.49
       '@aws/lambda-invoke-store': 0.3.0
       '@smithy/core': 3.45.0
       '@smithy/signature-v4': 5.9.0
@@ -6483,134 +6483,134 @@ snapshots:
       bowser: 2.15.1
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-env@3.972.96':
+  '@aws-sdk/credential-provider-env@3.972.97':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-http@3.973.6':
+  '@aws-sdk/credential-provider-http@3.973.7':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
       '@smithy/node-http-handler': 4.15.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-ini@3.974.7':
+  '@aws-sdk/credential-provider-ini@3.974.8':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/credential-provider-env': 3.972.96
-      '@aws-sdk/credential-provider-http': 3.973.6
-      '@aws-sdk/credential-provider-login': 3.973.6
-      '@aws-sdk/credential-provider-process': 3.972.96
-      '@aws-sdk/credential-provider-sso': 3.974.6
-      '@aws-sdk/credential-provider-web-identity': 3.973.6
-      '@aws-sdk/nested-clients': 3.998.14
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/credential-provider-env': 3.972.97
+      '@aws-sdk/credential-provider-http': 3.973.7
+      '@aws-sdk/credential-provider-login': 3.973.7
+      '@aws-sdk/credential-provider-process': 3.972.97
+      '@aws-sdk/credential-provider-sso': 3.974.7
+      '@aws-sdk/credential-provider-web-identity': 3.973.7
+      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/credential-provider-imds': 4.7.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-login@3.973.6':
+  '@aws-sdk/credential-provider-login@3.973.7':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/nested-clients': 3.998.14
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-node@3.973.7':
+  '@aws-sdk/credential-provider-node@3.973.8':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/credential-provider-env': 3.972.96
-      '@aws-sdk/credential-provider-http': 3.973.6
-      '@aws-sdk/credential-provider-ini': 3.974.7
-      '@aws-sdk/credential-provider-process': 3.972.96
-      '@aws-sdk/credential-provider-sso': 3.974.6
-      '@aws-sdk/credential-provider-web-identity': 3.973.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/credential-provider-env': 3.972.97
+      '@aws-sdk/credential-provider-http': 3.973.7
+      '@aws-sdk/credential-provider-ini': 3.974.8
+      '@aws-sdk/credential-provider-process': 3.972.97
+      '@aws-sdk/credential-provider-sso': 3.974.7
+      '@aws-sdk/credential-provider-web-identity': 3.973.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/credential-provider-imds': 4.7.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-process@3.972.96':
+  '@aws-sdk/credential-provider-process@3.972.97':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-sso@3.974.6':
+  '@aws-sdk/credential-provider-sso@3.974.7':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/nested-clients': 3.998.14
-      '@aws-sdk/token-providers': 3.1203.0
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/token-providers': 3.1204.0
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/credential-provider-web-identity@3.973.6':
+  '@aws-sdk/credential-provider-web-identity@3.973.7':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/nested-clients': 3.998.14
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
   '@aws-sdk/middleware-sdk-s3@3.972.104':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/signature-v4-multi-region': 3.996.57
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/nested-clients@3.998.14':
+  '@aws-sdk/nested-clients@3.998.15':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/signature-v4-multi-region': 3.996.57
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/signature-v4-multi-region': 3.996.58
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/fetch-http-handler': 5.9.0
       '@smithy/node-http-handler': 4.15.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/signature-v4-multi-region@3.996.57':
+  '@aws-sdk/signature-v4-multi-region@3.996.58':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/types': 3.975.5
       '@smithy/signature-v4': 5.9.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/token-providers@3.1203.0':
+  '@aws-sdk/token-providers@3.1204.0':
     dependencies:
-      '@aws-sdk/core': 3.982.6
-      '@aws-sdk/nested-clients': 3.998.14
-      '@aws-sdk/types': 3.975.4
+      '@aws-sdk/core': 3.982.7
+      '@aws-sdk/nested-clients': 3.998.15
+      '@aws-sdk/types': 3.975.5
       '@smithy/core': 3.45.0
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/types@3.975.4':
+  '@aws-sdk/types@3.975.5':
     dependencies:
       '@smithy/types': 4.23.0
       tslib: 2.9.1
 
-  '@aws-sdk/xml-builder@3.972.48':
+  '@aws-sdk/xml-builder@3.972.49':
     dependencies:
       '@smithy/types': 4.23.0
       tslib: 2.9.1
@@ -8510,7 +8510,7 @@ snapshots:
 
   base64-js@1.5.1: {}
 
-  baseline-browser-mapping@2.11.47: {}
+  baseline-browser-mapping@2.11.48: {}
 
   bcrypt-pbkdf@1.0.2:
     dependencies:
@@ -8624,7 +8624,7 @@ snapshots:
 
   browserslist@4.30.1:
     dependencies:
-      baseline-browser-mapping: 2.11.47
+      baseline-browser-mapping: 2.11.48
       caniuse-lite: 1.0.30001837
       electron-to-chromium: 1.5.521
       node-releases: 2.0.75
