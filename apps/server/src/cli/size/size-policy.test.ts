@@ -195,7 +195,8 @@ test('single keys over HTTP add the measured share to the Redis port', () => {
 })
 
 test('multi-master keys cost more at the leaders, but single HTTP requests at any node about the same', () => {
-  const times = (clients: object) => cpuUsPerOp(1, 0, 3, 'multi-master', clients) / cpuUsPerOp(1, 0, 3, 'strong', clients)
+  const times = (clients: object) =>
+    cpuUsPerOp(1, 0, 3, 'multi-master', clients) / cpuUsPerOp(1, 0, 3, 'strong', clients)
   expect(times({})).toBeCloseTo(measured.bucketPipeline1Times, 1)
   // Nine nodes measure 0.95: see docs/internals/sizing-model.md#multi-master-buckets.
   expect(Math.abs(times({ isHttp: true, entryNodes: 9 }) - 0.95)).toBeLessThan(0.1)
