@@ -194,8 +194,8 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   await using servers = new Shell(directory.path, env)
   await using shell = new Shell(directory.path, env)
   const needsNode = commands.length > 0 || blocks.some(({ text }) => text.includes('caskade://127'))
-  const flags = blocks.flatMap(({ text }) => /^npm start -- ([^#\n]+)/m.exec(text)?.[1] ?? []).join(' ')
-  if (needsNode && !isTyped(/caskade (server|demo)|systemctl/))
+  const flags = blocks.flatMap(({ text }) => /^npm start -- ([^#\n]+)/m.exec(text)?.[1] ?? []).join(' ') // A node on the ports 7388 to 7390 serves a restored copy, beside the page's own node.
+  if (needsNode && !isTyped(/caskade (server(?!.* 7388 )|demo)|systemctl/))
     await servers.run(`caskade server --data-dir srv/caskade/data ${flags} &`, / is ready /)
   if (isTyped(/6379/))
     await servers.run(here(`${redisProgram} --port 6379 --save "" --repl-diskless-sync-delay 0 &`), /Ready to accept/)

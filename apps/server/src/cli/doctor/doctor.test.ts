@@ -33,7 +33,7 @@ test('a node of another cluster is not taken for the one with the same number', 
 })
 
 test.each([
-  [0, 'caskade node remove 2'],
+  [0, 'caskade node replace 2 ADDRESS". To go on with fewer nodes, run: caskade node remove 2'],
   [7, 'caskade node give-up 2 3'],
 ])('with dead nodes and %i partitions without a leader, the advice is %s', (withoutLeader, command) => {
   const nodes = [1, 2, 3].map((node) => ({ node, state: node === 1 ? 'alive' : 'dead' }))

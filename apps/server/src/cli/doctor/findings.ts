@@ -119,7 +119,8 @@ function* clusterFindings({
         : buckets.some(({ needsGiveUp }) => needsGiveUp)
           ? 'Start the node with its data directory. If the dead nodes are permanently lost, and you accept ' +
             `that a bucket may lose writes, run: ${giveUp}`
-          : `Start the node with its data directory. If the directory is lost, run: caskade node remove ${node}`,
+          : 'Start the node with its data directory. If the directory is lost, start an empty node and run ' +
+            `"caskade node replace ${node} ADDRESS". To go on with fewer nodes, run: caskade node remove ${node}`,
     )
   if (withoutLeader > 0)
     yield problem(
