@@ -17,6 +17,7 @@ const directories = [
   { name: 'manifest-v5/directory', store: 'lsm' },
   { name: 'manifest-v6/directory', store: 'lsm' },
   { name: 'manifest-v7/directory', store: 'lsm' },
+  { name: 'manifest-v8/directory', store: 'lsm' },
   { name: 'bitcask-v1/directory', store: 'bitcask' },
 ] as const
 const cases = directories.flatMap((golden) => (['auto', 'off'] as const).map((mmap) => ({ ...golden, mmap })))
@@ -75,7 +76,7 @@ test.each([
   cpSync(join(fixtures, name), copy, { recursive: true })
   const path = join(copy, readdirSync(copy).find((file) => pattern.test(file))!)
   const bytes = readFileSync(path)
-  const known = pattern.test('MANIFEST') ? 7 : 1
+  const known = pattern.test('MANIFEST') ? 8 : 1
   bytes.writeUInt32LE(known + 1, 8)
   const end = checksumAt < 0 ? bytes.length + checksumAt : checksumAt
   bytes.writeUInt32LE(crc32(bytes.subarray(0, end)), end)

@@ -67,6 +67,9 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '142fc620', store: 'lsm', nodes: 2, replicas: 1 },
   { release: '142fc620', store: 'lsm', nodes: 5, replicas: 5, hasRepairs: true },
   { release: '142fc620', store: 'lsm', nodes: 3, hasNestedBuckets: true },
+  { release: '03ca02af', store: 'lsm', nodes: 1 },
+  { release: '03ca02af', store: 'lsm', nodes: 1, isEncrypted: true },
+  { release: '03ca02af', store: 'bitcask', nodes: 1 },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */

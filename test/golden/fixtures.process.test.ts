@@ -61,7 +61,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 11 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 12 }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, pollOptions)
     await findsEverything(others.at(-1) ?? first!)
@@ -75,7 +75,7 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
     expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
     await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 11, done: true })
+    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 12, done: true })
   })
 })
 

@@ -6,7 +6,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { contentOf, goldenClock, goldenEncryption } from './golden-content.js'
 
 /**
- * Writes test/fixtures/lsm-v1, bitcask-v1, encrypted-v1 and manifest-v7:
+ * Writes test/fixtures/lsm-v1, bitcask-v1, encrypted-v1 and manifest-v8:
  * `npm run build && node test/dist/golden/golden-main.js [lsm|bitcask|encrypted|manifest]`. Do
  * this only while no release has the format. After that these directories must not change: every later release must be
  * able to read them.
@@ -26,8 +26,8 @@ if (wanted === undefined || wanted === 'encrypted') {
   await writeLsm('encrypted-v1/directory', { encryption: goldenEncryption })
 }
 if (wanted === undefined || wanted === 'manifest') {
-  rmSync(join(fixtures, 'manifest-v7'), { recursive: true, force: true })
-  await writeLsm('manifest-v7/directory', {}, 7)
+  rmSync(join(fixtures, 'manifest-v8'), { recursive: true, force: true })
+  await writeLsm('manifest-v8/directory', {}, 8)
 }
 if (wanted === undefined || wanted === 'bitcask') {
   rmSync(join(fixtures, 'bitcask-v1'), { recursive: true, force: true })
@@ -45,7 +45,7 @@ function keep(store: Store, directory: string, golden: string): void {
   writeFileSync(`${target}.ndjson`, lines.join(''))
 }
 
-async function writeLsm(golden: string, options: OpenOptions, format?: 7): Promise<void> {
+async function writeLsm(golden: string, options: OpenOptions, format?: 8): Promise<void> {
   using temporary = new TemporaryDirectory()
   const directory = join(temporary.path, 'store')
   const store = await openStore(directory, {

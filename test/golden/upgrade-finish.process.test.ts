@@ -26,7 +26,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   const first = nodes[0]!
   const allAnswer = (protocol: number, at = first) =>
     vi.waitFor(async () => {
-      const all = nodes.map(() => ({ highest: 11 }))
+      const all = nodes.map(() => ({ highest: 12 }))
       expect(await ask(at, 'upgrade')).toMatchObject([200, { protocol, nodes: all }])
     }, pollOptions)
   const refusal = (text: string) => [
@@ -52,11 +52,11 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     await raise()
   })
   expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(
-    refusal('node 4 has not confirmed that it supports protocol 11'),
+    refusal('node 4 has not confirmed that it supports protocol 12'),
   )
   await allAnswer(5)
 
-  expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 11, done: true, waiting: [] }])
-  for (const node of nodes) await allAnswer(11, node)
+  expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 12, done: true, waiting: [] }])
+  for (const node of nodes) await allAnswer(12, node)
   await vi.waitFor(async () => expect(await push()).toMatch(/^:/), pollOptions)
 })

@@ -249,7 +249,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
         await expect.poll(() => repliesTo(at(2), 'CASKADE.QUERY carts'), pollOptions).toEqual(['*1\r\n$0\r\n\r\n'])
         await expect.poll(announcedTlsPorts, pollOptions).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
-          'The cluster uses protocol 11. There is nothing to do.',
+          'The cluster uses protocol 12. There is nothing to do.',
         )
       }))
 
@@ -261,7 +261,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
       const stores = [data, join(data, 'cluster/node')]
       for (const args of [['server', '--data-dir', data, ...flags], ...stores.map((store) => ['repair', store])]) {
         const { status, stdout, stderr } = runOld(...args)
-        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 7')])
+        expect([status, stdout + stderr]).toEqual([1, expect.stringContaining('format version 8')])
       }
       expect(filesOf(data)).toEqual(before)
       await at(3).start()

@@ -9,6 +9,7 @@ export const releases = [
   { version: '0.3.0', commit: '5cd73eea', protocol: 8 },
   { version: '0.4.0', commit: '78dd70a2', protocol: 9 },
   { version: '0.5.0', commit: '142fc620', protocol: 10 },
+  { version: '0.6.0', commit: '03ca02af', protocol: 11 },
 ] as const
 
 export type Release = (typeof releases)[number]['commit']

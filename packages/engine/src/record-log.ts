@@ -181,7 +181,7 @@ export interface RecordLog extends AsyncDisposable {
    * Permanently raises the directory's format to `version`, by default 2. Releases that support only lower formats then
    * refuse to open it. Await it before you append records that those releases would misread.
    */
-  raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7): Promise<void>
+  raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7 | 8): Promise<void>
   /** Size of the log on disk, in bytes. */
   readonly bytes: number
   /**

@@ -751,7 +751,7 @@ export interface Store extends AsyncDisposable {
    * refuse to open the store and its checkpoints. Await it before you store data that those releases would misread.
    * Repeating the call has no effect.
    */
-  raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7): Promise<void>
+  raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7 | 8): Promise<void>
   /**
    * Synchronously raises the directory's format to 2, like `raiseFormat`. It may be called inside `atomic`. Absent if
    * the store has no files.

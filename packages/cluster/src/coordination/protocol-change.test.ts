@@ -16,8 +16,8 @@ function changed(topology: Topology, change: TopologyChange): Topology {
   return outcome.topology
 }
 
-test('a new cluster has protocol 11', () => {
-  expect(protocolOf(createTopology({ nodes: [node(1)], partitions: 4 }))).toBe(11)
+test('a new cluster has protocol 12', () => {
+  expect(protocolOf(createTopology({ nodes: [node(1)], partitions: 4 }))).toBe(12)
 })
 
 test('the protocol rises when all members are ready, stays through later changes, and never falls', () => {
@@ -26,7 +26,7 @@ test('the protocol rises when all members are ready, stays through later changes
   for (const protocol of [5, 6]) expect(attempt(raised, raise([], protocol))).toEqual({ status: 'unchanged' })
   expect(protocolOf(changed(raised, { type: 'join', node: node(4), life: hex(9) }))).toBe(6)
   for (const before of [old, raised]) expect(protocolOf(changed(before, raise([1, 2, 3], 7)))).toBe(7)
-  expect(attempt(raised, raise([1, 2, 3], 12))).toMatchObject({ status: 'refused', code: 'CASKADE_BAD_REQUEST' })
+  expect(attempt(raised, raise([1, 2, 3], 13))).toMatchObject({ status: 'refused', code: 'CASKADE_BAD_REQUEST' })
 })
 
 test('a node that has joined since the members were asked makes the change fail, also in the place of an old one', () => {

@@ -206,7 +206,7 @@ test('invalid topologies are refused even if the checksum is right', () => {
     ['an owner that is no member', { claim: [[1], [9]] }],
     ['an owner twice', { claim: [[1, 1], [2]] }],
     ['a voter that is no member', { voters: [9] }],
-    ['a protocol that this program does not speak', { protocol: 12 }],
+    ['a protocol that this program does not speak', { protocol: 13 }],
     ['a protocol before the first', { protocol: 4 }],
     ['no voters', { voters: [] }],
     ['epoch 0', { epoch: 0, changedAt: [0, 0] }],

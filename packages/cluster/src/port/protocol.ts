@@ -8,7 +8,7 @@ import type { Topology } from './topology.js'
 
 /** The range of protocols that this release supports. It includes those of the previous release. */
 export const lowestProtocol = 5
-export const highestProtocol = 11
+export const highestProtocol = 12
 
 /** The protocol of a topology without a `protocol` field. */
 export const implicitProtocol = 5
@@ -230,6 +230,12 @@ export const gates = {
   bucketIndexes: { protocol: 11, text: 'Multi-master buckets can have secondary indexes.' },
   /** A new cluster evens out its members' loads through chains of more than two transfers. */
   longBalanceChains: { protocol: 11 },
+  /** Member stores use manifest version 8, which releases without this protocol refuse to open. */
+  manifestV8: { protocol: 12 },
+  /** Enables the request that syncs a node's multi-master records. */
+  bucketWaits: { protocol: 12, text: 'WAIT and WAITAOF count all replicas of multi-master writes.' },
+  /** The catalog can mark an unfinished restore, during which every node refuses clients. */
+  closedRestore: { protocol: 12, text: 'A cluster refuses clients while a backup is restored into it.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

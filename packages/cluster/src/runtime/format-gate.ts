@@ -2,13 +2,14 @@ import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal
 import { gates, highestProtocol, implicitProtocol, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
-type FormatVersion = 2 | 3 | 4 | 5 | 6 | 7
+type FormatVersion = 2 | 3 | 4 | 5 | 6 | 7 | 8
 
 /**
  * Returns the manifest version for the stores of a cluster with this protocol version. It is just high enough that
  * releases too old for the protocol refuse to open the stores.
  */
 function formatFor(protocol: number): FormatVersion {
+  if (protocol >= gates.manifestV8.protocol) return 8
   if (protocol >= gates.manifestV7.protocol) return 7
   if (protocol >= gates.manifestV6.protocol) return 6
   if (protocol >= gates.manifestV5.protocol) return 5

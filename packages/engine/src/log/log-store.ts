@@ -680,7 +680,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     return this.flush(options)
   }
 
-  async raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7): Promise<void> {
+  async raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7 | 8): Promise<void> {
     this.admitMaintenance('raiseFormat')
     this.live.raiseFormat(version)
   }

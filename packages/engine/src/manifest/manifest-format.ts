@@ -18,7 +18,7 @@ const manifestMagic = 0x0a4e414d444b5343n
  * The highest supported format version. All versions share one layout. A higher version only locks out older releases,
  * which would ignore new fields and keep writing.
  */
-export const manifestVersion = 7
+export const manifestVersion = 8
 /** Pseudo-version that marks an encrypted manifest. The encrypted file follows the 16-byte header. */
 export const encryptedManifestVersion = 256
 export const manifestHeaderBytes = 16

@@ -496,7 +496,7 @@ export class StoredRecordLog implements RecordLog {
     this.#options.onEvent({ level: 'warn', name, details: { message: error.message } })
   }
 
-  async raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7): Promise<void> {
+  async raiseFormat(version?: 2 | 3 | 4 | 5 | 6 | 7 | 8): Promise<void> {
     if (this.#refusal !== undefined) throw this.#refusal
     this.#live.raiseFormat(version)
   }

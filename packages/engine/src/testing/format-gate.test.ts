@@ -45,12 +45,12 @@ describe.each(backends)('$name', (backend) => {
     expect([...(await backend.open(cut, options)).scan()]).toHaveLength(2)
   })
 
-  test.each([3, 4, 5, 6, 7] as const)(
+  test.each([3, 4, 5, 6, 7, 8] as const)(
     'version %i survives a power cut and never falls, and an unknown version is refused',
     async (version) => {
       const disk = new PowerCutStorage({ mapped: true })
       const store = await backend.open(disk, options)
-      await expect(store.raiseFormat(8 as 7)).rejects.toThrow('at most 7 in this release, got 8')
+      await expect(store.raiseFormat(9 as 8)).rejects.toThrow('at most 8 in this release, got 9')
       await store.raiseFormat(version)
       await store.raiseFormat()
       const cut = disk.crashClone(0, 1)

@@ -15,15 +15,15 @@ test.each([{ peerPort: 0 }, { store: 'bitcask' as const }])('a node alone has no
     })
 })
 
-test('a new cluster has protocol 11, and all stores of its members have format version 7', async () => {
+test('a new cluster has protocol 12, and all stores of its members have format version 8', async () => {
   const directories = [await temporaryDirectory(), await temporaryDirectory()] as const
   const config = { peerPort: 0, partitions: 16 }
   const first = await testNode({ ...config, dataDir: directories[0] })
   await testNode({ ...config, dataDir: directories[1], join: [first.node.partitions!.node.address] })
   const { out } = await caskade(['upgrade', 'status', '--url', first.url, '-o', 'json'])
-  expect(JSON.parse(out)).toMatchObject({ protocol: 11, done: true, waiting: [], nodes: [{ node: 1 }, { node: 2 }] })
+  expect(JSON.parse(out)).toMatchObject({ protocol: 12, done: true, waiting: [], nodes: [{ node: 1 }, { node: 2 }] })
   const versionOf = (store: string) =>
     readFileSync(join(store, readdirSync(store).findLast((name) => name.startsWith('MANIFEST'))!)).readUInt32LE(8)
   const stores = directories.flatMap((data) => [data, join(data, 'cluster/node'), join(data, 'cluster/journal')])
-  await vi.waitFor(() => expect(stores.map(versionOf)).toEqual(stores.map(() => 7)), 30_000)
+  await vi.waitFor(() => expect(stores.map(versionOf)).toEqual(stores.map(() => 8)), 30_000)
 })
