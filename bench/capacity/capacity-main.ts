@@ -223,7 +223,7 @@ for (const row of rows) {
   await { alone: measureStandalone, frames: measureFrames, member: measureMember, redis: measureRedis }[row]()
   // After each part, so that a failure loses little.
   save({
-    caskade: `one of ${nodes} nodes, whose peers are stand-ins; durability os; ${memoryBytes} bytes of memory`,
+    caskade: `one of ${nodes} nodes, whose peers are stand-ins; durability interval; ${memoryBytes} bytes of memory`,
     redis: 'a master and two replicas, appendfsync everysec, no rewrites of the log, WAIT 1 after writes',
     load: '12-byte keys, 100-byte values of which half compresses, uniform, 70 % reads',
   })

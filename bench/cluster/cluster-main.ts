@@ -56,7 +56,7 @@ const keys = options.keys || (nodes > 3 ? 200_000 : 1_000_000)
 const connections = options.connections * nodes
 const peers = options.alone ? [] : options.peers
 const settings: Record<string, string> = {
-  caskade: `${nodes} nodes, defaults (durability os)`,
+  caskade: `${nodes} nodes, defaults (durability interval)`,
   load: `${connections} clients, ${valueBytes}-byte values of which half compresses, ${keys} keys, 70 % reads`,
 }
 
@@ -215,7 +215,7 @@ if (options.replicas) {
   const shape = { pipeline: 16, connections }
   await warmUp(subjects.all, shape)
   await compare(subjects.all.map((subject, i) => ({ bench: names[i]!, subject, shape })))
-  settings.caskade = 'defaults (durability os), pipeline 16'
+  settings.caskade = 'defaults (durability interval), pipeline 16'
 }
 
 if (options.buckets) {

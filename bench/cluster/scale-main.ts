@@ -22,7 +22,7 @@ if (bavail * bsize < neededBytes) {
 }
 
 const settings = {
-  caskade: `${nodes} nodes, defaults (durability os), three copies; filled with ingest() at each node`,
+  caskade: `${nodes} nodes, defaults (durability interval), three copies; filled with ingest() at each node`,
   records: '12-byte keys, 100-byte values of which half compresses',
   load: `${connectionsPerNode * nodes} clients at the leaders, uniform, 70 % reads`,
 }

@@ -89,7 +89,7 @@ report({
 })
 
 const settings = {
-  caskade: 'a node alone, defaults (durability os)',
+  caskade: 'a node alone, defaults (durability interval)',
   records: '12-byte keys, 100-byte values of which half compresses',
   load: `${shape.connections} clients, pipeline ${shape.pipeline}, uniform, 70 % reads`,
 }

@@ -24,7 +24,7 @@ const size = collections ? `${members} members` : `${randomKeys} random keys`
 const { stdout: redisVersion } = await promisify(execFile)('redis-server', ['--version'])
 const settings = {
   redis: `${redisVersion.trim()}; appendonly yes, appendfsync everysec, no RDB snapshots`,
-  caskade: 'defaults (durability os)',
+  caskade: 'defaults (durability interval)',
   load: `${clients} clients, ${valueBytes}-byte values, ${size}, median of ${repetitions} runs`,
 }
 save(settings, collections && 'collections')

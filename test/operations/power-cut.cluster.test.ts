@@ -13,6 +13,7 @@ describe.skipIf(!canRunMachines)('power cuts (needs root and loop devices)', () 
   let machines: Machines
   beforeAll(async () => {
     machines = await Machines.create(3)
+    for (const machine of machines.all) machine.config.durability = 'os'
   })
   afterAll(() => machines.end())
 

@@ -34,4 +34,4 @@ for (const phase of phases) {
   report({ subject, ...lines.at(-1) })
 }
 report({ bench: 'bitcask-budgets', subject, n: keys, ...checkBudgets(lines, bitcaskBudgets) })
-save({ [subject]: 'node --single-threaded-gc; durability os; putSync, and the pauses of backpressure()' })
+save({ [subject]: 'node --single-threaded-gc; durability interval; putSync, and the pauses of backpressure()' })

@@ -23,4 +23,6 @@ for (const step of ['load', 'read'] as const) {
   report(...found.map((line) => ({ subject, ...line })))
 }
 report({ bench: 'large-budgets', subject, n: keys, ...checkBudgets(lines, largeBudgets) })
-save({ [subject]: 'node --single-threaded-gc; durability os; putSync, and the pauses of backpressure(); getSync' })
+save({
+  [subject]: 'node --single-threaded-gc; durability interval; putSync, and the pauses of backpressure(); getSync',
+})

@@ -20,6 +20,8 @@ export interface ClockPersistence {
  */
 export class ExpiryClock implements StoreClock {
   latestMs: number
+  /** The latest expiry time of which a caller was told that it has passed. */
+  expiredMs = 0
   readonly #clock: () => number
   readonly #persistence: ClockPersistence | undefined
   #persistedMs: number
@@ -48,11 +50,13 @@ export class ExpiryClock implements StoreClock {
   }
 
   hasExpired(expiresAt: number, nowMs?: number): boolean {
-    if (expiresAt <= this.#persistedMs && nowMs === undefined) return true
-    this.observeExpiry(expiresAt)
-    if (expiresAt > (nowMs ?? this.now())) return false
-    // Persist the time before any caller can observe the expiry, so that a restart cannot revive the record.
-    if (expiresAt > this.#persistedMs) this.#persist()
+    if (expiresAt > this.#persistedMs || nowMs !== undefined) {
+      this.observeExpiry(expiresAt)
+      if (expiresAt > (nowMs ?? this.now())) return false
+      // Persist the time before any caller can observe the expiry, so that a restart cannot revive the record.
+      if (expiresAt > this.#persistedMs) this.#persist()
+    }
+    if (expiresAt > this.expiredMs) this.expiredMs = expiresAt
     return true
   }
 

@@ -379,6 +379,11 @@ export interface Store extends AsyncDisposable {
    */
   keepMargin?(): (checksNow?: boolean) => Error | undefined
   /**
+   * Set this while the application fsyncs a journal from which it can repeat all writes. The store then omits the timed
+   * fsyncs of `durability: 'interval'`, which would write the same data a second time.
+   */
+  isJournaled?: boolean
+  /**
    * Free disk space above which `keepMargin` gives no warning, even while a full memtable is flushed and the next one
    * fills up. LSM only.
    */
@@ -829,7 +834,7 @@ export interface CompactOptions extends AbortOptions {
 
 /**
  * Which failures an acknowledged write survives. See docs/internals/engine/durability.md.
- * - `os`: a process crash. A power loss can lose about the last 30 seconds.
+ * - `os`: a process crash. A power loss loses what the kernel has not written back, often 30 seconds or more.
  * - `interval`: also a power loss, except for writes in the last `syncIntervalMs`.
  * - `sync`: also a power loss, because writes are acknowledged after an fsync.
  */
@@ -844,10 +849,10 @@ export interface OpenOptions extends LockWaitOptions {
   store?: StoreKind
   /**
    * Which failures an acknowledged write survives.
-   * - `'os'`: a process crash. A power loss can lose about the last 30 seconds.
+   * - `'os'`: a process crash. A power loss loses what the kernel has not written back, often 30 seconds or more.
    * - `'interval'`: also a power loss, except for writes in the last `syncIntervalMs`.
    * - `'sync'`: also a power loss. Writes wait for an fsync, which concurrent writers share (group commit).
-   * @default 'os'
+   * @default 'interval'
    */
   durability?: Durability
   /**

@@ -66,7 +66,7 @@ export interface OpenOptions extends AbstractOpenOptions {
    * - `'os'`: a process crash, as in classic-level.
    * - `'interval'`: also a power loss, except for writes made in the last `syncIntervalMs`.
    * - `'sync'`: also a power loss, as if every write had `sync: true`.
-   * @default 'os'
+   * @default 'interval'
    */
   durability?: Durability | undefined
   /**

@@ -48,7 +48,7 @@ export interface NodeConfig extends SentinelPortConfig {
    * - `'os'`: a process crash.
    * - `'interval'`: also a power loss, except for writes in the last `syncIntervalMs`.
    * - `'sync'`: also a power loss. Writes wait for an fsync.
-   * @default 'os'
+   * @default 'interval'
    */
   durability: Durability
   /**
@@ -422,7 +422,7 @@ export function resolveNodeConfig(given: Partial<NodeConfig>): NodeConfig {
     dataDir: text('data-dir'),
     backupDir: undefined,
     store: 'lsm',
-    durability: 'os',
+    durability: 'interval',
     syncIntervalMs: number('sync-interval-ms'),
     memoryLimitBytes: memory,
     garbageRatio: number('garbage-ratio'),

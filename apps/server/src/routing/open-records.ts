@@ -94,8 +94,8 @@ export async function openRecords(
     const clusterParts = await openMember(config, clusterDirectory, open, onFilesLost, events, deps)
     const { localMember } = clusterParts
     member = localMember.node
-    // Fsync the partitions' replicated logs (journals) at the sync interval too. Fsyncing only the store is not enough,
-    // because after a power loss a write survives only if it is in its partition's log.
+    // A member fsyncs the partitions' replicated logs (journals) instead of the strong store, because after a power loss
+    // a write survives exactly if it is in its partition's log.
     const syncJournals = () => localMember.node.strong?.syncJournals()
     const stopSyncing =
       config.durability === 'interval' ? every(config.runtime, config.syncIntervalMs, syncJournals) : undefined

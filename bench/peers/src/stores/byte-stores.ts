@@ -27,7 +27,7 @@ export interface ByteStoreRequest {
 async function openCaskade(request: ByteStoreRequest, store: 'lsm' | 'bitcask'): Promise<ByteStore> {
   const { open } = (await import(request.caskade)) as typeof import('caskade')
   const { directory, isDurable, mappedBytes } = request
-  const db = await open<Uint8Array>(directory, { store, durability: isDurable ? 'sync' : 'os', mappedBytes })
+  const db = await open<Uint8Array>(directory, { store, durability: isDurable ? 'sync' : 'interval', mappedBytes })
   return {
     put: (key, value) => db.put(key, value),
     get: (key) => db.get(key),

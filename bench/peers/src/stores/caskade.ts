@@ -4,7 +4,7 @@ import type { DurablePeerStore, Peer, PeerStore } from '../peer-store.js'
 
 export const caskadeLsm: Peer = {
   settings:
-    'defaults: durability os, 64 MiB memtable, 64 MiB cache; put: putSync, and the pauses of backpressure(); ' +
+    'defaults: durability interval, 64 MiB memtable, 64 MiB cache; put: putSync, and the pauses of backpressure(); ' +
     'borrowed: borrow and borrowRange; put-sync: put with durability sync',
   open: (directory) => openCaskade(directory, { store: 'lsm' }),
   openDurable: (directory) => openDurableCaskade(directory, { store: 'lsm' }),
@@ -12,7 +12,7 @@ export const caskadeLsm: Peer = {
 
 export const caskadeBitcask: Peer = {
   settings:
-    'defaults: durability os; put: putSync, and the pauses of backpressure(); borrowed: borrow and borrowRange; ' +
+    'defaults: durability interval; put: putSync, and the pauses of backpressure(); borrowed: borrow and borrowRange; ' +
     'put-sync: put with durability sync; no order, so no scan-100',
   open: (directory) => openCaskade(directory, { store: 'bitcask' }),
   openDurable: (directory) => openDurableCaskade(directory, { store: 'bitcask' }),

@@ -63,6 +63,7 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
   const isAdopted = deps.isAdopted === true
   let records: Store | undefined
   const close = async () => {
+    if (records !== undefined) records.isJournaled = false
     if (!isAdopted) await records?.close()
     await log.close()
   }
@@ -93,6 +94,7 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
     await store.syncNow()
     await storage.syncStoreSequence()
     await records.healing?.forgetRepair()
+    records.isJournaled = true
     return { storage, store, close, [Symbol.asyncDispose]: close }
   } catch (error) {
     endComparing()

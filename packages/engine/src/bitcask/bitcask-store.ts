@@ -93,7 +93,7 @@ export interface BitcaskOptions extends LogStoreOptions {
 
 export const bitcaskDefaults = {
   ...sizingDefaults,
-  durability: 'os',
+  durability: 'interval',
   syncIntervalMs: 1000,
   dataFileBytes: 128 << 20,
   changesBytes: 0,

@@ -312,12 +312,12 @@ class NodeSegmentFile implements SegmentFile {
   }
 
   sync(): void {
-    this.#msyncIfNeeded()
+    this.#msyncIfNeeded(false)
     this.#file.sync()
   }
 
   async syncLater(): Promise<void> {
-    this.#msyncIfNeeded()
+    this.#msyncIfNeeded(true)
     await this.#file.syncLater()
   }
 
@@ -345,13 +345,13 @@ class NodeSegmentFile implements SegmentFile {
 
   /**
    * Calls msync before an fsync, as POSIX requires for mapped writes. Linux needs no msync, because its fdatasync
-   * covers them.
+   * covers them. With `background`, msync only queues the writes, and the fsync waits for them.
    */
-  #msyncIfNeeded(): void {
+  #msyncIfNeeded(background: boolean): void {
     this.#isSynced = true
     if (process.platform === 'linux') return
     try {
-      this.#mapping?.sync()
+      this.#mapping?.sync(0, this.#mapping.length, { background })
     } catch (error) {
       throw this.#file.poison(error)
     }

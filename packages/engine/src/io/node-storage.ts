@@ -51,7 +51,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
         ? posixWitnesses(native)
         : fileWitnesses((path, bytes) => createSegmentFile(path, bytes, bytes, syscalls)),
     identify: (path) => attempt('examine', path, () => identify(path)),
-    everySecond,
+    every,
     list: (directory) => attempt('list', directory, () => fs.readdirSync(directory).sort()),
     size: (path) => attempt('examine', path, () => fs.statSync(path, { throwIfNoEntry: false })?.size),
     remove: (path) => attempt('remove', path, () => removeIfPresent(path)),
@@ -60,6 +60,7 @@ export function nodeStorage(map: MmapModule | undefined, native: MmapModule | un
     link: (from, to) => attempt('link', from, () => linkIfPossible(from, to)),
     syncFile: (path) => attempt('sync', path, () => syncIfPresent(path)),
     syncDirectory: (directory) => attempt('sync', directory, () => syncDirectory(directory)),
+    syncDirectoryLater,
     lock(path, mode) {
       if (mode === 'exclusive') checkSyncIsPermitted(dirname(path))
       return trackLock(dirname(path), () =>
@@ -97,9 +98,20 @@ function identify(path: string): string | undefined {
   }
 }
 
-function everySecond(run: () => void): () => void {
-  const timer = setInterval(run, 1000).unref()
-  return () => clearInterval(timer)
+/** All stores share one listener, because Node warns of more than ten. */
+const exitTasks = new Set<() => void>()
+
+function runExitTasks(): void {
+  for (const task of exitTasks) task()
+}
+
+function every(intervalMs: number, run: () => void, atExit?: () => void): () => void {
+  const timer = setInterval(run, intervalMs).unref()
+  if (atExit !== undefined && exitTasks.add(atExit).size === 1) process.on('exit', runExitTasks)
+  return () => {
+    clearInterval(timer)
+    if (exitTasks.delete(atExit!) && exitTasks.size === 0) process.off('exit', runExitTasks)
+  }
 }
 
 function removeIfPresent(path: string): void {
@@ -164,18 +176,31 @@ function syncIfPresent(path: string): void {
  */
 const cannotSyncDirectory = ['EPERM', 'EACCES', 'EISDIR', 'EBUSY']
 
+/** Some network and shared-folder file systems cannot sync directories either. */
+const hasNoDirectorySync = (error: unknown): boolean =>
+  isUnsupported(error) || (isWindows() && cannotSyncDirectory.includes((error as NodeJS.ErrnoException).code ?? ''))
+
+/** Windows can sync only handles that are open for writing. */
+const directoryFlags = (): number => (isWindows() ? fs.constants.O_RDWR : fs.constants.O_RDONLY)
+
 function syncDirectory(directory: string): void {
   let fd: number | undefined
   try {
-    // Windows can sync only handles that are open for writing.
-    fd = fs.openSync(directory, isWindows() ? fs.constants.O_RDWR : fs.constants.O_RDONLY)
+    fd = fs.openSync(directory, directoryFlags())
     fs.fsyncSync(fd)
   } catch (error) {
-    // Some network and shared-folder file systems cannot sync directories.
-    if (isUnsupported(error)) return
-    if (!isWindows() || !cannotSyncDirectory.includes((error as NodeJS.ErrnoException).code ?? '')) throw error
+    if (!hasNoDirectorySync(error)) throw error
   } finally {
     if (fd !== undefined) fs.closeSync(fd)
+  }
+}
+
+async function syncDirectoryLater(directory: string): Promise<void> {
+  try {
+    const handle = await fs.promises.open(directory, directoryFlags())
+    await handle.sync().finally(() => handle.close())
+  } catch (error) {
+    if (!hasNoDirectorySync(error)) throw storageError('sync', directory, error)
   }
 }
 

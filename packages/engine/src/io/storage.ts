@@ -41,9 +41,10 @@ export interface Storage {
    */
   identify(path: string): string | undefined
   /**
-   * Calls `run` about once a second, until the returned function is called. The timer does not keep the process alive.
+   * Calls `run` every `intervalMs`, and `atExit` if the process exits, until the returned function is called. The timer
+   * does not keep the process alive.
    */
-  everySecond(run: () => void): () => void
+  every(intervalMs: number, run: () => void, atExit?: () => void): () => void
   /** Names in a directory, sorted. */
   list(directory: string): string[]
   /** Returns a file's size in bytes, or `undefined` if it does not exist. */
@@ -62,6 +63,8 @@ export interface Storage {
   syncFile(path: string): void
   /** Fsyncs a directory, so that earlier creations, renames and deletions in it survive a power loss. */
   syncDirectory(directory: string): void
+  /** Like `syncDirectory`, but runs in the thread pool. */
+  syncDirectoryLater(directory: string): Promise<void>
   /**
    * Locks a file and its directory until the lock is released or the process exits. Throws `LockedError` with the
    * holder's pid. A `shared` lock conflicts only with exclusive locks, and does not create the file.

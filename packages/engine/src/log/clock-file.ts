@@ -25,7 +25,9 @@ export class ClockFile implements ClockPersistence {
   #slot: number
   /** The time still to be written after a failed write, or 0. */
   #unwrittenMs = 0
-  #isUnsynced = false
+  #writtenMs = 0
+  /** The time that the latest fsync covers. */
+  #syncedMs = 0
   #isNameSynced = false
   #syncing: Promise<void> | undefined
   #isStopped: boolean
@@ -58,7 +60,7 @@ export class ClockFile implements ClockPersistence {
       writeSlot(file.bytes, view, this.#slot, timeMs)
       file.commit(start, start + slotBytes)
       this.#slot ^= 1
-      this.#isUnsynced = true
+      this.#writtenMs = timeMs
       this.#unwrittenMs = 0
     } catch (error) {
       if (this.#unwrittenMs === 0) this.#warn(error)
@@ -82,11 +84,14 @@ export class ClockFile implements ClockPersistence {
     }
   }
 
-  /** Retries a failed write and, if `syncs` is set, starts an asynchronous fsync. Call it periodically. */
-  flush(syncs: boolean): void {
+  /**
+   * Retries a failed write, and starts an asynchronous fsync unless an earlier one covers `neededMs`. Call it
+   * periodically.
+   */
+  flush(neededMs: number): void {
     if (this.#unwrittenMs !== 0) this.#write(this.#unwrittenMs)
-    if (!syncs || !this.#isUnsynced || this.#syncing !== undefined || this.#isStopped) return
-    this.#isUnsynced = false
+    if (Math.min(neededMs, this.#writtenMs) <= this.#syncedMs || this.#syncing !== undefined || this.#isStopped) return
+    this.#syncedMs = this.#writtenMs
     this.#syncing = this.#sync()
       .catch((error) => this.#warn(error))
       .finally(() => {
@@ -95,7 +100,7 @@ export class ClockFile implements ClockPersistence {
   }
 
   async #sync(): Promise<void> {
-    if (!this.#isNameSynced) this.#storage.syncDirectory(this.#directory)
+    if (!this.#isNameSynced) await this.#storage.syncDirectoryLater(this.#directory)
     this.#isNameSynced = true
     await this.#open!.file.syncLater()
   }
@@ -112,7 +117,7 @@ export class ClockFile implements ClockPersistence {
 
   async close(): Promise<void> {
     await this.#syncing
-    this.flush(true)
+    this.flush(Infinity)
     await this.#syncing
     this.stop()
     this.#open?.file.close()

@@ -102,3 +102,9 @@ export async function syncSegments<S extends SegmentWriter>(
     for (const release of releases) release()
   }
 }
+
+/** Like `syncSegments`, but blocks. It is for a process that exits, and so does not update the segments. */
+export function syncSegmentsAtExit(live: LiveFiles, segments: readonly SegmentWriter[]): void {
+  live.manifest.sync()
+  for (const { file, syncedEnd, committedEnd } of segments) if (syncedEnd < committedEnd) file.sync()
+}

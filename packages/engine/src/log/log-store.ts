@@ -18,7 +18,6 @@ import type { ManifestLog } from '../manifest/manifest-log.js'
 import type { SegmentEntry } from '../manifest/manifest-state.js'
 import { type SequenceJumpInputs, skippedSequences } from '../manifest/sequence-jump-policy.js'
 import { markedHash, PutMarks } from '../put-marks.js'
-import { clearInterval, setInterval } from '../real-timers.js'
 import type {
   AbortOptions,
   BatchOperation,
@@ -38,7 +37,7 @@ import type { StoreFeatures } from '../store-features.js'
 import { type StartOptions, transientErrorEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve, type SpaceConsumer } from './disk-space.js'
-import { GroupSync, syncSegments } from './group-sync.js'
+import { GroupSync, syncSegments, syncSegmentsAtExit } from './group-sync.js'
 import type { LogChanges } from './log-changes.js'
 import { verifyFile, verifySegment } from './segment-jobs.js'
 import type { SegmentLog } from './segment-log.js'
@@ -116,6 +115,11 @@ const deletionWaitsMax = 20
  * event is reported.
  */
 const clockBehindMsMax = 1000
+/**
+ * After this many timed fsyncs of one huge page, the segment is sealed. Otherwise a few small writes after a burst
+ * would each write 2 MiB to the disk.
+ */
+const slowSyncsMax = 10
 
 /**
  * Base class of `LsmStore` and `BitcaskStore`. It implements the write API, atomic batches, durability, failure
@@ -128,6 +132,7 @@ const clockBehindMsMax = 1000
 export abstract class LogStore<S extends SegmentWriter> {
   onRead: Store['onRead'] = undefined
   writeListener: Store['writeListener'] = undefined
+  isJournaled = false
   readonly directory: string
   readonly clock: ExpiryClock
   readonly asyncReads: AsyncReads = new AsyncReads({
@@ -162,7 +167,8 @@ export abstract class LogStore<S extends SegmentWriter> {
   #isClockBehind = false
   #isSealingEarly = false
   #groupSync: GroupSync | undefined
-  #syncTimer: NodeJS.Timeout | undefined
+  #stopSyncTimer: (() => void) | undefined
+  #slowSyncs = 0
   #closing: Promise<void> | undefined
 
   constructor(
@@ -224,15 +230,15 @@ export abstract class LogStore<S extends SegmentWriter> {
    */
   protected begin(durableSequence: number): void {
     const { durability, readOnly, syncIntervalMs } = this.#options
-    const groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
-    this.#groupSync = groupSync
+    this.#groupSync = new GroupSync(() => this.#syncLog(), durableSequence)
     this.log.guard = this.live.guard
     this.#warnIfClockBehind()
     if (readOnly) return
     this.#space.reserve(false)
-    this.#stopTimer = this.storage.everySecond(() => {
+    this.#stopTimer = this.storage.every(1000, () => {
       this.clock.persistNow()
-      this.#clockFile.flush(durability !== 'os')
+      // Only an expiry that a caller has seen needs an fsync, so an idle store makes none.
+      this.#clockFile.flush(durability === 'os' ? 0 : this.clock.expiredMs)
       this.#warnIfClockBehind()
       this.#space.retryReserve()
       this.restoreReserve()
@@ -242,10 +248,33 @@ export abstract class LogStore<S extends SegmentWriter> {
       this.#shrinkLog()
     })
     if (durability !== 'interval') return
-    this.#syncTimer = setInterval(() => {
-      groupSync.syncTo(this.log.sequence)?.catch(() => {})
-    }, syncIntervalMs)
-    this.#syncTimer.unref()
+    this.#stopSyncTimer = this.storage.every(
+      syncIntervalMs,
+      () => this.#syncOnTimer(),
+      () => this.#syncAtExit(),
+    )
+  }
+
+  get #owesSync(): boolean {
+    return !this.isJournaled && this.#groupSync!.durableSequence < this.log.sequence
+  }
+
+  #syncOnTimer(): void {
+    if (!this.#owesSync) return
+    this.#slowSyncs = this.log.active.file.isSlowToSync === true ? this.#slowSyncs + 1 : 0
+    if (this.#slowSyncs >= slowSyncsMax) this.#sealEarly()
+    // `#syncLog` reports a failure.
+    this.#groupSync!.syncTo(this.log.sequence)?.catch(() => {})
+  }
+
+  /** Fsyncs the writes of a program that ends without closing the store, for which the timer comes too late. */
+  #syncAtExit(): void {
+    if (!this.#owesSync) return
+    try {
+      syncSegmentsAtExit(this.live, [...this.log.sealed, this.log.active])
+    } catch (error) {
+      this.fail(error)
+    }
   }
 
   /** Starts the background work that reclaims the space of deleted records. Called every second. */
@@ -264,7 +293,14 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.#sizeSegments()
     if (!this.sizer.isResizing || this.#isSealingEarly || this.isSpaceShort) return
     preallocator.discardOversized()
-    if (!isOversized(active.end, active.file.allocated, preallocator.capacityMax)) return
+    if (isOversized(active.end, active.file.allocated, preallocator.capacityMax)) this.#sealEarly()
+  }
+
+  /** Starts a new log segment once a background job has created it, so that this thread waits for no fsync. */
+  #sealEarly(): void {
+    const { log, preallocator } = this
+    const { active } = log
+    if (this.#isSealingEarly || this.#closing !== undefined || this.readOnlyReason !== undefined) return
     this.#isSealingEarly = true
     void preallocator.prepareSmall(active.end).then(() => {
       this.#isSealingEarly = false
@@ -784,7 +820,6 @@ export abstract class LogStore<S extends SegmentWriter> {
     const { log, live, runners } = this
     const { durability, readOnly, onEvent } = this.#options
     this.background.beginClose()
-    clearInterval(this.#syncTimer)
     this.#stopTimer?.()
     live.manifest.checkFiles()
     this.feed.close()
@@ -798,6 +833,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     } catch (error) {
       onEvent({ level: 'warn', name: 'closed-unflushed', details: { reason: String(error) } })
     }
+    this.#stopSyncTimer?.()
     this.isClosed = true
     this.catalog?.close(this.readOnlyReason === undefined && log.sealed.length === 0 && log.active.isEmpty)
     await Promise.all([

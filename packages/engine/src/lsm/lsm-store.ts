@@ -120,7 +120,7 @@ export interface LsmOptions extends LogStoreOptions, TableOpenerOptions, LookupM
 
 export const lsmDefaults = {
   ...sizingDefaults,
-  durability: 'os',
+  durability: 'interval',
   syncIntervalMs: 1000,
   memtableBytes: 64 << 20,
   memtableBytesMax: 0,
@@ -323,11 +323,11 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         this.#reads.hidesDerived = commitHook !== undefined
       },
       isDiskFull: () => this.isSpaceShort,
-      everySecond: (run) => storage.everySecond(run),
+      everySecond: (run) => storage.every(1000, run),
       onEvent: options.onEvent,
     })
     this.catalog.open()
-    this.#stopEvictionTimer = storage.everySecond(() => {
+    this.#stopEvictionTimer = storage.every(1000, () => {
       this.loader.sampleEvictions()
       const isEvicting = this.#reads.residency.isEvicting || this.asyncReads.evictions.isEvicting
       this.#lookupMemory.fit(isEvicting)

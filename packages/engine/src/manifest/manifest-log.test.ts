@@ -369,14 +369,14 @@ describe('the watch over the files', () => {
 
 test('a read-only manifest refuses edits, and neither watches nor verifies files', () => {
   const files = new RecordedDisk()
-  const everySecond = vi.spyOn(files.disk, 'everySecond')
+  const every = vi.spyOn(files.disk, 'every')
   const log = ManifestLog.readOnly(files.storage, '/store', emptyState())
   log.watchFiles(() => {})
   const identify = vi.spyOn(files.disk, 'identify')
   log.checkFiles()
   expect(() => log.append({})).toThrow(failure('CASKADE_READ_ONLY', '/store is open read-only'))
   log.close()
-  expect([log.findDamage(), everySecond.mock.calls, identify.mock.calls]).toEqual([undefined, [], []])
+  expect([log.findDamage(), every.mock.calls, identify.mock.calls]).toEqual([undefined, [], []])
 })
 
 test.each([

@@ -130,7 +130,7 @@ export class ManifestLog {
     // A read-only store does not watch its files.
     if (this.#failure !== undefined) return
     this.#onFailure = onFailure
-    this.#stopTimer = this.#storage.everySecond(() => this.checkFiles())
+    this.#stopTimer = this.#storage.every(1000, () => this.checkFiles())
   }
 
   /**

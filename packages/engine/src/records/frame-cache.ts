@@ -55,7 +55,7 @@ export class FrameCache {
     const bytes = new Uint8Array(file.end)
     const cached = { bytes, view: viewOf(bytes), cachedBits: new Uint8Array((file.end >>> 8) + 1), wasRead: true }
     this.#files.set(file, cached)
-    this.#stopTimer ??= this.#storage.everySecond(() => this.#dropIdle())
+    this.#stopTimer ??= this.#storage.every(1000, () => this.#dropIdle())
     return cached
   }
 

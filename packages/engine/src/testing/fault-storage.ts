@@ -96,8 +96,8 @@ export class FaultStorage implements Storage {
     return this.#inner.identify(path)
   }
 
-  everySecond(run: () => void): () => void {
-    return this.#inner.everySecond(run)
+  every(intervalMs: number, run: () => void, atExit?: () => void): () => void {
+    return this.#inner.every(intervalMs, run, atExit)
   }
 
   list(directory: string): string[] {
@@ -137,6 +137,10 @@ export class FaultStorage implements Storage {
   syncDirectory(directory: string): void {
     this.#enter('syncDirectory', directory)
     this.#inner.syncDirectory(directory)
+  }
+
+  async syncDirectoryLater(directory: string): Promise<void> {
+    this.syncDirectory(directory)
   }
 
   lock(path: string, mode: LockMode): StorageLock {

@@ -83,7 +83,7 @@ export class PowerCutStorage implements Storage {
   readonly #locked = new Map<string, number>()
   readonly #identities = new WeakMap<PowerCutFile, string>()
   #identified = 0
-  readonly #timers = new Set<() => void>()
+  readonly #timers = new Set<{ run: () => void; atExit: (() => void) | undefined }>()
 
   constructor(
     options: PowerCutOptions,
@@ -209,14 +209,20 @@ export class PowerCutStorage implements Storage {
     return file && this.#identities.get(file)
   }
 
-  everySecond(run: () => void): () => void {
-    this.#timers.add(run)
-    return () => this.#timers.delete(run)
+  every(_intervalMs: number, run: () => void, atExit?: () => void): () => void {
+    const timer = { run, atExit }
+    this.#timers.add(timer)
+    return () => this.#timers.delete(timer)
   }
 
-  /** Runs the callbacks registered with `everySecond` once. */
+  /** Runs the callbacks registered with `every` once, whatever their intervals. */
   passSecond(): void {
-    for (const run of [...this.#timers]) run()
+    for (const { run } of [...this.#timers]) run()
+  }
+
+  /** Runs the callbacks that an exit of the process would. */
+  exit(): void {
+    for (const { atExit } of this.#timers) atExit?.()
   }
 
   list(directory: string): string[] {
@@ -261,6 +267,10 @@ export class PowerCutStorage implements Storage {
   syncDirectory(directory: string): void {
     this.#directory('sync', directory, directory).sync()
     this.onChange('syncDirectory', directory)
+  }
+
+  async syncDirectoryLater(directory: string): Promise<void> {
+    this.syncDirectory(directory)
   }
 
   lock(path: string, mode: LockMode): StorageLock {
