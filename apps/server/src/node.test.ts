@@ -141,7 +141,7 @@ test('the summary has addresses, data and example commands', () => {
     version: '1.2.3',
     pid: 42,
     directory: '/srv/data',
-    durability: 'os',
+    durability: 'interval',
     stats: {
       sequence: 1,
       keysEstimate: 1234,

@@ -118,7 +118,7 @@ export const settings = [
   {
     name: 'durability',
     type: { oneOf: ['os', 'interval', 'sync'] },
-    default: 'os',
+    default: 'interval',
     help: 'what acknowledged writes survive: a process crash (os), a machine crash except for the last sync-interval-ms (interval), or any machine crash (sync)',
     commands: server,
   },
