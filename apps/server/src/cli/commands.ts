@@ -121,7 +121,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     arguments: [
       ['[file]', 'NDJSON, unless the name ends in .csv or .rdb (Redis); .gz adds gzip; default or -: standard output'],
     ],
-    help: "Export records to a file; with --data-dir, a stopped member's multi-master records",
+    help: "Export records, buckets and indexes to a file; with --data-dir, a stopped member's multi-master records",
     examples: [
       'caskade export backup.ndjson.gz',
       'caskade export --prefix user: users.csv',

@@ -1067,6 +1067,28 @@ export const settings = [
     commands: ['import'],
   },
   {
+    name: 'lenient',
+    type: 'boolean',
+    default: false,
+    help: 'accept repeated keys with --key, and in CSV unknown columns, spaces around keys and a row of totals',
+    commands: ['import'],
+  },
+  {
+    name: 'records-only',
+    type: 'boolean',
+    default: false,
+    help: 'leave out the settings of buckets, and indexes',
+    commands: ['import', 'export', 'convert'],
+  },
+  {
+    name: 'siblings',
+    type: 'boolean',
+    default: true,
+    help: 'import all concurrent values of a key',
+    negatedHelp: 'import only the latest value of a key that has siblings',
+    commands: ['import'],
+  },
+  {
     name: 'skip',
     type: 'boolean',
     default: false,
