@@ -49,7 +49,7 @@ export const CollectionType = Type.Union(
   [Type.Literal('hash'), Type.Literal('list'), Type.Literal('set'), Type.Literal('zset'), Type.Literal('stream')],
   { title: 'CollectionType', description: 'The Redis type of a collection. A record that has it has no `value`.' },
 )
-const warning = optionalText('Present if the write succeeded, but its `expiresAt` was probably given in seconds.')
+
 const Version = Type.Integer({
   minimum: 0,
   description: 'The version of the record. It grows with every write, except in multi-master buckets.',
@@ -216,7 +216,7 @@ export const ListResponse = Type.Object(
 )
 const success = Type.Literal(true)
 export const PutResponse = Type.Object(
-  { success, version: Version, warning, timestamp, ...multiMasterMembers },
+  { success, version: Version, timestamp, ...multiMasterMembers },
   { title: 'PutResult' },
 )
 const lastVersion = Type.Optional(
@@ -227,11 +227,11 @@ const lastVersion = Type.Optional(
   }),
 )
 export const BatchWriteResponse = Type.Object(
-  { success, count: Type.Integer({ description: 'The number of operations.' }), version: lastVersion, warning },
+  { success, count: Type.Integer({ description: 'The number of operations.' }), version: lastVersion },
   { title: 'BatchWriteResult' },
 )
 export const TransactionResponse = Type.Object(
-  { success, items: Items, version: lastVersion, warning },
+  { success, items: Items, version: lastVersion },
   { title: 'TransactionResult' },
 )
 export const DeleteResponse = Type.Object(

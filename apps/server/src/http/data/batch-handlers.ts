@@ -9,7 +9,6 @@ import { checkDeadline } from '../input/request-headers.js'
 import { batchSiblingsMax, readKey, readLine, readOperation, writeTypes } from '../input/write-decoder.js'
 import { jsonType, type KvContext, type Reply, requesterOf } from '../kv-context.js'
 import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from '../kv-schema.js'
-import { pastExpiryWarning } from './past-expiry.js'
 import { itemsJson } from './record-json.js'
 
 /* Handlers for multi-record requests. Each sets the response headers and returns the response body. */
@@ -46,7 +45,7 @@ export async function writeBatch(
     ? router.transact(writes, query, requesterOf(reply))
     : router.writePerPartition(writes, query, requesterOf(reply), query.replace ? 'replace' : 'add'))
   reply.header('content-type', jsonType)
-  return JSON.stringify({ success: true, count: writes.length, version, warning: pastExpiryWarning(writes) })
+  return JSON.stringify({ success: true, count: writes.length, version })
 }
 
 /** Handles `POST /api/v1/transactions`, which takes no query parameters. */
@@ -61,7 +60,7 @@ export async function runTransaction(
   const { version, records: entries } = await router.transact(operations, {}, requesterOf(reply), token)
   const read = operations.filter(({ type }) => type === 'get').map(({ key }) => key)
   reply.header('content-type', jsonType)
-  return itemsJson('{"success":true,', read, entries, { version, warning: pastExpiryWarning(operations) })
+  return itemsJson('{"success":true,', read, entries, { version })
 }
 
 const mediaOf = (reply: Reply): string => reply.request.headers['content-type'] ?? ''

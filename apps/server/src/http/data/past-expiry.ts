@@ -1,5 +1,3 @@
-import { countText } from '../../number-text.js'
-
 /**
  * An expiry below this value (September 2001, in milliseconds since the epoch) was probably given in seconds by
  * mistake. Timestamps in seconds stay below it for 30,000 years.
@@ -12,17 +10,3 @@ export const isLongPast = (expiresAt: number): boolean => expiresAt > 0 && expir
 export const longPastText = (expiresAt: number): string =>
   `expiresAt must be in milliseconds since the epoch, not in seconds: ${expiresAt} means ` +
   new Date(expiresAt).toISOString().slice(0, 10)
-
-/** Returns a warning for the response if any operation's expiry is long past, and otherwise `undefined`. */
-export function pastExpiryWarning(operations: readonly { readonly expiresAt: number }[]): string | undefined {
-  const first = operations.findIndex(({ expiresAt }) => isLongPast(expiresAt))
-  if (first === -1) return undefined
-  const count = operations.filter(({ expiresAt }) => isLongPast(expiresAt)).length
-  const subject =
-    operations.length === 1
-      ? 'the record has'
-      : count === 1
-        ? `the record of operation ${first} has`
-        : `${countText(count)} records, from operation ${first} on, have`
-  return `${subject} expired already: ${longPastText(operations[first]!.expiresAt)}`
-}

@@ -14,7 +14,6 @@ import { checkDeadline, hasBody } from '../input/request-headers.js'
 import { checkKey, checkValueLength, readDeletion, readOperation, ttlMsOf } from '../input/write-decoder.js'
 import { bytesType, jsonType, type KvContext, type Reply, requesterOf } from '../kv-context.js'
 import { bufferOf } from './json-writer.js'
-import { pastExpiryWarning } from './past-expiry.js'
 import { recordJson, writtenJson } from './record-json.js'
 
 /* Handlers for single-record requests. Each sets the response status and headers, and returns the response body. */
@@ -83,7 +82,7 @@ export async function putRecord(
   const written = await router.write(write, query, requesterOf(reply))
   reply.header('content-type', jsonType)
   reply.header('etag', entityTag(written.version))
-  return writtenJson(withVisibleSiblings(reply, key, written), pastExpiryWarning([write]))
+  return writtenJson(withVisibleSiblings(reply, key, written))
 }
 
 export async function deleteRecord(

@@ -77,8 +77,8 @@ test('the answers for one key have the bytes of JSON.stringify', () => {
   for (const entry of pages.flat()) {
     const { version, writtenAt: timestamp, context, siblings } = entry
     assertJson(recordJson(entry), recordOf(entry))
-    const written = { success: true, version, warning: '"é"', timestamp, ...siblingsOf(entry) }
-    assertJson(writtenJson({ version, timestamp, context, siblings }, '"é"'), written)
+    const written = { success: true, version, timestamp, ...siblingsOf(entry) }
+    assertJson(writtenJson({ version, timestamp, context, siblings }), written)
   }
 })
 

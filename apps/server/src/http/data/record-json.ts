@@ -140,13 +140,9 @@ export const recordJson = (entry: BucketEntry): string | Buffer =>
   })
 
 /** Returns the response body for a single-key write. */
-export const writtenJson = (
-  { version, timestamp, context, siblings }: WriteResult,
-  warning?: string,
-): string | Buffer =>
+export const writtenJson = ({ version, timestamp, context, siblings }: WriteResult): string | Buffer =>
   jsonResponse((json) => {
     writeNumber(json, '{"success":true,"version":', version)
-    if (warning !== undefined) json.text(`,"warning":${JSON.stringify(warning)}`)
     if (timestamp !== undefined) writeNumber(json, ',"timestamp":', timestamp)
     writeSiblings(json, context, siblings)
     json.ascii('}')

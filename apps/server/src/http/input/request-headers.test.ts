@@ -83,9 +83,3 @@ test('the OpenAPI document lists what the routes answer', async () => {
     expect(response.headers).toHaveProperty('ETag')
   expect(put.responses).toHaveProperty('500')
 })
-
-test('the answer to a PUT names an expiry that is in seconds', async () => {
-  const { put } = await withRecord()
-  expect((await put('k', '{"value":1,"expiresAt":1800000000}')).body.warning).toMatch(/expired already.*not in seconds/)
-  expect((await put('k', '{"value":1,"expiresAt":4102444800000}')).body).not.toHaveProperty('warning')
-})

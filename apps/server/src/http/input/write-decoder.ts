@@ -7,6 +7,7 @@ import { keyProblem } from '../../keyspace/keys.js'
 import { type Operation, withoutValue } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { contextFrom } from '../../routing/multi-master/context-text.js'
+import { isLongPast, longPastText } from '../data/past-expiry.js'
 import { rejectMember } from './input-errors.js'
 
 export type OperationType = Operation['type']
@@ -233,6 +234,8 @@ export function readOperation(
       'CASKADE_BAD_REQUEST',
       `"expiresAt" must be in whole milliseconds since the epoch, or 0 for no expiry, got ${expiresAt}`,
     )
+  if (expiresAt !== undefined && isLongPast(expiresAt))
+    throw new RequestError('CASKADE_BAD_REQUEST', longPastText(expiresAt))
   // With `siblings`, the expiry belongs to each sibling rather than to the record. The record's own `expiresAt` is
   // still accepted if some sibling has an expiry, because an export writes the latest sibling's expiry in that field
   // too.
