@@ -42,6 +42,7 @@ import { defaultStrongConfig, journalSizesFor } from '../strong/journal/strong-d
 import { waking } from '../strong/transactions/large-run.js'
 import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
+import { bucketRecordListener } from './bucket-record-listener.js'
 import { ClusterFinder } from './cluster-finder.js'
 import { ClusterHistory } from './cluster-history.js'
 import { checkState, DamagedStateError, knownAddresses, setMemberAside } from './damaged-state.js'
@@ -290,10 +291,12 @@ export class RunningNode extends NodeRequests {
     return this.core?.node?.paths ?? { packed: 0, general: 0 }
   }
 
-  /** Sets the listener for each write to `records`. It is not called while the node is standalone. */
+  /** Sets the listener for each write of a strong or multi-master record. It is not called while the node is standalone. */
   set onRecord(listener: RecordListener | undefined) {
     this.#onRecord = listener
     if (this.#stores.disk !== undefined) this.#stores.disk.store.onRecord = listener
+    if (this.#stores.state !== undefined)
+      this.#stores.state.onRecord = listener && bucketRecordListener(listener, () => this.now.wallMs)
   }
 
   /** Why this node cannot join its cluster, such as a different etcd. `undefined` if no such reason is known. */
@@ -555,6 +558,7 @@ export class RunningNode extends NodeRequests {
 
   async #openState(): ReturnType<NodeStores['openState']> {
     const opened = await this.#stores.openState()
+    this.onRecord = this.#onRecord
     this.givenUp = new GivenUpNodes(opened.state, (id) => this.#transport.disconnect(id))
     return opened
   }

@@ -78,6 +78,8 @@ export interface EngineReplicaStoreOptions {
  * assume a clean shutdown.
  */
 export class EngineReplicaStore implements ReplicaStore {
+  /** Called after each write of a client's record, whose stored key is `source[start, end)`. */
+  onRecord: ((source: Uint8Array, start: number, end: number, record: Uint8Array) => void) | undefined
   readonly lostUnsynced: boolean
   readonly forgotWrites: boolean | undefined
   readonly #witness: LossWitness | undefined
@@ -190,6 +192,7 @@ export class EngineReplicaStore implements ReplicaStore {
       throw error
     }
     this.#lsn++
+    if (partition < entriesPartition) this.onRecord?.(key, 0, key.length, record)
   }
 
   putAll(batch: RecordBatch): void {
@@ -198,6 +201,8 @@ export class EngineReplicaStore implements ReplicaStore {
       for (let next = 0; next < batch.count;) next = this.#putRun(batch, next)
     })
     this.#lsn += batch.count
+    for (let i = 0; this.onRecord !== undefined && i < batch.count; i++)
+      this.onRecord(batch.source, batch.keyStarts[i]!, batch.keyEnds[i]!, batch.records[i]!)
   }
 
   /** Writes records from index `first` on, as many as fit into one run and their keys into `#key`. Returns the next index. */
@@ -222,6 +227,7 @@ export class EngineReplicaStore implements ReplicaStore {
     if (this.#store.putReserved === undefined) this.#store.putFrom(this.#key, 0, end, record, 0, record.length, 0, 0, 0)
     else this.#store.putReserved(this.#key, 0, end, record)
     this.#lsn++
+    if (partition < entriesPartition) this.onRecord?.(key, 0, key.length, record)
   }
 
   get refusesValues(): boolean {

@@ -49,6 +49,18 @@ export function hasVisibleSibling(record: Uint8Array, wallMs: number): boolean {
   return false
 }
 
+/** Returns the time at which the record's last value expires, or 0 if it has no value, or one without an expiry. */
+export function recordExpiresAt(record: Uint8Array): number {
+  let last = 0
+  for (let at = siblingsAt(record); at < record.length; at = readSiblingEnd(record, at)) {
+    if (record[at + flagsAt]! & tombstoneFlag) continue
+    const expiresAt = readExpiresAt(record, at)
+    if (expiresAt === 0) return 0
+    last = Math.max(last, expiresAt)
+  }
+  return last
+}
+
 /**
  * Returns the `version` that clients see: a 48-bit hash of the dots and timestamps of the siblings that are neither
  * deleted nor expired, or 0 if there are none. Versions can be compared for equality, but do not show which record is

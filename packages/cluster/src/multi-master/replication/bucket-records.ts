@@ -2,7 +2,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket, Topology } from '../../port/topology.js'
 import { newSkipBudget, type RecordVisitor, type ReplicaStore } from '../../store/replica-store.js'
-import { hasVisibleSibling } from '../record/read-record.js'
+import { hasVisibleSibling, recordExpiresAt } from '../record/read-record.js'
 import { resultOfRead } from './key-result.js'
 import { RoutingTable } from './route.js'
 import { clientKeyHasPrefix, keyBytesMax, keyPrefix, partitionOf, storedKey } from './stored-key.js'
@@ -42,6 +42,20 @@ export class BucketRecords {
     return members.filter((_, i) => (readSets[0]! >>> i) & 1)
   }
 
+  /** Returns the replicas that have the key's whole partition, beginning with its leader if that is one of them. */
+  mintersOf(key: Uint8Array): MemberNumber[] {
+    const partition = this.#partitionOf(storedKey(this.#bucket.number, key))
+    const { members, minters } = this.#routes.route(partition, this.#bucket.n)
+    return minters.map((i) => members[i]!)
+  }
+
+  /** Returns the time at which the key's local record expires, or 0. */
+  expiresAt(key: Uint8Array): number {
+    const stored = storedKey(this.#bucket.number, key)
+    const record = this.#store.borrow(this.#partitionOf(stored), stored)
+    return record === undefined ? 0 : recordExpiresAt(record)
+  }
+
   /** Returns the result of reading a key from this node only. */
   read(key: Uint8Array, wallMs: number): KeyResult {
     const stored = storedKey(this.#bucket.number, key)
@@ -51,12 +65,22 @@ export class BucketRecords {
 
   /** Returns the next page of keys after `after` that have this prefix and a local value, in all partitions or `only` one. */
   page(prefix: Uint8Array, after: Uint8Array | undefined, limit: number, wallMs: number, only?: number): KeyPage {
+    const accepts: RecordVisitor = (key, record) => clientKeyHasPrefix(key, prefix) && hasVisibleSibling(record, wallMs)
+    return this.#page(accepts, after, limit, only)
+  }
+
+  /** Returns the next page of keys after `after` whose local record expires later than `wallMs`. */
+  expiringPage(after: Uint8Array | undefined, limit: number, wallMs: number): KeyPage {
+    return this.#page((_, record) => recordExpiresAt(record) > wallMs, after, limit)
+  }
+
+  #page(accepts: RecordVisitor, after: Uint8Array | undefined, limit: number, only?: number): KeyPage {
     const keys: Uint8Array[] = []
     let scanned = 0
     let scannedBytes = 0
     let keyBytes = 0
     const visitor: RecordVisitor = (key, record) => {
-      if (clientKeyHasPrefix(key, prefix) && hasVisibleSibling(record, wallMs)) {
+      if (accepts(key, record)) {
         keys.push(Uint8Array.from(key))
         keyBytes += key.length
       }

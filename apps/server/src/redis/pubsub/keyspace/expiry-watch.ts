@@ -1,5 +1,7 @@
 import { databaseOfKey, type Store } from '@caskade/engine'
 import { type TaskHandle, type TaskRound, visitRecords } from '@caskade/engine/internal'
+import { BucketExpiries } from '../../../routing/multi-master/bucket-expiries.js'
+import type { Route } from '../../../routing/route.js'
 import type { Router } from '../../../routing/router.js'
 import type { LoggingNode } from '../../error-replies.js'
 import type { RespLimits } from '../../resp-limits.js'
@@ -31,6 +33,7 @@ export class ExpiryWatch {
   readonly #node: ExpiryNode
   readonly #expired: (key: string) => void
   readonly #schedule: ExpirySchedule
+  readonly #buckets: BucketExpiries | undefined
   readonly #tasks: TaskHandle[]
   /** End time of the latest scan. `undefined` before the first scan, during a scan, and after a failed one. */
   #scannedAt: number | undefined
@@ -39,6 +42,8 @@ export class ExpiryWatch {
     this.#node = node
     this.#expired = expired
     this.#schedule = new ExpirySchedule(node.limits.expiriesBytesMax)
+    const { clusterParts } = node.router
+    this.#buckets = clusterParts && new BucketExpiries(clusterParts)
     const onError = (error: Error) => node.log('expiries-not-notified', { reason: String(error) })
     this.#tasks = [
       {
@@ -100,6 +105,8 @@ export class ExpiryWatch {
       if (record !== undefined) schedule.set(latin1(key), record.expiresAt)
     })
     await round.through(steps)
+    if (this.#buckets !== undefined)
+      await round.through(this.#buckets.scan((key, expiresAt) => schedule.set(latin1(key), expiresAt)))
     this.#scannedAt = clock()
     if (clock() > completeUntil) log('expiries-not-notified', { reason: 'too many keys expire at the same time' })
   }
@@ -123,13 +130,19 @@ export class ExpiryWatch {
     const time = this.#schedule.get(key)
     const leader = this.#leaderOf(key)
     if (time === undefined || time > this.#node.clock() || leader === 'none') return
-    if (leader === 'self' && !(await this.#node.router.route.confirmExpired(Buffer.from(key, 'latin1')))) return
+    const bytes = Buffer.from(key, 'latin1')
+    if (leader === 'self' && !(await this.#routeOf(bytes).confirmExpired(bytes))) return
     if (this.#schedule.get(key) !== time) return
     this.#schedule.delete(key)
     if (leader === 'self') this.#expired(key)
   }
 
   #leaderOf(key: string): 'self' | 'other' | 'none' {
-    return this.#node.router.route.leaderOf(Buffer.from(key, 'latin1'))
+    const bytes = Buffer.from(key, 'latin1')
+    return this.#routeOf(bytes).leaderOf(bytes)
+  }
+
+  #routeOf(key: Uint8Array): Pick<Route, 'leaderOf' | 'confirmExpired'> {
+    return this.#buckets?.has(key) ? this.#buckets : this.#node.router.route
   }
 }
