@@ -88,7 +88,7 @@ describe.each(deployments)('%s', (name, cluster, kind) => {
     const [redis, other] = [redisClient(), redisClient(1)]
     const keys = Array.from({ length: 50 }, (_, i) => `page:${i}`)
     for (const client of [redis, other]) await Promise.all(keys.map((key) => client.set(key, randomBytes(50_000))))
-    await redis.config('SET', 'maxmemory-policy', 'allkeys-random', 'maxmemory', '1mb')
+    await other.config('SET', 'maxmemory-policy', 'allkeys-random', 'maxmemory', '1mb')
     onTestFinished(async () => void (await redis.config('SET', 'maxmemory', 0)))
     await eventually(async () => expect(await other.exists(keys)).toBeLessThan(keys.length))
     await eventually(async () => expect((await redis.exists(keys)) === keys.length).toBe(kind.differs('eviction')))

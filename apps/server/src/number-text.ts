@@ -49,13 +49,20 @@ export function evictionText({
   maxmemory,
   policy,
   bytes,
+  sparedBuckets,
 }: {
   maxmemory: number
   policy: string
   bytes?: number | undefined
+  sparedBuckets?: readonly string[] | undefined
 }): string {
   const limit = bytesText(maxmemory)
   if (policy === 'noeviction') return `off: the limit of ${limit} has no effect with the policy noeviction`
   const used = bytes === undefined ? '' : `; ${bytesText(bytes)} at the last count`
-  return `on: ${policy.startsWith('volatile') ? 'keys with an expiry' : 'keys'} are deleted above ${limit} (${policy})${used}`
+  const spared = sparedBuckets === undefined ? '' : `; ${sparedText(sparedBuckets)}`
+  return `on: ${policy.startsWith('volatile') ? 'keys with an expiry' : 'keys'} are deleted above ${limit} (${policy})${used}${spared}`
 }
+
+/** Names the buckets that a size limit does not cover. */
+export const sparedText = (prefixes: readonly string[]): string =>
+  `multi-master keys are neither counted nor evicted (${prefixes.map((prefix) => (prefix === '' ? 'the default bucket' : JSON.stringify(prefix))).join(', ')})`

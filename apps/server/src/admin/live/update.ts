@@ -26,7 +26,7 @@ export interface Update {
    */
   backup?: { restorableAt: number; provenAt: number; problems: readonly string[] }
   /** Eviction settings and database size. Absent if `maxmemory` is not set. */
-  eviction?: { maxmemory: number; policy: string; bytes?: number }
+  eviction?: { maxmemory: number; policy: string; bytes?: number; sparedBuckets?: readonly string[] }
   /**
    * The placement of partitions and nodes on the hash ring. Absent if it is unchanged since the viewer's previous
    * update.

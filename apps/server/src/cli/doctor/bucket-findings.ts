@@ -1,6 +1,9 @@
 import { bucketNames } from '@caskade/cluster/internal'
 import { missingQuorumMessages, quorumChangeMessages } from '../../admin/bucket-status.js'
 import type { BucketStatus, ClusterReport } from '../../admin/cluster-schema.js'
+import { strongBucketAdvice } from '../../keyspace/bucket-table.js'
+import { sparedText } from '../../number-text.js'
+import type { EvictionStats } from '../../routing/database/node-eviction.js'
 import { type Finding, problem, warning } from './finding.js'
 
 const shellWord = (text: string): string =>
@@ -21,6 +24,13 @@ export function* bucketFindings(report: ClusterReport): Generator<Finding> {
       `The replication factor is ${replicas}, but there are fewer replicas (N) in ${bucketNames(smaller)}.`,
       `Unless that is intended, run "caskade replicas ${replicas} --raise-buckets".`,
     )
+}
+
+/** Reports the buckets that a size limit does not cover. */
+export function evictionFindings(eviction: EvictionStats | undefined): Finding[] {
+  if (eviction?.sparedBuckets === undefined || eviction.policy === 'noeviction') return []
+  const text = `maxmemory is set, but ${sparedText(eviction.sparedBuckets)}.`
+  return [warning(text, `Give those keys an expiry. If they belong to the cache, ${strongBucketAdvice}.`)]
 }
 
 function adviceFor({ prefix, change, needsGiveUp }: BucketStatus, dead: readonly number[]): string {

@@ -11,7 +11,7 @@ import { limitFor } from '../../connections/share-policy.js'
 import { manualPage } from '../../manual-page.js'
 import { bytesText, countOf, countText, durationText } from '../../number-text.js'
 import { partitionWarnings } from '../../redis/partition-notes/partition-advice.js'
-import { bucketFindings } from './bucket-findings.js'
+import { bucketFindings, evictionFindings } from './bucket-findings.js'
 import { encryptionFindings } from './encryption-findings.js'
 import { type Finding, problem, warning } from './finding.js'
 import { layoutFindings } from './layout-findings.js'
@@ -67,6 +67,7 @@ export function findingsOf(
     limits: [
       ...checkups.flatMap((checkup) => [...openFileFindings(checkup)]),
       ...machines.flatMap((machine) => [...machineFindings(machine, inspections)]),
+      ...evictionFindings(inspections.find(({ eviction }) => eviction !== undefined)?.eviction),
     ],
     programs: [
       ...partitionWarnings({

@@ -14,6 +14,8 @@ import {
   storeEvictionTarget,
   type TaskHandle,
 } from '@caskade/engine/internal'
+import { strongBucketAdvice } from '../../keyspace/bucket-table.js'
+import { rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { KeyObserver } from '../request/key-observer.js'
@@ -24,11 +26,15 @@ import { asRequestError } from './node-env.js'
 export interface EvictionStats extends EvictionSettings {
   /** Total size of the database's live keys and values when the evictor last measured it. */
   readonly bytes?: number | undefined
+  /** The prefixes of the multi-master buckets, whose keys are neither counted nor evicted. Absent if there are none. */
+  readonly sparedBuckets?: readonly string[] | undefined
 }
 
 type StoredSettings = NonNullable<Catalog['eviction']>
 
-type EvictionDeps = ClusterEvictionDeps & { readonly localMember: Pick<LocalMember, 'clock' | 'isClustered'> }
+type EvictionDeps = ClusterEvictionDeps & {
+  readonly localMember: Pick<LocalMember, 'clock' | 'isClustered' | 'buckets'>
+}
 
 export interface EvictionHooks {
   observer(): KeyObserver
@@ -84,7 +90,9 @@ export class NodeEviction implements EvictingNode {
 
   /** The eviction settings and database size, or `undefined` if `maxmemory` is not set. */
   get stats(): EvictionStats | undefined {
-    return this.settings.maxmemory === 0 ? undefined : { ...this.settings, bytes: this.bytes }
+    if (this.settings.maxmemory === 0) return undefined
+    const spared = this.#localMember?.buckets?.multiMaster.map(({ prefix }) => prefix)
+    return { ...this.settings, bytes: this.bytes, sparedBuckets: spared?.length ? spared : undefined }
   }
 
   readonly onEvicted = (key: Uint8Array): void => {
@@ -92,10 +100,28 @@ export class NodeEviction implements EvictingNode {
     this.#hooks.observer().evicted?.(key, !this.#isClustered)
   }
 
-  /** Changes the eviction settings. Resolves once the change is durable and in effect on all live nodes. */
-  set(change: Partial<EvictionSettings>): Promise<void> {
+  /**
+   * Changes the eviction settings. Resolves once the change is durable and in effect on all live nodes. `database` is
+   * the one that a client has selected.
+   */
+  set(change: Partial<EvictionSettings>, database?: number): Promise<void> {
+    const refusal = database === 0 ? this.#refusalOf({ ...this.settings, ...change }) : undefined
+    if (refusal !== undefined) return Promise.reject(refusal)
     this.#cancelStoringFlags()
     return this.#change((stored) => ({ ...stored, ...change })).catch(asRequestError)
+  }
+
+  /** Refuses to begin an eviction that would cover no key of database 0. A running one can be resized or ended. */
+  #refusalOf(next: EvictionSettings): RequestError | undefined {
+    const { settings } = this
+    const isNew = next.policy !== settings.policy || (evicts(next) && !evicts(settings))
+    if (!isNew || next.policy === 'noeviction') return undefined
+    if (this.#localMember?.buckets?.hasStrongKeysIn(rangeUnder(new Uint8Array())) !== false) return undefined
+    return new RequestError(
+      'CASKADE_WRONG_BUCKET_KIND',
+      `eviction covers only strong keys, but all keys of database 0 are multi-master: first ${strongBucketAdvice}. ` +
+        'For a cache in one of the databases 1 to 15, SELECT it before this command',
+    )
   }
 
   /**

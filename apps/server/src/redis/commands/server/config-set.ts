@@ -33,7 +33,7 @@ function setInMulti({ node }: Session, args: CommandArguments, out: ReplyWriter)
   }
 }
 
-function set({ node }: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
+function set({ node, database }: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const change = prepareChange(node, args)
   if (typeof change === 'string') return void out.error(change)
   const { notifications, router } = node
@@ -43,7 +43,7 @@ function set({ node }: Session, args: CommandArguments, out: ReplyWriter): Promi
     // Each leader emits its own keyspace notifications, so the reply waits until all nodes know the new setting.
     return notifications.setting === setting ? undefined : notifications.broadcast()
   }
-  const pending = change.eviction === undefined ? apply() : router.eviction.set(change.eviction).then(apply)
+  const pending = change.eviction === undefined ? apply() : router.eviction.set(change.eviction, database).then(apply)
   return pending === undefined ? void out.ok() : pending.then(() => (later) => later.ok())
 }
 
