@@ -162,6 +162,13 @@ describe.each(prefixes)('in the bucket %s', (prefix) => {
     ])
   })
 
+  test('a script with several keys, or an undeclared one, is advised to get a hash tag too', async () => {
+    const { all } = await clientAt(1)
+    const key = `${prefix}advised`
+    for (const reply of await all(`EVAL return(1) 2 ${key} ${key}2`, script("call('get',K..2)", key)))
+      expect(reply).toMatch(/WRONGBUCKET .*--kind strong.* databases 1 to 15.* one hash tag.*'{mail}'/)
+  })
+
   test('concurrent commands, scripts and EXECs on one counter each count once', async () => {
     const key = `${prefix}counter`
     const ways = [[`INCR ${key}`], [script("return call('incr',K)", key)], multi(`INCR ${key}`, `EXPIRE ${key} 500`)]

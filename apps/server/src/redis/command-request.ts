@@ -1,6 +1,12 @@
 import { crc32 } from 'node:zlib'
 import type { Transaction } from '@caskade/cluster'
-import { bucketLabel, databaseAdvice, type MultiMasterBucket, needsStrongMessage } from '../keyspace/bucket-table.js'
+import {
+  bucketLabel,
+  databaseAdvice,
+  type MultiMasterBucket,
+  needsStrongMessage,
+  scriptAdvice,
+} from '../keyspace/bucket-table.js'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import { storedKey } from '../keyspace/keys.js'
 import type { Request } from '../routing/request/request.js'
@@ -122,7 +128,7 @@ export class CommandRequest implements Request {
     const { transaction, inExecOrScript, isOnOneKey } = this.#source
     const hasSeveralKeys = script !== undefined && this.keyCount > 1 && this.lockedKeys().length > 1
     if (hasSeveralKeys || (inExecOrScript && isOnOneKey !== true))
-      return needsStrongMessage('A script with several keys, or with one that is not in KEYS,', bucket, databaseAdvice)
+      return needsStrongMessage('A script with several keys, or with one that is not in KEYS,', bucket, scriptAdvice)
     if (script !== undefined) return undefined
     // Alone, CASKADE.READ and CASKADE.WRITE reject unsupported requests themselves, with the Caskade client's error codes.
     if (recordSpec !== undefined)

@@ -158,7 +158,7 @@ test('the ports list each key of nested buckets once, and the default bucket end
     ':1',
     ':1',
     expect.stringMatching(
-      /^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong", or .* databases 1 to 15/,
+      /^-WRONGBUCKET .* default bucket: .*"caskade bucket put PREFIX --kind strong", for a prefix that has no keys yet, or .* databases 1 to 15/,
     ),
   ])
   keys.sort()

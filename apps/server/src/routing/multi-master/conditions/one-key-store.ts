@@ -1,6 +1,6 @@
 import type { PartitionStore } from '@caskade/cluster'
 import { type BorrowedRecord, type Entry, LimitError, sameSlices } from '@caskade/engine'
-import { bucketLabel, databaseAdvice, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
+import { bucketLabel, scriptAdvice, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import { type FetchedKey, FetchedStore } from '../fetched-store.js'
 import { expiryIn } from '../multi-master.js'
@@ -91,7 +91,7 @@ export class OneKeyStore extends FetchedStore implements Omit<PartitionStore, 'a
     if (sameSlices(source, start, end, key, 0, key.length)) return
     throw new RequestError(
       'CASKADE_WRONG_BUCKET_KIND',
-      `A script on a key of the multi-master ${bucketLabel(bucket)} can use no other key: ${strongBucketAdvice}, or ${databaseAdvice}`,
+      `A script on a key of the multi-master ${bucketLabel(bucket)} can use no other key: ${strongBucketAdvice}, or ${scriptAdvice}`,
     )
   }
 
