@@ -20,7 +20,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 // - Blocks that begin with a comment with a file name are written to that file.
 // - Other `js` blocks run as modules; the comment after a console.log must be what it prints.
 // - `sh`: packages to install, and commands of npm: test/packed runs those. The other blocks find the packages here.
-//   The flags of `npm start` apply to the page's node.
+//   A plain `npm start` stands for the page's node, in ./data.
 // With a multi-master default bucket, each `caskade bucket put PREFIX --kind strong` in the page's text runs first.
 // Ports and directories of the system are replaced by those of the test.
 const root = fileURLToPath(new URL('../../..', import.meta.url))
@@ -194,9 +194,10 @@ export async function runPage(page: string, { skip }: TestContext, options: Page
   await using servers = new Shell(directory.path, env)
   await using shell = new Shell(directory.path, env)
   const needsNode = commands.length > 0 || blocks.some(({ text }) => text.includes('caskade://127'))
-  const flags = blocks.flatMap(({ text }) => /^npm start -- ([^#\n]+)/m.exec(text)?.[1] ?? []).join(' ') // A node on the ports 7388 to 7390 serves a restored copy, beside the page's own node.
-  if (needsNode && !isTyped(/caskade (server(?!.* 7388 )|demo)|systemctl/))
-    await servers.run(`caskade server --data-dir srv/caskade/data ${flags} &`, / is ready /)
+  const hasNpmStart = blocks.some(({ text }) => /^npm start *(#|$)/m.test(text))
+  // A node on the ports 7388 to 7390 serves a restored copy, beside the page's own node.
+  if (hasNpmStart || (needsNode && !isTyped(/caskade (server(?!.* 7388 )|demo)|systemctl/)))
+    await servers.run(`caskade server --data-dir ${hasNpmStart ? 'data' : 'srv/caskade/data'} &`, / is ready /)
   if (isTyped(/6379/))
     await servers.run(here(`${redisProgram} --port 6379 --save "" --repl-diskless-sync-delay 0 &`), /Ready to accept/)
   // redis-cli formats its output as on a terminal.
