@@ -3,7 +3,7 @@ import { Queue, QueueEvents, Worker } from 'bullmq'
 import { open, type RemoteDatabase, type StreamChange, type StreamOptions } from 'caskade'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
-import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { patient, putBucket, urlOf, withCode } from './test-servers.js'
 
 /* Uses a cluster whose default bucket is multi-master. */
@@ -163,29 +163,21 @@ test('a snapshot with strong and multi-master keys has the latter only on reques
   expect(await db.history()).toMatchObject({ multiMaster: { unreachableNodes: 0 } })
 })
 
-test('a stream that omits multi-master keys by default warns once, and one that would lie in them is refused', async () => {
+test('a watch without since is refused if it would omit multi-master keys', async () => {
   await using db = await open(urlOf(cluster), patient)
   await putBucket(cluster, 'bull:log:', { kind: 'multi-master' })
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
   const firstOf = async (from: RemoteDatabase, options: object) => {
     const changes = from.watch(options)[Symbol.asyncIterator]()
     const [{ value }] = await Promise.all([changes.next(), from.put('bull:1', 1)])
     await changes.return!()
     return value
   }
-  for (const since of [{}, { since: 'snapshot' }]) {
-    await using client = await open(urlOf(cluster), patient)
-    expect(await firstOf(client, { prefix: '', multiMaster: false, ...since })).toMatchObject({ key: 'bull:1' })
-    expect(warn).not.toHaveBeenCalled()
-    for (const _ of [1, 2])
-      expect(await firstOf(client, { prefix: 'bull:', ...since })).toMatchObject({ key: 'bull:1' })
-    expect(warn.mock.calls).toEqual([
-      [expect.stringContaining('bucket "bull:log:"'), { code: 'CASKADE_STREAM_OMITS_BUCKET' }],
-    ])
-    warn.mockClear()
-  }
-  await expect(firstOf(db, {})).rejects.toThrow(/pass since, pass multiMaster: false for only the strong keys, or give/)
+  for (const since of [{}, { since: 'snapshot' }])
+    expect(await firstOf(db, { prefix: '', multiMaster: false, ...since })).toMatchObject({ key: 'bull:1' })
+  for (const prefix of ['', 'bull:'])
+    await expect(firstOf(db, { prefix })).rejects.toThrow(
+      /pass since, pass multiMaster: false for only the strong keys, or give/,
+    )
   await expect(firstOf(db, { prefix: 'a', multiMaster: false })).rejects.toThrow(/pass since, or give/)
 
   // A watch must not go silent when its prefix moves into a multi-master bucket.

@@ -120,8 +120,7 @@ async function useChanges(call: Caller, since: string): Promise<void> {
   await call('clearPrefix', { params: { prefix: 'user/' } })
   await call('putRecord', { params: { key: 'end' }, body: { value: 1 } })
   const until = ({ key }: Json) => key === 'end'
-  const { headers, body } = await call('streamChanges', { params: { since }, until })
-  expect(headers.get('caskade-omitted-buckets')).toBe('"cart:"')
+  const { body } = await call('streamChanges', { params: { since }, until })
   expect(body.map(({ type }: Json) => type)).toEqual(expect.arrayContaining(['put', 'del']))
   await call('streamChanges', { params: { 'Last-Event-ID': since }, accept: 'text/event-stream', until })
   await call('streamChanges', { params: { since, prefix: 'cart:' }, until: ({ siblings }) => siblings !== undefined })

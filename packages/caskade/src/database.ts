@@ -164,8 +164,8 @@ export interface WatchOptions {
    */
   signal?: AbortSignal
   /**
-   * Asks for only the strong keys. Without `since`, the keys of multi-master buckets cannot be included: by default, a
-   * prefix that lies in such a bucket is refused, and one that covers such a bucket causes a process warning.
+   * Asks for only the strong keys. Without `since`, the keys of multi-master buckets cannot be included, so by default a
+   * prefix that can have such keys is refused.
    * @default undefined
    */
   multiMaster?: false | undefined
@@ -186,7 +186,7 @@ export interface StreamOptions extends Omit<WatchOptions, 'multiMaster'> {
   /**
    * Includes the keys of multi-master buckets. Their changes arrive at least once, and quick writes to a key may merge
    * into one change. They are always included if no other keys can have the prefix.
-   * @default true if the prefix lies in a multi-master bucket. Otherwise such keys are omitted, with a process warning
+   * @default true
    */
   multiMaster?: boolean | undefined
 }
@@ -728,7 +728,7 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * cluster, changes are ordered only per key. For a resumable stream, pass `since`.
    * @throws `CASKADE_TOO_OLD` from the iteration if the reader is over 16 MiB behind in its own changes. With a
    * server, a lost connection or a leader change also causes this error. Watch again, then reread the records.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix lies in a multi-master bucket, which needs
+   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if keys with the prefix can be multi-master, which needs
    * `since`. See `WatchOptions.multiMaster`.
    * @example
    * ```ts

@@ -16,7 +16,6 @@ import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-cal
 import { closed, hasCode } from './errors.js'
 import { HistoryRequests } from './history.js'
 import { indexRequests } from './indexes.js'
-import { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, type ClientOptions, checkCall, checkClientOptions, parseUrl, withTlsOf } from './options.js'
 import { PendingRequests } from './pending-requests.js'
 import { boundsOf, type PageOptions, RangeScan } from './range-scan.js'
@@ -94,9 +93,8 @@ export class Client implements AsyncDisposable {
   /** Not for direct use: call `connect` to create a client. */
   constructor(map: ClusterMap, { retryWrites = true, pendingBytesMax = 256 << 20 }: ClientOptions) {
     this.#map = map
-    const omissions = new OmittedBuckets()
-    this.#history = new HistoryRequests(map, omissions)
-    this.#watches = new Watches(map, omissions)
+    this.#history = new HistoryRequests(map)
+    this.#watches = new Watches(map)
     this.#requests = new PendingRequests(map, pendingBytesMax)
     this.#lanes = retryWrites ? new WriteLanes() : undefined
   }
@@ -361,8 +359,7 @@ export class Client implements AsyncDisposable {
    * ordered only per key. Later reads and writes of this client wait until all leaders are collecting changes, for up
    * to half of `timeoutMs`.
    *
-   * The keys of multi-master buckets are omitted, with a process warning unless `multiMaster` is false.
-   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if the prefix lies in a multi-master bucket, unless
+   * @throws `CASKADE_WRONG_BUCKET_KIND` from the iteration if keys with the prefix can be multi-master, unless
    * `multiMaster` is false and strong keys can have the prefix.
    * @throws `CASKADE_TOO_OLD` from the iteration if changes may be missing: a leader has changed, a connection was
    * lost, or the reader is 16 MiB behind. Watch again, then reread the records.

@@ -3,14 +3,13 @@ import { expect, test, vi } from 'vitest'
 import type { ClusterMap } from './cluster-map.js'
 import { errorOf } from './errors.js'
 import { HistoryRequests } from './history.js'
-import { OmittedBuckets } from './omitted-buckets.js'
 import { type Argument, ErrorReply } from './resp.js'
 
 const page = { id: 'ab'.repeat(16), changes: [], end: { time: 5, order: 0 }, latest: 5, isNewest: true }
 
 function historyWith(request: (name: string, ...args: Argument[]) => Promise<unknown>) {
   const map = { refreshIfDue() {}, leaderOf: () => ({ open: () => ({ request, close() {} }) }) }
-  return new HistoryRequests(map as unknown as ClusterMap, new OmittedBuckets()).with({})
+  return new HistoryRequests(map as unknown as ClusterMap).with({})
 }
 
 /** Returns the history of a node that replies to the form with MULTIMASTER with an error, and its received commands. */
@@ -39,6 +38,16 @@ test('a node of release 0.4.0 is asked again without multi-master changes, excep
   await expect(history.read({ database: 0, multiMaster: true })).rejects.toMatchObject({
     code: 'CASKADE_UPGRADE_NEEDED',
   })
+})
+
+test('a node of release 0.6.0 that omits a nested bucket is asked again for it', async () => {
+  const all = { ...page, latest: 6 }
+  const history = historyWith(async (_, ...args) =>
+    args.at(-1) === 'AUTO'
+      ? [Buffer.from(encodeHistoryPage(page)), 0, Buffer.from('a:')]
+      : Buffer.from(encodeHistoryPage(all)),
+  )
+  expect(await history.read({ since: 1, database: 0 })).toEqual({ ...all, hasMultiMaster: true })
 })
 
 test('other errors do not make the client go on without multi-master changes', async () => {
@@ -84,7 +93,7 @@ function historyWithConnections() {
     return connection
   }
   const map = { refreshIfDue() {}, leaderOf: () => ({ open }) }
-  const requests = new HistoryRequests(map as unknown as ClusterMap, new OmittedBuckets())
+  const requests = new HistoryRequests(map as unknown as ClusterMap)
   const read = (since: string, signal?: AbortSignal) =>
     requests
       .with({ timeoutMs: 600_000 })

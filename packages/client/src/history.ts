@@ -4,7 +4,6 @@ import {
   CursorTooOldError,
   checkHistorySettings,
   decodeHistoryPage,
-  type HistoryPage,
   type StoreHistory,
   slotCount,
 } from '@caskade/engine'
@@ -12,7 +11,6 @@ import { onAbort } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode, isUnknownForm } from './errors.js'
-import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
 import { SharedReads } from './shared-reads.js'
@@ -76,15 +74,13 @@ async function readAuto(connection: Channel, args: Argument[]): Promise<Reply> {
  */
 export class HistoryRequests {
   readonly #map: ClusterMap
-  readonly #omissions: OmittedBuckets
   readonly #idle: Connection[] = []
   readonly #busy = new Set<Connection>()
   #shared: SharedReads | undefined
   #sharesFromMs = 0
   #isClosed = false
 
-  constructor(map: ClusterMap, omissions: OmittedBuckets) {
-    this.#omissions = omissions
+  constructor(map: ClusterMap) {
     this.#map = map
   }
 
@@ -109,20 +105,20 @@ export class HistoryRequests {
         // An empty argument means "no cursor". Send an empty `since` as a space, so that the node rejects it as a bad
         // cursor.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
-        const send: Send = (connection) => {
-          if (multiMaster) return readMultiMaster(connection, args, database)
-          return multiMaster === undefined && database === 0 ? readAuto(connection, args) : sending(args)(connection)
-        }
-        return this.#pageOf(await this.#request(send, { ...call, signal }).catch(withOldest))
+        const ask = (send: Send) => this.#request(send, { ...call, signal }).catch(withOldest)
+        const readAll: Send = (connection) => readMultiMaster(connection, args, database)
+        const isAuto = multiMaster === undefined && database === 0
+        const reply = await ask(
+          multiMaster ? readAll : isAuto ? (connection) => readAuto(connection, args) : sending(args),
+        )
+        if (!Array.isArray(reply)) return decodeHistoryPage(reply as Buffer)
+        const [page, hasMultiMaster, omittedBucket] = reply as [Buffer, number, Buffer?]
+        // A node of release 0.6.0 omits nested buckets, and names them.
+        if (omittedBucket !== undefined)
+          return { ...decodeHistoryPage((await ask(readAll)) as Buffer), hasMultiMaster: true }
+        return { ...decodeHistoryPage(page), ...(hasMultiMaster === 1 && { hasMultiMaster: true }) }
       },
     }
-  }
-
-  #pageOf(reply: Reply): HistoryPage {
-    if (!Array.isArray(reply)) return decodeHistoryPage(reply as Buffer)
-    const [page, hasMultiMaster, ...omitted] = reply as [Buffer, number, ...Buffer[]]
-    for (const prefix of omitted) this.#omissions.add(prefix)
-    return { ...decodeHistoryPage(page), ...(hasMultiMaster === 1 && { hasMultiMaster: true }) }
   }
 
   /**

@@ -1,7 +1,6 @@
 import { WatchQueue } from '@caskade/engine/internal'
 import { expect, test } from 'vitest'
 import type { Connection } from './connection.js'
-import type { OmittedBuckets } from './omitted-buckets.js'
 import type { Change } from './records.js'
 import { WatchConnections, type Watcher } from './watch-connections.js'
 
@@ -20,8 +19,7 @@ function rig(isShared: boolean) {
     },
     close: () => leader === 0 && log.push('closed'),
   }))
-  const omissions = { add: (prefix: Buffer) => log.push(`omitted ${prefix}`) } as unknown as OmittedBuckets
-  const connections = new WatchConnections(leaders as unknown as Connection[], isShared, omissions)
+  const connections = new WatchConnections(leaders as unknown as Connection[], isShared)
   async function add(name: string, isAuto: boolean) {
     const queue: WatchQueue<Change> = new WatchQueue(undefined, () => watcher.leave())
     const watcher: Watcher = { prefix: Buffer.from(name), isAuto, queue, isReady: false, leave() {} }
@@ -29,7 +27,7 @@ function rig(isShared: boolean) {
     const read = async () => {
       for await (const change of queue.changes()) log.push(`${name} got ${'key' in change && Buffer.from(change.key)}`)
     }
-    read().catch(({ message }) => log.push(`${name}: ${/\((.*)\)/.exec(message)![1]}`))
+    read().catch(({ message, code }) => log.push(`${name}: ${/\((.*)\)/.exec(message)?.[1] ?? code}`))
     return queue
   }
   return { connections, polls, add, logged: () => settled().then(() => log.splice(0).sort()) }
@@ -44,12 +42,26 @@ test('shared connections deliver by id, end watchers one by one, and close with 
     'CASKADE.WATCH b 7 2',
     'CASKADE.WATCH c 7 3',
   ])
-  polls[1]!.resolve([['omitted', Buffer.from('m:')], deletion('x', [1, 3, 9]), ['end', 3, 'slow'], ['end', 9, 'gone']])
-  expect(await logged()).toEqual(['CASKADE.WATCH c  3 OFF', 'a got x', 'c got x', 'c: slow', 'omitted m:'])
+  polls[1]!.resolve([deletion('x', [1, 3, 9]), ['end', 3, 'slow'], ['end', 9, 'gone']])
+  expect(await logged()).toEqual(['CASKADE.WATCH c  3 OFF', 'a got x', 'c got x', 'c: slow'])
   b.cancel()
   expect([await logged(), connections.isOpen]).toEqual([['CASKADE.WATCH b  2 OFF'], true])
   polls[0]!.resolve([['end', 1, 'slow']])
   expect([await logged(), connections.isOpen]).toEqual([['CASKADE.CHANGES', 'a: slow', 'closed'], false])
+})
+
+test('a bucket that a node of release 0.6.0 omits ends the watchers that want its keys', async () => {
+  const { polls, add, logged } = rig(true)
+  for (const [prefix, isAuto] of [
+    ['a', true],
+    ['a:', false],
+    ['b', true],
+    ['a:bc', true],
+  ] as const)
+    await add(prefix, isAuto)
+  await logged()
+  polls[1]!.resolve([['omitted', Buffer.from('a:b')]])
+  expect(await logged()).toEqual(['CASKADE.WATCH a  1 OFF', 'a: CASKADE_WRONG_BUCKET_KIND'])
 })
 
 test('the connections of one watcher use no ids, and the failure of one ends it', async () => {

@@ -1,8 +1,8 @@
 import type { Buffer } from 'node:buffer'
+import { CaskadeError } from '@caskade/engine'
 import { missedChangesError, type WatchQueue } from '@caskade/engine/internal'
 import type { Connection } from './connection.js'
 import { unavailable } from './errors.js'
-import type { OmittedBuckets } from './omitted-buckets.js'
 import { type Change, changeOf } from './records.js'
 import type { Reply } from './resp.js'
 
@@ -24,17 +24,15 @@ export class WatchConnections {
   readonly #connections: readonly Connection[]
   /** Whether the commands and replies name watchers by id. Otherwise there is only one. */
   readonly #isShared: boolean
-  readonly #omissions: OmittedBuckets
   readonly #watchers = new Map<number, Watcher>()
   readonly #polled = new Set<Connection>()
   #lastId = 0
   #replies = 0
   isOpen = true
 
-  constructor(connections: readonly Connection[], isShared: boolean, omissions: OmittedBuckets) {
+  constructor(connections: readonly Connection[], isShared: boolean) {
     this.#connections = connections
     this.#isShared = isShared
-    this.#omissions = omissions
   }
 
   /** Resolves once all leaders collect the watcher's changes. After a failure, the watcher must `leave`. */
@@ -80,11 +78,21 @@ export class WatchConnections {
 
   #deliver(item: Reply[]): void {
     const [type, subject, reason] = item
-    if (type === 'omitted') this.#omissions.add(subject as Buffer)
+    if (type === 'omitted') this.#endWatchersOver(subject as Buffer)
     else if (type === 'end') this.#fail(subject as number, String(reason))
     else
       for (const id of this.#isShared ? (item.at(-1) as number[]) : [this.#lastId])
         this.#watchers.get(id)?.queue.push(changeOf(item), this.#replies)
+  }
+
+  /** A node of release 0.6.0 names a nested multi-master bucket, instead of refusing the watchers that would omit it. */
+  #endWatchersOver(bucket: Buffer): void {
+    const message =
+      `watch without since cannot report the keys of the multi-master bucket ${JSON.stringify(String(bucket))}: ` +
+      'turn the history on and pass since, or pass multiMaster: false for only the strong keys'
+    for (const { prefix, isAuto, queue } of this.#watchers.values())
+      if (isAuto && bucket.subarray(0, prefix.length).equals(prefix))
+        queue.end(new CaskadeError('CASKADE_WRONG_BUCKET_KIND', message))
   }
 
   #fail(id: number, reason: string, options?: ErrorOptions): void {

@@ -3,7 +3,6 @@ import { WatchQueue } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { hasCode, isUnknownForm, unavailable } from './errors.js'
-import type { OmittedBuckets } from './omitted-buckets.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Change } from './records.js'
 import { WatchConnections, type Watcher } from './watch-connections.js'
@@ -23,16 +22,14 @@ export interface Watch extends AsyncIterable<Change> {
  */
 export class Watches {
   readonly #map: ClusterMap
-  readonly #omissions: OmittedBuckets
   readonly #queues = new Set<WatchQueue<Change>>()
   #shared: WatchConnections | undefined
 
-  constructor(map: ClusterMap, omissions: OmittedBuckets) {
+  constructor(map: ClusterMap) {
     this.#map = map
-    this.#omissions = omissions
   }
 
-  /** With `isAuto`, the nodes refuse or report the multi-master keys that the stream omits. */
+  /** With `isAuto`, the nodes refuse a prefix that can have multi-master keys. */
   add(prefix: Uint8Array, isAuto: boolean, { signal, timeoutMs = defaultTimeoutMs }: CallOptions): Watch {
     const queue: WatchQueue<Change> = new WatchQueue(signal, () => {
       this.#queues.delete(queue)
@@ -79,7 +76,7 @@ export class Watches {
     const { leaders } = this.#map
     if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
     const opened = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
-    const connections = new WatchConnections(opened, isShared, this.#omissions)
+    const connections = new WatchConnections(opened, isShared)
     if (isShared) this.#shared = connections
     return connections
   }

@@ -78,7 +78,7 @@ export interface HistoryRequest {
   readonly database?: number | undefined
   /**
    * Also returns the changes of keys in multi-master buckets. With `false`, a prefix that has no other keys is refused.
-   * @default true if `prefix` lies in a multi-master bucket and `database` is 0
+   * @default true if `database` is 0
    */
   readonly multiMaster?: boolean | undefined
   /**
@@ -110,7 +110,7 @@ export interface HistoryPage {
   readonly latest: number
   /** Whether the page reaches the current end of the history. */
   readonly isNewest: boolean
-  /** True if the request had no `multiMaster`, and the page includes such keys because its prefix lies in their bucket. */
+  /** True if the request had no `multiMaster`, and its prefix covers keys of a multi-master bucket. */
   readonly hasMultiMaster?: boolean | undefined
 }
 

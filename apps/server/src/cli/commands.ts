@@ -76,7 +76,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     name: 'watch',
     arguments: [],
     help: 'Print a change stream: each write as it happens; requires "caskade history on"',
-    examples: ['caskade watch --prefix order: --since 10m', 'caskade watch --since snapshot --multi-master -o ndjson'],
+    examples: ['caskade watch --prefix order: --since 10m', 'caskade watch --since snapshot -o ndjson'],
     load: async () => (await import('./records/history-commands.js')).watch,
   },
   {

@@ -1219,7 +1219,7 @@ export const settings = [
   {
     name: 'multi-master',
     type: 'boolean',
-    unset: 'verify: true, with at least three nodes; watch: true if the prefix lies in a multi-master bucket',
+    unset: 'verify: true, with at least three nodes; watch: true',
     help: 'include multi-master buckets',
     negatedHelp: 'leave out multi-master buckets',
     commands: ['watch', 'verify'],

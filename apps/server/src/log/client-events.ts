@@ -129,13 +129,6 @@ export const clientEvents: readonly EventRow[] = [
     repeats: 'combined',
   },
   {
-    event: 'stream-omits-buckets',
-    level: 'warn',
-    text: 'a change stream omits the keys of a multi-master bucket under its prefix',
-    advice: 'If its consumer needs them, set the option multiMaster, or read the stream __all_changes__:PREFIX.',
-    page: 'reference/change-events.md#which-keys-a-stream-has',
-  },
-  {
     event: 'needs-one-partition',
     level: 'warn',
     text: 'a client uses scripts or commands that span partitions, which a cluster refuses or runs slowly',

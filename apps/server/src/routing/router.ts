@@ -119,9 +119,7 @@ export class Router {
       onPolicyWarning: (message) => onWarning?.('lfu-runs-as-lru', new Error(message)),
     })
     this.effects = clusterParts?.leader.effects ?? new Effects()
-    this.history = new NodeHistory(this.env, localMember, (message) =>
-      onWarning?.('stream-omits-buckets', new Error(message)),
-    )
+    this.history = new NodeHistory(this.env, localMember)
     this.#standalone = new StandaloneRoute(store, this.runtime, partitionCount, observer, () => this.route)
     this.indexes = new NodeIndexes(this.env, clusterParts, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs

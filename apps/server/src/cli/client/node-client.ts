@@ -22,8 +22,6 @@ export interface HttpRequest {
   signal?: AbortSignal
   /** Called for each line of a successful response as it arrives. The returned `body` is then empty. */
   onLine?: (line: string) => void
-  /** Called when the headers of the response arrive. */
-  onHeaders?: (headers: IncomingHttpHeaders) => void
 }
 
 const basic = (user: string, password: string) => `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
@@ -67,7 +65,7 @@ export class NodeClient {
    * error status that is not in `accept`.
    */
   async ask(httpRequest: HttpRequest): Promise<HttpResponse> {
-    const { method = 'GET', path, headers, body, accept = [], signal, onLine, onHeaders } = httpRequest
+    const { method = 'GET', path, headers, body, accept = [], signal, onLine } = httpRequest
     const { user, tls, credentials } = this.access
     const password = this.#password
     const httpResponse = await new Promise<HttpResponse>((resolve, reject) => {
@@ -91,7 +89,6 @@ export class NodeClient {
         },
         (response) => {
           this.#hasResponded = true
-          onHeaders?.(response.headers)
           const chunks: Buffer[] = []
           let joined = 0
           // Concatenate every 256 chunks into one buffer, because a proxy may split the response into tiny chunks. The

@@ -1,4 +1,3 @@
-import type { IncomingHttpHeaders } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryStatus, PublicationStatus } from '@caskade/engine'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
@@ -138,17 +137,10 @@ export const watch: Command = async (context) => {
       if (type !== 'progress' && --remaining === 0) controller.abort()
     }
     const multiMaster = config.isGiven('multi-master') ? `&multiMaster=${config.boolean('multi-master')}` : ''
-    let omitted: unknown
-    const onHeaders = ({ 'caskade-omitted-buckets': buckets }: IncomingHttpHeaders) => {
-      if (buckets === undefined || buckets === omitted || multiMaster !== '') return
-      omitted = buckets
-      const names = String(buckets).replace('""', '(default)')
-      warn(err, [`this stream omits the keys of the multi-master buckets ${names}: add --multi-master to include them`])
-    }
     while (remaining > 0) {
       const path = `/api/v1/changes?prefix=${prefix}${multiMaster}${since === undefined ? '' : `&since=${since}`}`
       await client
-        .ask({ path, onLine, onHeaders, signal: controller.signal, accept: state === 'new' ? [] : [503] })
+        .ask({ path, onLine, signal: controller.signal, accept: state === 'new' ? [] : [503] })
         .catch((error) => {
           if (!controller.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
         })

@@ -9,7 +9,6 @@ import {
   type StreamEvent,
 } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
-import { percentEncode } from '../../keyspace/percent-bytes.js'
 import type { RequestError } from '../../keyspace/request-error.js'
 import { historyChangeChecks } from '../../redis/acl-checks.js'
 import type { EntryPage } from '../../routing/multi-master/bucket-listing.js'
@@ -31,8 +30,6 @@ import { writeKey, writeSiblings, writeValue } from './record-json.js'
 
 const changesPath = '/api/v1/changes'
 const historyPath = '/api/v1/history'
-/** Limits the header that names omitted buckets to about 2 KiB, which common proxies accept. */
-const omittedTextMax = 1300
 
 const integer = (minimum: number, description: string) =>
   Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }))
@@ -74,7 +71,7 @@ const ChangesQuery = Type.Object(
       'Where the stream starts: a cursor, a time in Unix milliseconds, or `snapshot`, which delivers all existing records first. Default: now.',
     ),
     multiMaster: optionalFlag(
-      'Whether the keys of multi-master buckets are included. Default: true if `prefix` lies in such a bucket. They are always included if `prefix` covers no strong keys.',
+      'Whether the keys of multi-master buckets are included. Default: true. They are always included if `prefix` covers no strong keys.',
     ),
   },
   { additionalProperties: false },
@@ -184,7 +181,6 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           responses: {
             200: {
               description: 'An endless stream of changes, as NDJSON or as server-sent events.',
-              headers: ['caskade-omitted-buckets'],
               content: { 'application/x-ndjson': ChangeLine, [eventsType]: ChangeLine },
             },
             409: 'The history is disabled, or the request needs a finished upgrade of the cluster.',
@@ -206,7 +202,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
         })
         if (port.isClosing || response.destroyed) controller.abort()
         const asked = request.query.multiMaster
-        const multiMaster = history.enclosingBucket(prefix, asked) === undefined ? asked : true
+        const multiMaster = history.includedBucket(prefix, asked) === undefined ? asked : true
         const selection = { prefix, database: 0, multiMaster }
         const records = (hasMultiMaster: boolean) => snapshotRecords(router, prefix, hasMultiMaster)
         const batches = followHistory(history, { ...selection, since, signal, records }, env.runtime)
@@ -217,8 +213,6 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
           const first =
             since === undefined ? (await batches.next()).value : await checkCanStream(router, since, selection)
           reply.hijack()
-          const omitted = history.omittedBuckets(prefix, multiMaster)
-          if (omitted.length > 0) response.setHeader('caskade-omitted-buckets', omittedText(omitted))
           const type = isEvents ? eventsType : ndjsonType
           // Without `x-accel-buffering`, nginx would buffer the changes.
           response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store', 'x-accel-buffering': 'no' })
@@ -252,16 +246,6 @@ async function checkCanStream({ history }: Router, since: string, selection: His
   await history.read(request).catch((error: RequestError) => {
     if (error.code !== 'CASKADE_UNAVAILABLE') throw error
   })
-}
-
-/** Lists the prefixes of buckets, each percent-encoded and quoted. `...` stands for those that do not fit. */
-function omittedText(buckets: readonly { readonly bytes: Uint8Array }[]): string {
-  let list = ''
-  for (const { bytes } of buckets) {
-    if (list.length > omittedTextMax) return `${list}...`
-    list += `"${percentEncode(bytes).replaceAll('%3A', ':')}", `
-  }
-  return list.slice(0, -2)
 }
 
 /** Yields the records for a change stream's initial snapshot. */

@@ -26,9 +26,6 @@ export const responseHeaders = {
   'caskade-timestamp': integer('The time of the last write, in Unix milliseconds. Only for a raw value.'),
   'caskade-expires-at': integer('When the record expires, in Unix milliseconds. Only for a raw value.'),
   'caskade-cursor': text('The `cursor` for the next page of an NDJSON response. Absent on the last page.'),
-  'caskade-omitted-buckets': text(
-    'The prefixes of the multi-master buckets that the stream omits: percent-encoded, quoted and separated by commas. A list that was truncated ends with `...`.',
-  ),
   'Retry-After': integer('The number of seconds to wait before a retry.'),
   'WWW-Authenticate': text('The accepted authentication schemes.'),
   'Accept-Encoding': text('`identity`, if the request had a `Content-Encoding`.'),

@@ -27,7 +27,7 @@ import { indexesFrom } from './collections/arguments.js'
 import type { Variant } from './command-spec.js'
 
 const streamName = '__changes__:'
-/** The name of a change stream that always includes the keys of multi-master buckets. */
+/** Another name for the same streams. */
 const wideStreamName = '__all_changes__:'
 const limitMax = 10_000
 const streamsMax = 100
@@ -45,7 +45,7 @@ function selectionOf({ database }: Session, args: CommandArguments, at: number):
   if (name === undefined)
     throw new RangeError(`one XREAD must not mix ordinary stream keys with change streams (${streamName}PREFIX)`)
   const prefix = storedKey(database, args.view(at), name.length)
-  return { database, prefix, multiMaster: database === 0 && name === wideStreamName ? true : undefined }
+  return { database, prefix }
 }
 
 function integerAt(args: CommandArguments, at: number): number {

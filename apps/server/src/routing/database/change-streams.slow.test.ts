@@ -248,7 +248,7 @@ describe('multi-master keys', () => {
       .toMatch(/^data: {"type":"del","key":"cart:ada","version":\d+,"context":"[\w-]*","cursor":/)
   })
 
-  test('XREAD, XRANGE and caskade watch show siblings, and wider streams need the option', async () => {
+  test('XREAD, XRANGE and caskade watch show siblings, also in wider streams', async () => {
     const { url, http, redis, attempt, oldest } = await start()
     await http.put('cart:ada', '{"value": "tea", "ttlSeconds": 3600}')
     await http.set('cart:ada', 'milk')
@@ -257,11 +257,10 @@ describe('multi-master keys', () => {
     const entry = new RegExp(
       `type put key cart:ada value milk version ${version} context ${context} siblings 2 value:0 milk value:1 tea expiresAt:1 \\d+ last`,
     )
-    for (const name of ['__changes__:cart:', '__all_changes__:', '__all_changes__:cart:a']) {
+    for (const name of ['__changes__:cart:', '__changes__:', '__all_changes__:', '__all_changes__:cart:a']) {
       expect(await redis.last(`XREAD STREAMS ${name} 0`)).toMatch(entry)
       expect(await redis.last(`XRANGE ${name} ${cursor} ${cursor}`)).toMatch(entry)
     }
-    expect((await redis.last('XREAD STREAMS __changes__: 0')).match(/(?<= key )\S+/g)).toEqual(['cat'])
     expect(await redis.last('XREAD STREAMS __all_changes__: 0')).toMatch(/key cat value strong version \d+ last/)
 
     const siblings = `snapshot  put  cart:ada  2 siblings, to replace with --context ${context}\n  milk\n  tea\n`

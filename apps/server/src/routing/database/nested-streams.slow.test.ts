@@ -17,7 +17,7 @@ async function streamed(url: string, query: string, awaited = ['lock:z']): Promi
   return text.match(/(?<="key":")[^"]+/g)!
 }
 
-test('streams deliver multi-master keys if their prefix lies in such a bucket, or on request', async () => {
+test('streams deliver multi-master keys unless the caller leaves them out', async () => {
   const { server, http, redis, attempt } = await nestedCluster()
   const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
   const client = await connect(`caskade://127.0.0.1:${server.resp.port}`)
@@ -34,9 +34,6 @@ test('streams deliver multi-master keys if their prefix lies in such a bucket, o
     for (const since of [oldest, 'snapshot'])
       expect(await streamed(http.url, `prefix=${prefix}&since=${since}&multiMaster=false`), prefix).toEqual(strong)
   }
-  expect(await streamed(http.url, `prefix=lock:&since=${oldest}`)).toEqual(strong)
-  const read = async () => (await redis.last('XREAD STREAMS __changes__:lock: 0')).match(/(?<= key )\S+/g)
-  await expect.poll(read, { timeout: 60_000 }).toEqual(strong)
   const expectAll = async (prefix: string, option: string, name: string) => {
     const keys = written.filter((key) => key.startsWith(prefix))
     for (const since of [oldest, 'snapshot'])
@@ -46,20 +43,35 @@ test('streams deliver multi-master keys if their prefix lies in such a bucket, o
     )
   }
   for (const prefix of ['', 'l', 'lock:']) await expectAll(prefix, '&multiMaster=true', '__all_changes__')
-  for (const prefix of ['', 'l']) {
+  for (const prefix of ['', 'l', 'lock:']) {
     await expectAll(prefix, '', '__changes__')
     expect(await redis.last(`CASKADE.WATCH ${prefix} 0 1 AUTO`)).toMatch(
       /^-WRONGBUCKET.*pass since, pass multiMaster: false/,
     )
   }
-  const warning = async (flags: string) => (await attempt(`watch --since snapshot --limit 1${flags}`)).err
-  expect(await warning(' --prefix lock:')).toContain('buckets "lock:cart:": add')
-  for (const flags of ['', ' --prefix lock: --no-multi-master']) expect(await warning(flags)).not.toContain('omits')
+  const printed = async (flags: string) =>
+    (await attempt(`watch --prefix lock: --since snapshot${flags}`)).out.match(/lock:\S+/g)
+  expect(await printed(' --limit 3')).toEqual([...strong, 'lock:cart:1'])
+  expect(await printed(' --limit 2 --no-multi-master')).toEqual(strong)
   for (const prefix of ['p', 'a:', 'lock:cart:']) {
     for (const option of ['', '&multiMaster=false']) await expectAll(prefix, option, '__changes__')
     expect(await redis.last(`CASKADE.HISTORY READ  ${prefix} 0  `)).toContain('needs a strong bucket')
     expect(await redis.last(`CASKADE.WATCH ${prefix} 0`)).toMatch(/^-WRONGBUCKET/)
   }
+})
+
+test('a stream has the keys of a bucket that was created and deleted since its cursor', async () => {
+  const { http, redis } = await nestedCluster()
+  const { oldest } = (await http.ask('PUT', '/api/v1/history', '{}')).body
+  const live = streamed(http.url, `prefix=lock:new&since=${oldest}`, ['lock:new:1'])
+  expect((await http.ask('PUT', '/api/v1/buckets/lock:new:', '{"kind":"multi-master"}')).status).toBe(200)
+  await redis.last('SET lock:new:1 1')
+  expect(await live).toContain('lock:new:1')
+  await redis.last('DEL lock:new:1')
+  const read = () => redis.last('XREAD STREAMS __changes__:lock:new 0')
+  await expect.poll(read, { timeout: 60_000 }).toContain('type del key lock:new:1')
+  expect((await http.ask('DELETE', '/api/v1/buckets/lock:new:')).status).toBe(200)
+  expect(await read()).toContain('type del key lock:new:1')
 })
 
 test('a cluster without strong keys in database 0 streams its default bucket, and its other databases apart', async () => {

@@ -18,36 +18,46 @@ function historyOf(isMember = true) {
     buckets: ['a', 'abc'].map((name, i) => ({ name, number: i + 1, n: 3, r: 2, w: 2, resolution: { rule: 'lww' } })),
   })
   const member = { buckets, node: { topology: { protocol: 10 } } } as unknown as LocalMember
-  const env = { history: { read: async ({ multiMaster }: HistoryRequest) => ({ asked: multiMaster }) } }
-  const warnings: string[] = []
-  const history = new NodeHistory(env as never, isMember ? member : undefined, (message) => warnings.push(message))
+  const asked: unknown[] = []
+  const env = {
+    history: {
+      async read({ multiMaster }: HistoryRequest) {
+        asked.push(multiMaster)
+        return { changes }
+      },
+    },
+  }
+  const history = new NodeHistory(env as never, isMember ? member : undefined)
   const read = (prefix: string, multiMaster?: boolean, database = 0) =>
     history.read({ prefix: Buffer.from(prefix), multiMaster, database }).catch(({ code }) => code)
-  return { history, read, warnings }
+  return { asked, read }
 }
 
-test.each<[string, boolean | undefined, unknown, string[]]>([
-  ['a', undefined, { asked: true, hasMultiMaster: true }, []],
-  ['a', false, { asked: false }, ['a', 'abc']],
+const [none, some] = [new Uint8Array(), Uint8Array.of(1)]
+const changes = [
+  { type: 'reset', value: none, multiMaster: {} },
+  { type: 'reset', value: some, multiMaster: {} },
+  { type: 'reset', value: none },
+  { type: 'delete', value: none, multiMaster: {} },
+]
+const withoutResetOfAllBuckets = { changes: changes.slice(1) }
+
+test.each<[string, boolean | undefined, unknown, unknown[]]>([
+  ['a', undefined, { changes, hasMultiMaster: true }, [true]],
+  ['ab', undefined, { changes, hasMultiMaster: true }, [true]],
+  ['', undefined, { changes, hasMultiMaster: true }, [true]],
+  ['a', false, { changes }, [false]],
   ['ax', false, 'CASKADE_WRONG_BUCKET_KIND', []],
-  ['ab', undefined, { asked: undefined }, ['abc']],
-  ['ab', true, { asked: true }, []],
-  ['b', undefined, { asked: undefined }, []],
-])('a stream of %j with multiMaster: %s', async (prefix, multiMaster, page, omitted) => {
-  const { history, read } = historyOf()
-  expect(await read(prefix, multiMaster)).toEqual(page)
-  expect(history.omittedBuckets(Buffer.from(prefix), multiMaster).map((bucket) => bucket.prefix)).toEqual(omitted)
+  ['ab', true, { changes }, [true]],
+  // The prefix may have had a bucket since the cursor.
+  ['b', undefined, withoutResetOfAllBuckets, [true]],
+])('a stream of %j with multiMaster: %s', async (prefix, multiMaster, page, forms) => {
+  const { asked, read } = historyOf()
+  expect([await read(prefix, multiMaster), asked]).toEqual([page, forms])
 })
 
-test('a node warns once, of the first stream that omits a bucket without having asked for that', async () => {
-  const { read, warnings } = historyOf()
-  await Promise.all([read('a'), read('b'), read('ab', false), read('ab', true), read('ab', undefined, 1)])
-  expect(warnings).toEqual([])
-  await Promise.all([read('ab'), read('')])
-  expect(warnings).toEqual([expect.stringMatching(/omits the keys of the multi-master bucket "abc".*__all_changes__/)])
-})
-
-test('a standalone node omits nothing', async () => {
-  const { history, read, warnings } = historyOf(false)
-  expect([await read('a'), history.omittedBuckets(Buffer.from(''), undefined), warnings]).toEqual([{}, [], []])
+test('other databases and standalone nodes have no buckets', async () => {
+  const { asked, read } = historyOf()
+  expect([await read('\0a', undefined, 1), asked]).toEqual([{ changes }, [undefined]])
+  expect(await historyOf(false).read('a')).toEqual(withoutResetOfAllBuckets)
 })

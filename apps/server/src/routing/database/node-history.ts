@@ -1,5 +1,6 @@
 import { gates } from '@caskade/cluster/internal'
 import {
+  type HistoryChange,
   type HistoryPage,
   type HistoryRequest,
   type HistorySettings,
@@ -7,7 +8,7 @@ import {
   type StoreHistory,
   wallMsOf,
 } from '@caskade/engine'
-import { bucketLabel, type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
+import { type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import type { LocalMember } from '../member/local-member.js'
 import { requireGate } from '../member/protocol-gate.js'
@@ -35,11 +36,8 @@ export interface NodeHistoryStats extends HistorySettings, HistoryFigures {
 export class NodeHistory implements StoreHistory {
   readonly #env: NodeEnv
   readonly #localMember: LocalMember | undefined
-  #warnOfOmission: ((message: string) => void) | undefined
 
-  /** `warnOfOmission` is called once, for the first stream that omits multi-master keys without having asked for that. */
-  constructor(env: NodeEnv, localMember: LocalMember | undefined, warnOfOmission: (message: string) => void) {
-    this.#warnOfOmission = warnOfOmission
+  constructor(env: NodeEnv, localMember: LocalMember | undefined) {
     this.#env = env
     this.#localMember = localMember
   }
@@ -66,54 +64,41 @@ export class NodeHistory implements StoreHistory {
   }
 
   /**
-   * Returns the multi-master bucket in which a stream's prefix lies, if the stream must include its keys. With
-   * `multiMaster` set to false, it must only if no strong key can have the prefix.
+   * Returns a multi-master bucket whose keys a stream of database 0 must include. With `multiMaster` set to false, it
+   * must only if no strong key can have the prefix.
    */
-  enclosingBucket(prefix: Uint8Array, multiMaster: boolean | undefined): MultiMasterBucket | undefined {
+  includedBucket(prefix: Uint8Array, multiMaster: boolean | undefined): MultiMasterBucket | undefined {
     const table = this.#localMember?.buckets?.stored
-    return multiMaster === false && table?.hasStrongKeysIn(rangeUnder(prefix))
-      ? undefined
-      : table?.multiMasterOf(prefix)
-  }
-
-  /** Returns the multi-master buckets whose keys a stream of database 0 omits. */
-  omittedBuckets(prefix: Uint8Array, multiMaster: boolean | undefined): MultiMasterBucket[] {
-    return multiMaster || this.enclosingBucket(prefix, multiMaster) !== undefined ? [] : this.#bucketsUnder(prefix)
-  }
-
-  #bucketsUnder(prefix: Uint8Array): MultiMasterBucket[] {
-    return this.#localMember?.buckets?.stored.multiMasterIn(rangeUnder(prefix)) ?? []
+    const range = rangeUnder(prefix)
+    return multiMaster === false && table?.hasStrongKeysIn(range) ? undefined : table?.multiMasterIn(range)[0]
   }
 
   async read(request: HistoryRequest): Promise<HistoryPage> {
-    const { prefix = new Uint8Array(), database } = request
-    if (database === 0 && request.multiMaster === undefined) {
-      if (this.enclosingBucket(prefix, undefined) !== undefined)
-        return { ...(await this.read({ ...request, multiMaster: true })), hasMultiMaster: true }
-      this.#warnIfOmitting(prefix)
-    }
+    const { prefix = new Uint8Array(), database, multiMaster } = request
+    if (database === 0 && multiMaster === undefined) return this.#readAll(request, prefix)
     // The stored keys of the other databases, which backups follow too, begin with a zero byte.
-    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, request.multiMaster === true)
+    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, multiMaster === true)
     return this.#env.history.read(request).catch(asRequestError)
   }
 
-  #warnIfOmitting(prefix: Uint8Array): void {
-    const bucket = this.#warnOfOmission && this.#bucketsUnder(prefix)[0]
-    if (bucket === undefined) return
-    this.#warnOfOmission!(
-      `a change stream omits the keys of the multi-master ${bucketLabel(bucket)}: to include them, read the stream ` +
-        '__all_changes__:PREFIX, or set the option multiMaster',
-    )
-    this.#warnOfOmission = undefined
+  /**
+   * Reads the changes of both kinds of keys. Today's buckets do not decide that, because a bucket may have been deleted
+   * since the cursor, or be created while the read waits.
+   */
+  async #readAll(request: HistoryRequest, prefix: Uint8Array): Promise<HistoryPage> {
+    const page = await this.read({ ...request, multiMaster: true })
+    if (this.includedBucket(prefix, undefined) !== undefined) return { ...page, hasMultiMaster: true }
+    return { ...page, changes: page.changes.filter((change) => !resetsAllBuckets(change)) }
   }
 
   #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
-    if (multiMaster) {
-      if (this.#bucketsUnder(prefix).length > 0)
-        requireGate(this.#localMember!, gates.publication, 'change streams over multi-master buckets')
-      return
-    }
-    const bucket = this.enclosingBucket(prefix, false)
-    if (bucket !== undefined) throw needsStrongError('a change stream without the option multiMaster', bucket)
+    const bucket = this.includedBucket(prefix, multiMaster)
+    if (bucket === undefined) return
+    if (!multiMaster) throw needsStrongError('a change stream without the option multiMaster', bucket)
+    requireGate(this.#localMember!, gates.publication, 'change streams over multi-master buckets')
   }
 }
+
+/** Whether a change is a reset of multi-master keys without a key scope. It does not concern a stream of strong keys. */
+const resetsAllBuckets = ({ type, value, multiMaster }: HistoryChange): boolean =>
+  type === 'reset' && multiMaster !== undefined && value.length === 0

@@ -22,8 +22,8 @@ export interface FollowOptions extends Pick<HistoryRequest, 'prefix' | 'database
    */
   readonly since: string | number | undefined
   /**
-   * Also follows the keys of multi-master buckets. A prefix that has no other keys always does, and by default so does
-   * any prefix that lies in such a bucket. Once a stream includes them, no change of the buckets ends that.
+   * Whether to follow the keys of multi-master buckets, which is the default in database 0. A prefix that has no other
+   * keys always does.
    */
   readonly multiMaster?: boolean | undefined
   /**

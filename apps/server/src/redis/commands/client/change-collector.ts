@@ -1,5 +1,4 @@
 import { type Cancel, every, invariant, tooSlowReason, WatchBacklog, watchedBytes } from '@caskade/engine/internal'
-import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { keysUnder } from '../../acl-checks.js'
 import type { Session } from '../../sessions/session.js'
 import { resultRefusal } from '../../sessions/session-acl.js'
@@ -16,7 +15,7 @@ export const soleId = 0
 
 interface CollectedWatcher extends Watcher {
   readonly id: number
-  /** Whether the client has left it to the node what happens with multi-master keys, instead of omitting them. */
+  /** Whether the client wants all keys, so that a multi-master bucket under the prefix ends the watcher. */
   readonly isAuto: boolean
   readonly backlog: WatchBacklog
 }
@@ -29,7 +28,6 @@ export interface CollectedChange {
 
 export interface Collected {
   readonly changes: readonly CollectedChange[]
-  readonly omitted: readonly MultiMasterBucket[]
   /** The watchers that the node has ended. */
   readonly ended: readonly (readonly [id: number, reason: string])[]
 }
@@ -41,7 +39,7 @@ const bytesOf = ({ change, ids }: CollectedChange): number => watchedBytes(chang
  * Buffers the changes for the watchers of one connection. CASKADE.WATCH adds a watcher, and CASKADE.CHANGES drains the
  * buffer with `take`.
  *
- * A watcher ends if it is too far behind, loses its permission, or its prefix moves into a multi-master bucket. The
+ * A watcher ends if it is too far behind, loses its permission, or its prefix gets a multi-master bucket. The
  * whole collector ends, and sets `endReason`, with its connection or its `LeaderChanges`.
  */
 export class ChangeCollector {
@@ -51,7 +49,6 @@ export class ChangeCollector {
   readonly #source: LeaderChanges
   readonly #poll: LongPoll
   readonly #cancelTimer: Cancel
-  readonly #omitted = new Set<MultiMasterBucket>()
   readonly #ended: [id: number, reason: string][] = []
   #changes: CollectedChange[] = []
   #bytes = 0
@@ -75,7 +72,6 @@ export class ChangeCollector {
     this.watchers.set(id, watcher)
     this.#source.watchers.add(watcher)
     this.#count(bytesOfWatcher(watcher))
-    this.#checkBuckets(watcher)
     return true
   }
 
@@ -97,7 +93,7 @@ export class ChangeCollector {
 
   /** Removes and returns the oldest buffered changes. Waits briefly if there is nothing to report. */
   async take(): Promise<Collected> {
-    if (this.#changes.length + this.#ended.length + this.#omitted.size === 0 && this.endReason === undefined)
+    if (this.#changes.length + this.#ended.length === 0 && this.endReason === undefined)
       await this.#poll.wait(!this.watchers.has(soleId))
     if (this.#session.user.isRestricted) for (const watcher of this.watchers.values()) this.#checkPermission(watcher)
     let [count, bytes] = [0, 0]
@@ -106,9 +102,7 @@ export class ChangeCollector {
     for (const { change, ids } of changes)
       for (const id of ids) this.watchers.get(id)!.backlog.remove(watchedBytes(change))
     this.#count(-bytes)
-    const omitted = [...this.#omitted]
-    this.#omitted.clear()
-    return { changes, omitted, ended: this.#ended.splice(0) }
+    return { changes, ended: this.#ended.splice(0) }
   }
 
   #collect(watcher: CollectedWatcher, change: VersionedChange, round: number): void {
@@ -159,10 +153,8 @@ export class ChangeCollector {
 
   #checkBuckets(watcher: CollectedWatcher): void {
     const { history } = this.#session.node.router
-    if (history.enclosingBucket(watcher.prefix, watcher.isAuto ? undefined : false) !== undefined)
-      this.#endWatcher(watcher, 'the prefix now lies in a multi-master bucket')
-    else if (watcher.isAuto)
-      for (const bucket of history.omittedBuckets(watcher.prefix, undefined)) this.#omitted.add(bucket)
+    if (history.includedBucket(watcher.prefix, watcher.isAuto ? undefined : false) !== undefined)
+      this.#endWatcher(watcher, 'the prefix now has keys in a multi-master bucket')
   }
 
   #endWatcher({ id }: CollectedWatcher, reason: string): void {

@@ -46,13 +46,10 @@ async function readPage(session: Session, args: CommandArguments, multiMaster?: 
   })
   const encoded = encodeHistoryPage(page)
   if (multiMaster !== undefined) return { reply: (out) => out.bulkBytes(encoded), bytes: encoded.length }
-  const { hasMultiMaster } = page
-  const omitted = session.node.router.history.omittedBuckets(prefix, hasMultiMaster)
   const reply: Reply = (out) => {
-    out.array(2 + omitted.length)
+    out.array(2)
     out.bulkBytes(encoded)
-    out.integer(hasMultiMaster ? 1 : 0)
-    for (const { bytes } of omitted) out.bulkBytes(bytes)
+    out.integer(page.hasMultiMaster ? 1 : 0)
   }
   return { reply, bytes: encoded.length }
 }

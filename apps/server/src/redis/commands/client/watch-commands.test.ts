@@ -87,7 +87,7 @@ test('a deleted range reaches each watcher that it overlaps', async () => {
   expect(await poll()).toBe('*1 *5 +deleteRange a1 :1 b1 *2 :1 :2')
 })
 
-test('a node refuses, ends or tells the watchers that cannot have the keys of a multi-master bucket', async () => {
+test('a node refuses or ends the watchers that cannot have the keys of a multi-master bucket', async () => {
   const { node, url } = await multiMasterNode({ defaultBucket: 'strong' })
   const watcher = await redisClient(node)
   const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"kind":"multi-master"}' }
@@ -107,6 +107,10 @@ test('a node refuses, ends or tells the watchers that cannot have the keys of a 
   await createBucket('a:')
   await expect
     .poll(() => watcher.last('CASKADE.CHANGES'), { timeout: 30_000 })
-    .toBe('*2 *2 +omitted a: *3 +end :2 the prefix now lies in a multi-master bucket')
+    .toBe(`*2${[1, 2].map((id) => ` *3 +end :${id} the prefix now has keys in a multi-master bucket`).join('')}`)
+  expect(await watch('a', '4 AUTO')).toMatch(
+    /^-WRONGBUCKET .*"a:": .* pass multiMaster: false for only the strong keys/,
+  )
+  expect(await watch('a', '5')).toBe('+OK')
   expect(await watch('a:b', '4')).toMatch(/^-WRONGBUCKET .*"a:": turn the history on and pass since, or /)
 })

@@ -27,14 +27,14 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   const id = args.count > 3 ? wholeNumber(args, 3, 'the id of a watcher', Number.MAX_SAFE_INTEGER) : soleId
   if (args.count > 3 && id === soleId) throw new RangeError('the id of a watcher must be at least 1')
   const isAuto = args.count === 5 && args.is(4, 'auto')
-  const bucket = router.history.enclosingBucket(prefix, isAuto ? undefined : false)
+  const bucket = router.history.includedBucket(prefix, isAuto ? undefined : false)
   const collector = collectors.get(session)
   if (args.count === 5 && args.is(4, 'off')) {
     collector?.remove(id)
     out.ok()
   } else if (args.count > 4 && !isAuto) out.error(syntaxError)
   else if (bucket !== undefined) {
-    const hasStrongKeys = router.history.enclosingBucket(prefix, false) === undefined
+    const hasStrongKeys = router.history.includedBucket(prefix, false) === undefined
     out.error(`WRONGBUCKET ${latin1Of(needsSinceMessage(bucket, hasStrongKeys))}`)
   } else if (collector !== undefined && (id === soleId || collector.watchers.has(soleId) || collector.watchers.has(id)))
     out.error('ERR CASKADE.WATCH must not be sent twice on one connection, except with different ids')
@@ -58,17 +58,12 @@ export function watchedKeys(_: CommandArguments, session: Session): AclCheck[] {
 export async function changes(session: Session): Promise<Reply> {
   const collector = collectors.get(session)
   if (collector === undefined) throw new RangeError('send CASKADE.WATCH first')
-  const { changes, omitted, ended } = await collector.take()
+  const { changes, ended } = await collector.take()
   const { endReason } = collector
   if (changes.length === 0 && endReason !== undefined) return (out) => out.error(`ERR CASKADE_TOO_OLD ${endReason}`)
   const hasIds = !collector.watchers.has(soleId)
   return (out) => {
-    out.array(omitted.length + changes.length + ended.length)
-    for (const { bytes } of omitted) {
-      out.array(2)
-      out.simple('omitted')
-      out.bulkBytes(bytes)
-    }
+    out.array(changes.length + ended.length)
     for (const { change, ids } of changes) {
       out.array((change.type === 'deleteRange' ? 4 : 3) + Number(hasIds))
       out.simple(change.type)
