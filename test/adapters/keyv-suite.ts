@@ -93,6 +93,23 @@ export function keyvSuite(
       }
     })
 
+    test('namespaces on one store never list each other', async () => {
+      await using db = await openEmpty()
+      const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+      onTestFinished(() => warn.mockRestore())
+      const store = new KeyvCaskade(db)
+      const [pages, sessions] = ['pages', 'sessions'].map((namespace) => new Keyv({ store, namespace })) as [Keyv, Keyv]
+      await Promise.all([pages.set('key', 'html'), sessions.set('key', 'ada')])
+      const listed = async (keyv: Keyv) => {
+        const entries: unknown[] = []
+        for await (const entry of keyv.iterator!(undefined)) entries.push(entry)
+        return entries
+      }
+      expect(await listed(sessions)).toEqual([['key', 'ada']])
+      if (version === 6) expect(await listed(pages)).toEqual([['key', 'html']])
+      else await expect(listed(pages)).rejects.toThrow('which of the namespaces pages, sessions')
+    })
+
     test('a Keyv that changes its namespace clears the new one', async () => {
       await using db = await openEmpty()
       const keyv = new Keyv({ store: new KeyvCaskade(db), namespace: 'old' })

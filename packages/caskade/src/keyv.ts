@@ -185,8 +185,7 @@ export class KeyvCaskade {
    * @throws `Error` if several Keyv 5 namespaces share this store, which makes the call ambiguous.
    */
   async clear(): Promise<void> {
-    const ambiguity = this.#warnIfShared('clear')
-    if (ambiguity !== undefined) throw new Error(ambiguity)
+    this.#refuseIfShared('clear')
     const namespace = this.#namespace
     const database = await this.#database.get()
     const shared = SharedKeyvState.of(database)
@@ -203,10 +202,17 @@ export class KeyvCaskade {
   /**
    * Yields the `[key, value]` pairs of a namespace. Without a namespace, it yields all records except the namespaces of
    * other Keyv instances in this process.
+   * @throws `Error` from the iteration if a Keyv 5 with another namespace has since been given this store. Keyv 5 would
+   * then list that namespace.
    */
-  async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
-    // Warn, but do not throw: Keyv's own test suite expects a shared store to list the last namespace.
-    this.#warnIfShared('iterator')
+  get iterator(): (namespace?: string) => AsyncGenerator<[string, unknown], void> {
+    // Keyv 5 reads this property once, just after it has set its namespace.
+    const owner = this.#namespace
+    return (namespace) => this.#entries(namespace, owner)
+  }
+
+  async *#entries(namespace: string | undefined, owner: string | undefined): AsyncGenerator<[string, unknown], void> {
+    if (owner !== this.#namespace) this.#refuseIfShared('iterator')
     const database = await this.#database.get()
     const shared = SharedKeyvState.of(database)
     const markerPrefix = markerPrefixOf(namespace)
@@ -221,19 +227,19 @@ export class KeyvCaskade {
   }
 
   /**
-   * Returns an error message if several namespaces share this store, and otherwise `undefined`. Keyv 5 keeps the
-   * namespace in the store and does not identify the calling Keyv, so the call is ambiguous. The first time, this also
-   * emits a process warning, because Keyv 5 drops an error of `clear` if it has no listener.
+   * Throws if several namespaces share this store. Keyv 5 keeps the namespace in the store and does not identify the
+   * calling Keyv, so the call is ambiguous. The first time, this also emits a process warning, because Keyv 5 drops an
+   * error of `clear` if it has no listener.
    */
-  #warnIfShared(call: string): string | undefined {
-    if (this.#namespaces.size <= 1) return undefined
+  #refuseIfShared(call: string): void {
+    if (this.#namespaces.size <= 1) return
     const names = [...this.#namespaces].map((namespace) => namespace ?? '(none)').join(', ')
     const message =
       `${call}() cannot tell which of the namespaces ${names} is meant, because they share one KeyvCaskade. ` +
       'Give each its own: new Keyv({ store: new KeyvCaskade(db), namespace })'
     if (!this.#hasWarned) process.emitWarning(message, { code: 'CASKADE_SHARED_KEYV_STORE' })
     this.#hasWarned = true
-    return message
+    throw new Error(message)
   }
 
   /**

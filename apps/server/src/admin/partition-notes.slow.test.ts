@@ -87,8 +87,17 @@ test.each(['node add', '--join'])('%s repeats the warning, and the error names t
   await send(node, listing)
   if (how === '--join') await start({ join: [`127.0.0.1:${node.peers!.port}`] })
   else {
-    const added = await caskade(['node', 'add', (await start()).url, ...at(node)])
-    expect(added).toMatchObject({ code: 0, err: expect.stringContaining('KEYS in a script') })
+    const add = ['node', 'add', (await start()).url, ...at(node)]
+    for (const command of [add, ['bucket', 'put', 'a:', '--kind', 'multi-master', ...at(node)]])
+      expect(await caskade(command)).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(/KEYS in a script.*--confirm/s),
+      })
+    expect(node.partitions!.isClustered).toBe(false)
+    expect(await caskade([...add, '--confirm'])).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('KEYS in a script'),
+    })
   }
   expect(await send(node, listing)).toMatch(/^-.*uses all keys.*--partitions 1/)
   expect((await logged()).slice(1)).toEqual([expect.stringContaining('new cluster with --partitions 1')])

@@ -91,6 +91,7 @@ describe('del --prefix', () => {
     for (const args of [
       [],
       ['--prefix', ''],
+      ['--prefix', 'a*'],
       ['a1', '--prefix', 'a'],
       ['a1', '--dry-run'],
       ['-p', 'a', '--if-version', '1'],

@@ -751,8 +751,8 @@ export const settings = [
     name: 'confirm',
     type: 'boolean',
     default: false,
-    help: 'lower the replication factor without asking',
-    commands: ['replicas'],
+    help: 'do not ask before lowering the replication factor, or before partitioning affects an application',
+    commands: ['replicas', 'node add', 'bucket put'],
   },
   {
     name: 'raise-buckets',

@@ -7,6 +7,7 @@ import type { Command, CommandContext } from '../command-context.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { Table } from '../output/table.js'
 import { printable } from '../output/terminal-text.js'
+import { confirmPartitioning } from './partitioning.js'
 
 const slowChangeMs = 10_000
 
@@ -19,10 +20,11 @@ function pathOf({ args: [prefix], config }: CommandContext): string {
 }
 
 async function requestAndPrint<Body>(
-  { config, out, err }: CommandContext,
+  context: CommandContext,
   request: HttpRequest,
   formatTable: (response: Body) => string,
 ) {
+  const { config, out, err } = context
   // A change has no timeout, because the node may have to search a large multi-master bucket for the prefix.
   const isChange = request.method !== undefined
   const client = new NodeClient({
@@ -30,8 +32,10 @@ async function requestAndPrint<Body>(
     timeoutMs: isChange ? 0 : config.number('timeout-ms'),
   })
   const note = 'Waiting for the node. Searching a large multi-master bucket for keys can take minutes.\n'
-  const timer = isChange ? setTimeout(() => err.write(note), slowChangeMs) : undefined
+  let timer: NodeJS.Timeout | undefined
   try {
+    if (request.method === 'PUT') await confirmPartitioning(client, context, false)
+    if (isChange) timer = setTimeout(() => err.write(note), slowChangeMs)
     const { body } = await client.ask(request)
     out.write(config.text('output') === 'table' ? formatTable(JSON.parse(body.toString())) : `${body}\n`)
     return exitCode.ok

@@ -11,7 +11,7 @@ import { NodeClient } from '../client/node-client.js'
 import type { Command, CommandContext } from '../command-context.js'
 import { durationOf } from '../duration.js'
 import { CliError, exitCode } from '../exit-code.js'
-import { warnBeforeFirstJoin } from './first-join.js'
+import { confirmPartitioning } from './partitioning.js'
 import { dryRunText, notWaitingText, planText } from './plan-text.js'
 import { waitForMoves } from './wait-for-moves.js'
 
@@ -81,7 +81,8 @@ async function run(context: CommandContext, request: ChangeRequest) {
     const { change, newNodes } = await resolve(request, report, connect)
     const plan = await cluster.json<Plan>('/api/v1/cluster/changes', { ...change, dryRun: true })
     if (Object.keys(request).length > 0) print(planText(plan))
-    if (nodes.length === 1 && change.join?.length) await warnBeforeFirstJoin(cluster, context)
+    if (nodes.length === 1 && change.join?.length)
+      await confirmPartitioning(cluster, context, context.config.boolean('dry-run'))
     if (dryRun) print(dryRunText)
     else {
       const { join: _, replaces, ...memberChange } = change

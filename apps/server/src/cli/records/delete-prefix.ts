@@ -50,7 +50,10 @@ export async function deletePrefix(
     client.close()
   }
   if (deleted === 0 && prefix.includes('*'))
-    err.write('warning: --prefix is not a pattern, so * matches only a literal *\n')
+    throw new CliError(
+      exitCode.usage,
+      'no key has this prefix. --prefix is not a pattern: give only the text before the *',
+    )
   out.write(
     config.text('output') === 'table'
       ? `${dryRun ? 'would delete' : 'deleted'} ${countOf(deleted, 'record')}\n`
