@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CaskadeError, slotCount } from '@caskade/engine'
-import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
+import { type Connection, type GreetingOptions, keepProcessAlive, replyTimeoutMs } from './connection.js'
 import { closed, hasCode, unavailable } from './errors.js'
 import { type CallOptions, type ClientOptions, defaultTimeoutMs } from './options.js'
 import { Pool } from './pool.js'
-import type { Reply } from './resp.js'
+import type { Argument, Reply } from './resp.js'
 
 /** The reply to CASKADE.HELLO. */
 interface Hello {
@@ -48,10 +48,16 @@ export class ClusterMap {
   #refreshAtMs = performance.now() + refreshMs
   #roundRobin = 0
 
-  constructor(seeds: readonly string[], options: ClientOptions) {
+  constructor(seeds: readonly string[], options: GreetingOptions) {
     this.#options = options
     this.#seeds = seeds.map((address) => this.#poolAt(address))
     for (const seed of this.#seeds) seed.isConfirmed = true
+  }
+
+  /** Returns an unopened map with the same seeds, whose connections begin with this command. */
+  withGreeting(greeting: readonly Argument[]): ClusterMap {
+    const seeds = this.#seeds.map(({ address }) => address)
+    return new ClusterMap(seeds, { ...this.#options, greeting })
   }
 
   /** Connects to all seeds, and resolves once one of them has sent the topology. */

@@ -19,11 +19,14 @@ export interface Exchange {
   onFailure(error: CaskadeError): void
 }
 
+/** A client's options, and a command that each of its connections sends after its login. */
+export type GreetingOptions = ClientOptions & { readonly greeting?: readonly Argument[] }
+
 export interface ConnectionOptions {
   /** Reply timeout for the handshake and for `Connection.request`. */
   readonly replyTimeoutMs: number
   /** The client's options. The connection uses TLS only if they include `tls`. */
-  readonly client: ClientOptions
+  readonly client: GreetingOptions
   /** Receives the reply to CASKADE.HELLO. If it throws, the connection fails without sending any queued command. */
   onHello(hello: Reply): void
   onFailure(): void
@@ -108,15 +111,16 @@ export class Connection {
       .on('error', (error) => this.#fail(error))
       .on('close', () => this.#fail(new Error('the node closed the connection')))
     this.#timer = setInterval(() => this.#checkTimeout(), checkEveryMs).unref()
-    this.#allowed = options.client.user || password ? 2 : 1
+    this.#allowed = (options.client.user || password ? 2 : 1) + Number(options.client.greeting !== undefined)
     this.#handshake(password).catch((error: Error) => this.#fail(error))
   }
 
   async #handshake(password: string): Promise<void> {
-    const { user } = this.#options.client
+    const { user, greeting } = this.#options.client
     const [, hello] = await Promise.all([
       (user || password) && this.request('AUTH', user || 'default', password),
       this.request('CASKADE.HELLO', ''),
+      greeting && this.request(...greeting),
     ])
     this.#options.onHello(hello)
     this.#allowed = Number.POSITIVE_INFINITY

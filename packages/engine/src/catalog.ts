@@ -110,6 +110,17 @@ export interface EvictionSettings {
   readonly policy: EvictionPolicy
 }
 
+/** The mark of an unfinished restore into a server, or import from a running Redis. Nodes refuse clients meanwhile. */
+export interface CatalogLoading {
+  readonly kind: 'restore' | 'import'
+  /** Id of the run that owns the database: 12 hexadecimal digits. A run that resumes another replaces it. */
+  readonly id: string
+  /** Whether the database was empty after it had been closed, so that all its keys come from the restore or import. */
+  readonly isChecked: boolean
+  /** What is being restored, as JSON. Absent for an import, and while a restore is being discarded. */
+  readonly plan?: string | undefined
+}
+
 /**
  * A database's metadata, as plain JSON. A standalone store keeps the catalog in its manifest, and a cluster in its
  * topology. Code that edits the catalog must preserve unknown fields.
@@ -140,6 +151,14 @@ export interface Catalog {
   readonly users?: readonly CatalogUser[]
   /** Number of times that `users` has been changed. */
   readonly userChanges?: number
+  /**
+   * Set if the database was restored without the users that it had. A node then refuses clients, unless it has a
+   * password or `users` has rules for `default`.
+   */
+  readonly awaitsLogin?: true
+  readonly loading?: CatalogLoading | undefined
+  /** Id of the last run that has removed `loading`, from which it learns the outcome after a lost reply. */
+  readonly lastLoadingId?: string
   /**
    * A server's eviction settings. The store only persists them, and evicts nothing. `flags` holds, as JSON, the
    * command-line flags from which a node last set them.

@@ -18,7 +18,7 @@ export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
 /** Maps each field of the database's metadata (`Catalog`) to the column of `copyRules` that governs it. */
-const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
+const partOfField: Readonly<Record<keyof Catalog, CopiedPart | undefined>> = {
   id: 'id',
   indexes: 'indexes',
   indexCount: 'indexes',
@@ -28,6 +28,9 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart>> = {
   lastSwitch: 'history',
   users: 'users',
   userChanges: 'users',
+  awaitsLogin: 'users',
+  loading: undefined,
+  lastLoadingId: undefined,
   eviction: 'eviction',
 }
 
