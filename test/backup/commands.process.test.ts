@@ -36,7 +36,7 @@ test('a runner and a restore that were killed are run again, and give all record
   await killed([...restore, '--bytes-per-second', '1k'], () => empty.db.has('key:0'))
   expect(await caskade(...restore, '--no-progress')).toMatchObject({
     code: 0,
-    text: expect.stringMatching(/: 100 records\nwarning: the history .* left out\nwarning: any users are left out\n$/),
+    text: expect.stringMatching(/: 100 records\nwarning: the history .* left out\n$/),
   })
   let count = 0
   for await (const { key, value } of empty.db.scan()) count += Number(value === key.slice(4).padEnd(100_000)) || 1000

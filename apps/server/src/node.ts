@@ -94,8 +94,8 @@ export interface Node {
   /** @internal All objects of the node's cluster side, for tests. */
   readonly clusterParts: ClusterParts | undefined
   /**
-   * An explanation, with a remedy, if the node refuses all clients because a cluster expects a different member at its
-   * peer address. Normally `undefined`.
+   * An explanation, with a remedy, if the node refuses clients: because a cluster expects a different member at its
+   * peer address, or a restore has not ended. Normally `undefined`.
    */
   readonly refusal: string | undefined
   /** Resolves when this node has been removed from its cluster. Call `close` afterwards. */
@@ -284,6 +284,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       target: new TargetState(localMember),
       directory: config.backupDir,
       clock: config.clock,
+      catalog: () => env.catalog,
       listBuckets: (options) => listBuckets(router, options),
       onMade: ({ path, removed }) => log('backup-made', { path, removed }),
     })
@@ -323,6 +324,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       }),
     })
     listening.push({ server: resp })
+    health.gate = resp.gate
     stranger.onChange = () => resp.refuseClients(stranger.reason)
     stranger.onChange()
     const live = new LiveView({
@@ -365,6 +367,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       backups,
       valueBytesMax: config.valueBytesMax,
       users: resp.users,
+      gate: resp.gate,
       password: config.password,
       loopbackHostOnly: config.password === undefined && isLoopback(config.httpHost),
       version,
@@ -391,7 +394,8 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     await localMember?.catchUp(catchUpMsMax, () =>
       startProbes.reportWaiting('it is fetching the writes that it has missed'),
     )
-    await loadRestoredBuckets(router, directory, config, log)
+    const bucketsProblem = await loadRestoredBuckets(router, directory, config, log)
+    if (bucketsProblem !== undefined) resp.gate.closeForBuckets(bucketsProblem)
     await flagsApplied
     const peers = localMember && { host: config.peerHost, port: localMember.node.port }
     connectionBudget.start(config.maxClients)
@@ -453,7 +457,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       partitions: clusterParts?.partitions,
       clusterParts,
       get refusal() {
-        return stranger.reason
+        return stranger.reason ?? resp.gate.closure?.reason
       },
       removed,
       collectPages: () => router.garbage.collectEverywhere(),

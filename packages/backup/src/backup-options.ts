@@ -31,6 +31,11 @@ export type BackupEvent =
    * recovery points have older multi-master keys.
    */
   | { readonly type: 'multi-master-gap' }
+  /**
+   * The backup's user lacks the permission `acl|list`, so the backup has no users. Nodes without a password refuse
+   * clients after its restore, until a login is set.
+   */
+  | { readonly type: 'users-omitted' }
   /** Changes are still archived, but a wrong clock prevents an exact restore to the current time. */
   | { readonly type: 'unsure'; readonly reason: string }
   /** Pruning has deleted `objects` objects from the backup storage. */

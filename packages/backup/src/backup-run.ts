@@ -29,6 +29,7 @@ import type { Source } from './source.js'
 import { RestartRun, SourceLineage } from './source-lineage.js'
 import { TargetMonitor } from './target-monitor.js'
 import { UnsureSpanWriter } from './unsure-span-writer.js'
+import { UsersWriter } from './users-writer.js'
 
 const proofsEveryMs = 60_000
 /**
@@ -121,6 +122,8 @@ export class BackupRun {
   async begin(): Promise<void> {
     const { history } = this.#source
     const repository = this.#repository
+    // A database that is being restored refuses this at once, whereas its history would be asked again for a minute.
+    await this.#source.settings()
     const hasMetadata = await repository.probe(async () => (await this.#source.settings()).catalog?.id)
     if (!hasMetadata) this.#report.restorableAt = 0
     const status = await history.status()
@@ -160,7 +163,8 @@ export class BackupRun {
     const isEmpty = !multiMaster.hasBuckets && this.#base?.settingsHash === settingsHashOf(settings)
     if (chain !== undefined) multiMaster.resume(contents, chain, isEmpty ? this.#base : undefined)
     this.#multiMaster = multiMaster
-    const deps = { source: this.#source, lineage: this.#lineage, repository, unsure: this.#unsure, multiMaster }
+    const users = new UsersWriter(this.#source, repository, () => this.#options.onEvent?.({ type: 'users-omitted' }))
+    const deps = { users, source: this.#source, lineage: this.#lineage, repository, unsure: this.#unsure, multiMaster }
     this.#pieces = new PieceWriter(deps, chain?.from ?? end.time, end, (reason) => this.#reportGap(reason))
   }
 

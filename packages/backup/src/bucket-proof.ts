@@ -41,7 +41,7 @@ export async function proveBuckets(
     records += countKeys(list, { pointMs: lastCompleteMs(recoveryPoint.time), nowMs: startMs }).records
     onProgress?.({ ...progress, records })
   }
-  await destination.finish({ buckets: settings.buckets, catalog: undefined })
+  await destination.finish({ buckets: settings.buckets, catalog: undefined }, {})
   const listing = { buckets: settings.buckets, windowBytes: 1 << 20, pace: async () => {} }
   for await (const { window } of scanWindows(clientSource(client, signal), new Uint8Array(), listing))
     for (const record of decodeRecords(mergeWindow(window))) actual.add(record)

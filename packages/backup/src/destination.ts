@@ -1,8 +1,10 @@
 import type { Catalog, StoreIndexes } from '@caskade/engine'
-import { type CopyMethod, copyCatalog, waitForIndexBuilds } from '@caskade/engine/internal'
+import { type CopyMethod, indexDefinitionsIn, waitForIndexBuilds } from '@caskade/engine/internal'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
+import type { Protections } from './loading-protocol.js'
 import { pause } from './pace.js'
+import type { OwnProtections } from './protection-policy.js'
 import type { RestorePosition } from './recovery-point-reader.js'
 import type { DatabaseSettings } from './repository.js'
 
@@ -49,28 +51,27 @@ export interface Destination extends AsyncDisposable {
    * Throws `CASKADE_BAD_DESTINATION` if the destination holds other data.
    */
   unfinishedPlan(): Promise<RestorePlan | undefined>
-  begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void>
+  /** Set by `unfinishedPlan`. `undefined` for a server that cannot be closed, which also takes no protections. */
+  readonly own: OwnProtections | undefined
+  /** Closes the destination to its users until `finish`, also across restarts. */
+  begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections): Promise<void>
   /** Writes the batches. It is idempotent, so a resumed restore may repeat records. */
   write(batches: readonly RestoreBatch[]): Promise<void>
   savePlan(plan: RestorePlan): Promise<void>
-  finish(settings: DatabaseSettings): Promise<void>
+  finish(settings: DatabaseSettings, protections: Protections): Promise<void>
   /** Deletes what an unfinished restore has written. Only directories have this method. */
   discard?(): Promise<void>
   /** Returns the destination's current buckets. Only server destinations have this method. */
   buckets?(): Promise<DatabaseSettings['buckets']>
 }
 
-/**
- * Copies the backup's catalog (database metadata, such as index definitions) to the destination, and resolves once the
- * indexes are built.
- */
-export async function restoreCatalog(
-  { copyMethod }: Destination,
+/** Creates the backup's indexes in the destination, and resolves once they are built. */
+export async function restoreIndexes(
   indexes: StoreIndexes,
   catalog: Catalog | undefined,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  await copyCatalog(copyMethod, catalog, { catalog: { indexes } })
+  for (const { name, ...definition } of indexDefinitionsIn(catalog)) await indexes.create(name, definition)
   const stuck = catalog?.indexes?.length ? await waitForIndexBuilds(indexes, () => pause(100, signal)) : undefined
   if (stuck !== undefined)
     throw new BackupError(

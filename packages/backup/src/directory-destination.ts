@@ -13,9 +13,11 @@ import { syncDirectory, writeAtomically } from './atomic-file.js'
 import { decodeRecords, splitRecords } from './backup-record-format.js'
 import { multiMasterRecordTest } from './bucket-layout.js'
 import { BucketSpool } from './bucket-spool.js'
-import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
+import { type Destination, type RestorePlan, restoreIndexes } from './destination.js'
 import { BackupError } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
+import type { Protections } from './loading-protocol.js'
+import { noProtections, type OwnProtections } from './protection-policy.js'
 import type { DatabaseSettings } from './repository.js'
 import { ifMissing } from './target.js'
 
@@ -29,6 +31,7 @@ const workName = 'restoring'
  */
 export class DirectoryDestination implements Destination {
   readonly copyMethod = 'targetToDirectory'
+  readonly own: OwnProtections = noProtections
   readonly writesMax = 1
   readonly batchBytes = 32 << 20
   readonly #directory: string
@@ -56,9 +59,15 @@ export class DirectoryDestination implements Destination {
   async unfinishedPlan(): Promise<RestorePlan | undefined> {
     const plan = await readFile(this.#workPath('plan.json'), 'utf8').catch(ifMissing)
     if (plan !== undefined) return JSON.parse(plan)
+    await this.#checkEmpty()
+    return undefined
+  }
+
+  async #checkEmpty(): Promise<void> {
     const names = (await readdir(this.#directory).catch(ifMissing)) ?? []
-    const content = firstContentOf(names.filter((name) => name !== workName))
-    if (content === undefined) return undefined
+    const own = names.includes(workName) ? [workName, unfinishedName] : []
+    const content = firstContentOf(names.filter((name) => !own.includes(name)))
+    if (content === undefined) return
     throw new BackupError(
       'CASKADE_BAD_DESTINATION',
       `${this.#directory} is not empty: it contains ${content}. Choose another directory, or move this one away`,
@@ -72,8 +81,15 @@ export class DirectoryDestination implements Destination {
     // Open the store before saving the restore's progress file, because the store's lock keeps out a concurrent
     // restore.
     this.#store = await openStore(this.#workPath('store'), { uniqueVersions: true, encryption: this.#encryption })
+    const marker = join(this.#directory, unfinishedName)
+    await this.#checkEmpty()
+    await writeAtomically(marker, 'A restore has not ended. Run the same one again, or remove this directory.\n')
+    // A store may have been created here just before the marker, which must then not lock it.
+    await this.#checkEmpty().catch(async (error: unknown) => {
+      await this.discard()
+      throw error
+    })
     await this.savePlan(plan)
-    await writeAtomically(join(this.#directory, unfinishedName), 'A restore has not ended. Run the same one again.\n')
     this.#buckets = buckets
     if (plan.hasBucketFile) this.#spool = await BucketSpool.open(this.#workPath('buckets'), this.#encryption)
   }
@@ -101,12 +117,13 @@ export class DirectoryDestination implements Destination {
     return writeAtomically(this.#workPath('plan.json'), JSON.stringify(plan))
   }
 
-  async finish({ catalog }: DatabaseSettings): Promise<void> {
+  async finish({ catalog }: DatabaseSettings, protections: Protections): Promise<void> {
     if (this.#store !== undefined) {
-      // Create the store's catalog (its metadata record) through a no-op change. A store with a catalog uses hybrid
-      // timestamps as the versions of new writes, which matches the versions of the restored records.
-      await this.#store.catalog!.change((own) => own)
-      await restoreCatalog(this, this.#store.catalog!.indexes, catalog, this.#signal)
+      // This creates the store's catalog even without protections. A store with a catalog uses hybrid timestamps as the
+      // versions of new writes, which matches the versions of the restored records. An interrupted run may have left
+      // other users.
+      await this.#store.catalog!.change(({ users: _, awaitsLogin: _awaits, ...own }) => ({ ...own, ...protections }))
+      await restoreIndexes(this.#store.catalog!.indexes, catalog, this.#signal)
       await this.#spool?.writeTo(this.#workPath('store'), this.#buckets)
       await this[Symbol.asyncDispose]()
       await writeAtomically(this.#workPath('built'), '')

@@ -10,6 +10,7 @@ export {
   verifyBackup,
 } from './inspection.js'
 export { newKeys } from './keys.js'
+export type { RestoredProtections } from './protection-policy.js'
 export type { RestoreProgress } from './recovery-point-reader.js'
 export type { TargetOptions } from './repository.js'
 export { type Restored, type RestoreOptions, restore } from './restore-run.js'

@@ -262,6 +262,8 @@ async function readAll(
     for (const { name, sha256 } of (await repository.summaryOf(base).catch(recordProblem))?.parts ?? [])
       objects.set(name, sha256)
   }
+  const users = (await repository.usersObjects()).at(-1)
+  if (users !== undefined) await repository.read(users.name).catch(recordProblem)
   if (contents.bases.length === 0) problems.push('no base backup is complete: the folder bases/ is empty')
   const gapBefore = gapsBefore(contents)
   let [done, records] = [0, 0]
@@ -279,7 +281,7 @@ async function readAll(
         if (record.kind !== 'settings' && recordIs('counted', record)) records++
     options.onProgress?.({ done: ++done, total: objects.size, records })
   }
-  return { objects: objects.size + contents.bases.length, problems }
+  return { objects: objects.size + contents.bases.length + Number(users !== undefined), problems }
 }
 
 /** An order-dependent hash of the records that have not expired at `nowMs`. */

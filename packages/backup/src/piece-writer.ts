@@ -9,6 +9,7 @@ import { type DatabaseSettings, multiMasterPrefixes, type Repository } from './r
 import type { Source } from './source.js'
 import type { SourceLineage } from './source-lineage.js'
 import type { UnsureSpanWriter } from './unsure-span-writer.js'
+import type { UsersWriter } from './users-writer.js'
 
 /**
  * Target size of an incremental backup object. One is uploaded, ending at a commit boundary, once this many bytes are
@@ -28,6 +29,7 @@ interface PieceWriterDeps {
   readonly repository: Repository
   readonly unsure: UnsureSpanWriter
   readonly multiMaster: MultiMasterWriter
+  readonly users: UsersWriter
 }
 
 /**
@@ -72,11 +74,11 @@ export class PieceWriter {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { source, lineage, unsure, multiMaster } = this.#deps
+    const { source, lineage, unsure, multiMaster, users } = this.#deps
     const start = this.written.time
     // Measure publication first, so that the settings have the buckets of all writes that it counts as published.
     await multiMaster.beginRead(start, lineage.isCluster, signal)
-    const settings = await lineage.revalidate()
+    const settings = await users.store(await lineage.revalidate())
     multiMaster.hasBuckets = multiMasterPrefixes(settings).length > 0
     await this.#deps.repository.raiseFormatFor(settings)
     let since = lineage.cursorOf(this.written)

@@ -7,7 +7,10 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
   const contents = await repository.contents()
   const { bases, pieces, multiMasterPieces, unsure, takeovers } = contents
   const before = pruneBefore(contents, hybridTimeOf(oldestMs))
-  if (before === 0) return 0
+  // The newest settings name the last users, or those before them while the next piece is being written.
+  const oldUsers = (await repository.usersObjects()).slice(0, -2).map(({ name }) => name)
+  await repository.remove(oldUsers)
+  if (before === 0) return oldUsers.length
   const parts = await repository.target.list('parts')
   const keptTimelines = new Set([...pieces, ...unsure].filter(({ to }) => to > before).map(({ timeline }) => timeline))
   const namesOf = (objects: readonly { name: string }[]) => objects.map(({ name }) => name)
@@ -20,5 +23,5 @@ export async function pruneRepository(repository: Repository, oldestMs: number):
     namesOf(takeovers.slice(0, -1).filter(({ timeline }) => !keptTimelines.has(timeline))),
   ]
   for (const names of groups) await repository.remove(names)
-  return groups.flat().length
+  return oldUsers.length + groups.flat().length
 }

@@ -83,7 +83,7 @@ const fanIn = 32
 const noKey = new Uint8Array()
 
 /** Returns the first database settings that one of the incremental backups stores, and that backup's end. */
-async function firstSettings(
+export async function firstSettings(
   repository: Repository,
   pieces: Chain['pieces'],
 ): Promise<{ settings: DatabaseSettings; to: number } | undefined> {

@@ -8,6 +8,7 @@ import { type BackupKey, parseKey } from './keys.js'
 import { type Base, contentsOf, type RepositoryContents, timeText } from './object-name-format.js'
 import { readAhead } from './read-ahead.js'
 import { openTarget, type S3Options, type Target } from './target.js'
+import { type Logins, type UsersObject, usersFolder, usersObjectsOf } from './users-format.js'
 
 /** Options that all backup functions accept. */
 export interface TargetOptions {
@@ -42,7 +43,8 @@ export const multiMasterPrefixes = ({ buckets }: DatabaseSettings): string[] =>
  * A database's metadata: its catalog (id, index definitions, history and eviction settings) and its bucket settings.
  */
 export interface DatabaseSettings {
-  readonly catalog: Catalog | undefined
+  /** The node adds `logins`, so that a runner of any release stores it. Release 0.6.0 and earlier ones do not. */
+  readonly catalog: (Catalog & { readonly logins?: Logins }) | undefined
   readonly buckets: readonly BucketSettings[]
 }
 
@@ -222,6 +224,10 @@ export class Repository implements Disposable {
     ]
     if (from === undefined) lists.push(await target.list('unsure'), await target.list('takeovers'))
     return contentsOf(lists.flat())
+  }
+
+  async usersObjects(): Promise<UsersObject[]> {
+    return usersObjectsOf(await this.target.list(usersFolder))
   }
 
   /** Returns the time of the last successful test restore, in milliseconds since the epoch, or 0 if there was none. */

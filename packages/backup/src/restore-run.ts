@@ -24,6 +24,7 @@ import type { RestoreBatch } from './load-commands.js'
 import { baseAlone, type MultiMasterPoint, multiMasterPointOf } from './multi-master-policy.js'
 import type { RepositoryContents } from './object-name-format.js'
 import { OrderedTasks } from './ordered-tasks.js'
+import { protectionsFor, type RestoredProtections } from './protection-policy.js'
 import { bytesOfWindow, type MergeWindow } from './record-merge.js'
 import {
   type RecoveryPointOptions,
@@ -34,6 +35,7 @@ import {
 import { type DatabaseSettings, multiMasterPrefixes, Repository, type TargetOptions } from './repository.js'
 import { ServerDestination } from './server-destination.js'
 import { clientOf, type Database } from './source.js'
+import { newestLogins } from './users-reader.js'
 
 /** Options of `restore`. */
 export interface RestoreOptions extends TargetOptions {
@@ -80,7 +82,7 @@ export interface RestoreOptions extends TargetOptions {
 }
 
 /** The result of `restore`. It has `multiMasterAt` only if multi-master buckets were restored. */
-export interface Restored extends Partial<MultiMasterAge> {
+export interface Restored extends Partial<MultiMasterAge>, RestoredProtections {
   /** The restored point in time. All writes to strong buckets acknowledged up to this time are included. */
   readonly at: Date
   /**
@@ -96,7 +98,7 @@ export interface Restored extends Partial<MultiMasterAge> {
   readonly omittedBuckets: readonly string[]
   /**
    * Prefixes of the buckets that were restored to a directory, if any. A node loads them when it first starts there.
-   * An embedded database does not see the keys of multi-master buckets.
+   * `open()` refuses the directory if they have multi-master keys.
    */
   readonly pendingBuckets?: readonly string[]
   /**
@@ -104,9 +106,10 @@ export interface Restored extends Partial<MultiMasterAge> {
    */
   readonly loweredBuckets?: readonly string[]
   /**
-   * Present if the original database had a `maxmemory` limit. A restore never enables eviction, so set the limit again.
+   * Present if the nodes could not refuse clients during the restore, because they or the client in `to` are of release
+   * 0.6.0 or an earlier one, or their upgrade is not finished.
    */
-  readonly omitsEviction?: true
+  readonly wasOpen?: true
 }
 
 /**
@@ -114,15 +117,16 @@ export interface Restored extends Partial<MultiMasterAge> {
  * of a new or empty directory, or an empty node or cluster from `open('caskade://…')`. To resume an interrupted
  * restore, repeat the call.
  *
- * Indexes are rebuilt. Users and history settings are not restored. To read the multi-master keys of a restored
- * directory, start a node on it.
+ * The destination refuses its clients until the restore has ended, `to` included. It then has the size limit of the
+ * recovery point and the newest users, unless it has its own. Those users may require a new login. Indexes are rebuilt,
+ * and history settings are not restored. To read the multi-master keys of a restored directory, start a node on it.
  *
  * @throws `CASKADE_BAD_TARGET` if the target is invalid, has no backup, or rejects the credentials.
  * @throws `CASKADE_WRONG_KEY` if `key` is missing, is not the target's, or is a write key.
  * @throws `CASKADE_NO_SUCH_MOMENT` if the requested time cannot be restored. The message names the nearest recovery
  * points or the missing changes.
- * @throws `CASKADE_BAD_DESTINATION` if `to` is not empty or holds a different unfinished restore, or if
- * `buckets: false` omits all records.
+ * @throws `CASKADE_BAD_DESTINATION` if `to` is not empty or holds a different unfinished restore, if it
+ * cannot take the backup's users, if another restore takes over, or if `buckets: false` omits all records.
  * @throws `CASKADE_CORRUPTION` if a required object is missing or corrupt.
  * @throws `CASKADE_UNAVAILABLE` if the object store is unreachable, or the destination cluster stays unavailable for 5
  * minutes.
@@ -196,7 +200,9 @@ export async function restoreTo(
     // Restore progress saved by earlier releases has no id, so generate one.
     id: /^[0-9a-f]{12}$/.exec(interrupted?.id ?? '')?.[0] ?? randomBytes(6).toString('hex'),
   }
-  await destination.begin(plan, settings)
+  const logins = await newestLogins(repository, contents, settings)
+  const { protections, result } = protectionsFor(logins, settings.catalog?.eviction, destination.own)
+  await destination.begin(plan, settings, protections)
   const directory = destination.workDirectoryOf(plan)
   const removeRuns = () => rm(directory, { recursive: true, force: true })
   const reading = {
@@ -225,10 +231,9 @@ export async function restoreTo(
   }
   await removeRuns()
   const lowered = loweredBuckets(settings, (await destination.buckets?.()) ?? [])
-  await destination.finish(settings)
+  await destination.finish(settings, protections)
   const exactTime = exactUpTo(chain.unsure, time)
   const inexactFields = exactTime < time && { inexactUpTo: new Date(lastCompleteMs(time)) }
-  const eviction = Boolean(settings.catalog?.eviction?.maxmemory) && ({ omitsEviction: true } as const)
   return {
     at: new Date(lastCompleteMs(exactTime)),
     ...(hasMultiMaster && ageOf(multiMaster)),
@@ -237,7 +242,8 @@ export async function restoreTo(
     omittedBuckets,
     ...(hasBucketFile && { pendingBuckets: prefixes }),
     ...(lowered.length > 0 && { loweredBuckets: lowered }),
-    ...eviction,
+    ...result,
+    ...(destination.own === undefined && { wasOpen: true }),
   }
 }
 
@@ -312,7 +318,8 @@ async function writeRecords(
 const cannotResume = ({ time }: RestorePlan, why: string): BackupError =>
   new BackupError(
     'CASKADE_BAD_DESTINATION',
-    `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}: empty the destination to start over`,
+    `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}. To start over, remove its ` +
+      'directory, or for a server run "caskade restore --discard --url ADDRESS"',
   )
 
 /**

@@ -1,14 +1,16 @@
+import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { valueTag } from '@caskade/engine'
+import { type CatalogLoading, valueTag } from '@caskade/engine'
 import { decodeRecords } from './backup-record-format.js'
 import { isSameBucket } from './bucket-layout.js'
-import { type Destination, type RestorePlan, restoreCatalog } from './destination.js'
-import { BackupError } from './errors.js'
+import { type Destination, type RestorePlan, restoreIndexes } from './destination.js'
+import { BackupError, codeOf } from './errors.js'
 import type { RestoreBatch } from './load-commands.js'
+import { type LoadingStatus, loadingStatusIn, type Protections } from './loading-protocol.js'
 import { restoreKey } from './node-side.js'
 import { Pace, pause } from './pace.js'
 import { type BucketSettings, type DatabaseSettings, multiMasterPrefixes } from './repository.js'
-import { callOptionsWith, clientSource, type RawClient } from './source.js'
+import { callOptionsWith, clientSource, type Database, type RawClient } from './source.js'
 
 /** Maximum number of commands of one batch in flight to each leader. */
 const commandsMax = 2
@@ -21,6 +23,8 @@ const transientCodes: readonly unknown[] = ['CASKADE_UNCERTAIN', 'CASKADE_UNAVAI
 const retryTimeoutMs = 300_000
 const pauseMsMax = 2000
 
+const badDestination = (message: string): BackupError => new BackupError('CASKADE_BAD_DESTINATION', message)
+
 export interface ServerOptions {
   readonly workDirectory: string
   readonly bytesPerSecond: number
@@ -29,7 +33,8 @@ export interface ServerOptions {
 
 /**
  * Restores to a running node or cluster. Each key is only ever written with one value, so a repeated or delayed write
- * is harmless.
+ * is harmless. The database is closed meanwhile, except to the connections of this run: see
+ * docs/internals/backup-formats.md#closing-the-destination.
  */
 export class ServerDestination implements Destination {
   readonly copyMethod = 'targetToServer'
@@ -37,7 +42,15 @@ export class ServerDestination implements Destination {
   /** Two writes overlap, so that leaders that have finished one batch can start on the next. */
   readonly writesMax = 2
   readonly #workDirectory: string
-  readonly #client: RawClient
+  own: LoadingStatus | undefined
+  /** The caller's client, until `begin` replaces it with `#joined`. */
+  #client: RawClient
+  #joined: (RawClient & Database) | undefined
+  readonly #runId = randomBytes(6).toString('hex')
+  /** Whether the database has been closed for this run. */
+  #hasClosed = false
+  /** Whether the database has the records of a restore that did not close it. */
+  #hasUnmarkedPlan = false
   readonly #pace: Pace
   readonly #signal: AbortSignal | undefined
   /** The buckets that the database had before this restore, such as the default bucket of a new cluster. */
@@ -60,35 +73,105 @@ export class ServerDestination implements Destination {
   }
 
   async unfinishedPlan(): Promise<RestorePlan | undefined> {
-    // Use `GETRANGE`, because the client cannot parse the null reply that `GET` gives for a missing key.
-    const plan = String(await this.#request(['GETRANGE', restoreKey, 0, -1]))
-    if (plan !== '') return JSON.parse(plan)
+    if (this.#client.rawConnect !== undefined) this.own = await this.#withRetries(() => this.#status())
+    const { loading, reason } = this.own ?? {}
+    if (loading?.plan !== undefined) return this.#planOf(loading)
+    if (reason !== undefined)
+      throw badDestination(
+        loading?.kind === 'restore'
+          ? 'an unfinished restore is being discarded: to complete that, run "caskade restore --discard --url ADDRESS"'
+          : `a restore needs an empty database, but ${reason}`,
+      )
+    this.#ownBuckets = await this.buckets()
+    const plan = await this.#withRetries(() => this.#savedPlan(this.#client))
+    this.#hasUnmarkedPlan = plan !== undefined
+    if (plan !== undefined) return plan
     const source = clientSource(this.#client, this.#signal)
     for (let after: Uint8Array | undefined = new Uint8Array(); after !== undefined;) {
-      const page = await source.dump(after)
+      const from: Uint8Array = after
+      const page = await this.#withRetries(() => source.dump(from))
       if (!decodeRecords(page.records).next().done)
-        throw new BackupError(
-          'CASKADE_BAD_DESTINATION',
+        throw badDestination(
           'the database is not empty, and a restore never overwrites records: ' +
             'restore to an empty database, or to a directory',
         )
       after = page.last
     }
-    this.#ownBuckets = await this.buckets()
     return undefined
   }
 
-  async begin(plan: RestorePlan, settings: DatabaseSettings): Promise<void> {
+  #status(): Promise<LoadingStatus | undefined> {
+    return loadingStatusIn(this.#client.rawCommand(['CASKADE.LOADING', 'STATUS'], callOptionsWith(this.#signal)))
+  }
+
+  #join(id: string): Promise<RawClient & Database> {
+    return this.#client.rawConnect!(['CASKADE.LOADING', 'JOIN', id], callOptionsWith(this.#signal))
+  }
+
+  async #savedPlan(client: RawClient): Promise<RestorePlan | undefined> {
+    // Use `GETRANGE`, because the client cannot parse the null reply that `GET` gives for a missing key.
+    const plan = String(await client.rawCommand(['GETRANGE', restoreKey, 0, -1], callOptionsWith(this.#signal)))
+    return plan === '' ? undefined : JSON.parse(plan)
+  }
+
+  /** Reads the progress of the run that has closed the database, which goes on undisturbed if it is alive. */
+  async #planOf({ id, plan }: CatalogLoading): Promise<RestorePlan> {
+    const client = await this.#join(id)
+    try {
+      this.#ownBuckets = (await this.#withRetries(() => clientSource(client, this.#signal).settings())).buckets
+      return (await this.#withRetries(() => this.#savedPlan(client))) ?? JSON.parse(plan!)
+    } finally {
+      await client.close()
+    }
+  }
+
+  async begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections): Promise<void> {
     const foreign = this.#ownBuckets.filter((own) => !settings.buckets.some((each) => isSameBucket(own, each)))
     if (foreign.length > 0)
-      throw new BackupError(
-        'CASKADE_BAD_DESTINATION',
+      throw badDestination(
         'the database has buckets that are not in the backup, or that have different settings (kind, rule or ' +
           `siblingsMax): ${foreign.map(({ prefix }) => prefix || '(default)').join(', ')}. ` +
           'Delete them first: the restore creates the buckets of the backup',
       )
+    this.#checkTakesUsers(settings, protections)
+    if (this.own !== undefined) await this.#close(plan)
     await this.savePlan(plan)
     await this.createBuckets(settings)
+  }
+
+  #checkTakesUsers({ buckets }: DatabaseSettings, { users, awaitsLogin }: Protections): void {
+    const { own } = this
+    if (own === undefined && (users !== undefined || awaitsLogin))
+      throw badDestination(
+        'the original database had users, which nodes and clients of release 0.6.0 cannot restore: upgrade them and ' +
+          'run "caskade upgrade finish", or restore to a directory',
+      )
+    // A bucket turns a standalone node into a cluster.
+    if (users !== undefined && !own!.hasOwnSecret && (own!.isCluster || buckets.length > 0))
+      throw badDestination(
+        'the backup has users, and a cluster with users needs a secret that its clients do not know: ' +
+          'start all nodes with --cluster-secret-file, and without --peer-tls optional',
+      )
+  }
+
+  async #close(plan: RestorePlan): Promise<void> {
+    this.#client = this.#joined = await this.#join(this.#runId)
+    const mark: CatalogLoading = {
+      kind: 'restore',
+      id: this.#runId,
+      isChecked: this.#hasUnmarkedPlan,
+      plan: JSON.stringify(plan),
+    }
+    await this.#step(['BEGIN', JSON.stringify(mark), this.own!.loading?.id ?? ''])
+    this.#hasClosed = true
+  }
+
+  /** Opens or closes the database. The node itself checks which run owns it. */
+  async #step(args: readonly string[]): Promise<void> {
+    const send = () => this.#client.rawCommand(['CASKADE.LOADING', ...args], callOptionsWith(this.#signal))
+    await this.#withRetries(send, false).catch((error: Error) => {
+      throw codeOf(error) === 'CASKADE_BAD_REQUEST' ? badDestination(error.message) : error
+    })
   }
 
   /**
@@ -121,12 +204,18 @@ export class ServerDestination implements Destination {
     await this.#request(['CASKADE.LOAD', restoreKey, JSON.stringify(plan), valueTag.json, 0])
   }
 
-  async finish({ buckets, catalog }: DatabaseSettings): Promise<void> {
+  async finish({ buckets, catalog }: DatabaseSettings, protections: Protections): Promise<void> {
     for (const bucket of buckets) await this.#putBucket(bucket)
     await this.#withRetries(() =>
-      restoreCatalog(this, this.#client.indexes(callOptionsWith(this.#signal)), catalog, this.#signal),
+      restoreIndexes(this.#client.indexes(callOptionsWith(this.#signal)), catalog, this.#signal),
     )
     await this.#request(['DEL', restoreKey])
+    if (!this.#hasClosed) return
+    await this.#step(['END', this.#runId, JSON.stringify(protections)]).catch((error: unknown) => {
+      // The restored users reject the repetition of a request whose reply was lost.
+      const isLockedOut = codeOf(error) === 'CASKADE_UNAUTHORIZED' || codeOf(error) === 'CASKADE_FORBIDDEN'
+      if (!isLockedOut || protections.users === undefined) throw error
+    })
   }
 
   async buckets(): Promise<DatabaseSettings['buckets']> {
@@ -141,7 +230,7 @@ export class ServerDestination implements Destination {
     return this.#withRetries(() => this.#client.rawCommand(args, callOptionsWith(this.#signal), slot))
   }
 
-  async #withRetries<T>(step: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(step: () => Promise<T>, checksOwner = true): Promise<T> {
     let deadlineMs: number | undefined
     for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
       try {
@@ -149,10 +238,20 @@ export class ServerDestination implements Destination {
       } catch (error) {
         deadlineMs ??= performance.now() + retryTimeoutMs
         if (!transientCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
+        if (this.own !== undefined && checksOwner) await this.#checkOwner()
       }
       await pause(pauseMs, this.#signal)
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {}
+  /** Throws if a node's refusal is final. It is not if that node has only been late to learn about this run. */
+  async #checkOwner(): Promise<void> {
+    const status = await this.#status().catch(() => undefined)
+    if (status !== undefined && status.loading?.id !== (this.#hasClosed ? this.#runId : this.own?.loading?.id))
+      throw badDestination('another restore or import has taken over the database, or has discarded this restore')
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#joined?.close()
+  }
 }

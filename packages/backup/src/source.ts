@@ -1,11 +1,12 @@
 import { Buffer } from 'node:buffer'
-import { historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
+import { type CatalogUser, historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
 import { inTurns, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
 import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
 import { argumentsOf } from './load-commands.js'
 import type { DatabaseSettings } from './repository.js'
+import { loginsOf } from './users-format.js'
 
 /** A database as returned by `open()` of the `caskade` package, for a directory or a URL. */
 export interface Database {
@@ -34,6 +35,8 @@ export interface RawClient {
   ): Promise<unknown>
   rawLeaders(): number[]
   rawReadsMultiMaster?(): boolean
+  /** Absent in release 0.6.0 and earlier ones. */
+  rawConnect?(greeting: readonly string[], call: CallOptions): Promise<RawClient & Database>
 }
 
 export interface DumpPage {
@@ -69,6 +72,8 @@ export interface Source {
   /** Returns the wall-clock time in milliseconds, against which the database's timestamps are checked. */
   clockMs(): number
   settings(): Promise<DatabaseSettings & { readonly isCluster?: boolean }>
+  /** Rejects with `CASKADE_FORBIDDEN` if the backup's user may not read users. */
+  users(): Promise<readonly CatalogUser[]>
   dump(after: Uint8Array): Promise<DumpPage>
   /**
    * Estimates the progress, from 0 to 1, of a scan that has reached the key `after`. Multi-master records are not
@@ -143,6 +148,7 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
     history: client.rawReadsMultiMaster?.() ? client.history(call) : withoutMultiMaster(client.history(call)),
     clockMs: () => Date.now(),
     settings,
+    users: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'USERS'], call))),
     dump: (after) => dump(undefined, [after]),
     fractionAt: (after) =>
       client.rawCommand(['CASKADE.DUMP', after, 'FRACTION'], call).then(
@@ -167,7 +173,11 @@ function storeSource(store: Store): Source {
   return {
     history: historyOf(store),
     clockMs: () => store.clock.now() - (store.clock.behindMs ?? 0),
-    settings: async () => ({ catalog: withoutUsers(store.catalog?.value), buckets: [] }),
+    async settings() {
+      const catalog = store.catalog?.value
+      return { catalog: catalog && { ...withoutUsers(catalog)!, logins: loginsOf(catalog) }, buckets: [] }
+    },
+    users: async () => store.catalog?.value?.users ?? [],
     async dump(after) {
       const records: BackupRecord[] = []
       let bytes = 0

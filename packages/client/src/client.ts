@@ -337,6 +337,13 @@ export class Client implements AsyncDisposable {
     return this.#map.hello.owners?.map(([leader]) => leader!) ?? []
   }
 
+  /** Connects a second client, each of whose connections begins with `greeting`, for `@caskade/backup`. */
+  async rawConnect(greeting: readonly string[], call: CallOptions = {}): Promise<Client> {
+    const map = this.#map.withGreeting(greeting)
+    await map.open(call)
+    return new Client(map, {})
+  }
+
   /** Tells `@caskade/backup` that history reads honour `multiMaster`, which earlier releases ignore. */
   rawReadsMultiMaster(): boolean {
     return true

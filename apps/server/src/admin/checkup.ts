@@ -25,6 +25,8 @@ export interface Checkup {
   unreached: { node: number; reason: string }[]
   /** The reason why the node refuses all clients, with advice. Absent if it serves them. */
   refusal?: string | undefined
+  /** Why the node refuses data requests, as during a restore, with advice. */
+  closure?: string | undefined
   userRisks?: UserRisk[]
   /** Warnings about unsafe connection settings. Earlier releases omit this field. */
   transit?: TransitWarning[]

@@ -1,4 +1,5 @@
 import type { Store } from '@caskade/engine'
+import type { ClosureGate } from '../backup/closure-gate.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import { storeStats } from '../routing/member/store-stats.js'
 import type { StrangerFile } from '../routing/member/stranger-file.js'
@@ -17,6 +18,8 @@ import {
  */
 export class NodeHealth {
   phase: ReadinessInputs['phase'] = 'starting'
+  /** Set once the Redis server exists. */
+  gate: Pick<ClosureGate, 'closure'> | undefined
   readonly loopDelay: LoopDelay = watchLoopDelay()
   readonly #store: Store
   readonly #localMember: LocalMember | undefined
@@ -51,8 +54,16 @@ export class NodeHealth {
     const { phase, loopDelay, refusal } = this
     // A draining member reports that it refuses writes, so that it gets no leadership. That is not a fault of its disk.
     const { writesRefused } = phase === 'draining' ? storeStats(this.#store, this.#localMember) : this
+    const closure = this.gate?.closure?.reason
     return notReadyReasons(
-      { phase, writesRefused, loopDelayP99Ms: loopDelay.p99Ms, stranger: refusal, member: this.#memberStatus() },
+      {
+        phase,
+        writesRefused,
+        closure,
+        loopDelayP99Ms: loopDelay.p99Ms,
+        stranger: refusal,
+        member: this.#memberStatus(),
+      },
       scope,
     )
   }

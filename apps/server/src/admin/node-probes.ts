@@ -39,6 +39,7 @@ export function nodeProbes(node: ReportedNode): NodeProbes {
     checkup: async () => ({
       ...(await (await loadCheckup()).checkup(config, stores, cluster, node.connections, resp.runId)),
       refusal: health.refusal,
+      closure: resp.gate.closure?.reason,
       userRisks: resp.users.risks,
       transit: nodeTransitWarnings(node),
       partitionNotes: partitionNotes?.report(),

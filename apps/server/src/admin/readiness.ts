@@ -17,6 +17,8 @@ export interface ReadinessInputs {
    * member. Otherwise `undefined`.
    */
   stranger: string | undefined
+  /** Why the node refuses data commands, as during a restore. */
+  closure?: string | undefined
   /** Membership status, or `undefined` on a standalone node. */
   member: MemberStatus | undefined
 }
@@ -67,7 +69,7 @@ export function watchMember(
  * Service without a ready pod.
  */
 export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope): string[] {
-  const { phase, stranger, member, loopDelayP99Ms } = inputs
+  const { phase, stranger, closure, member, loopDelayP99Ms } = inputs
   const reasons: string[] = []
   // deploy/haproxy.cfg matches the text of this reason, and that of the last one if it is the only one.
   if (phase !== 'running') reasons.push(`the node is ${phase}`)
@@ -75,6 +77,8 @@ export function notReadyReasons(inputs: ReadinessInputs, scope: ReadinessScope):
   // partition. A faulty node stays leader only if no other replica is healthier, so clients would gain nothing
   // elsewhere.
   if (scope === 'cluster' || selfEntry(member?.overview)?.leads === 0) reasons.push(...faults(inputs))
+  // All nodes are closed at once, and a restore must still reach them through a Kubernetes Service.
+  if (scope === 'cluster' && closure !== undefined) reasons.push(closure)
   if (stranger !== undefined) reasons.push(stranger)
   else if (member !== undefined) reasons.push(...memberReasons(member, scope))
   if (scope === 'cluster' && loopDelayP99Ms > loopDelayReadyMaxMs)

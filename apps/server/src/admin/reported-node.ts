@@ -2,6 +2,7 @@ import type { ClientAddresses } from '@caskade/cluster'
 import type { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../backup/backups.js'
+import type { ClosureGate } from '../backup/closure-gate.js'
 import type { NodeConfig } from '../config/node-config.js'
 import type { ConnectionStats } from '../connections/connection-budget.js'
 import type { Users } from '../redis/users/users.js'
@@ -36,6 +37,7 @@ export interface ReportedNode {
     readonly runId: string
     readonly rueidisSeenAt: number | undefined
     readonly users: Pick<Users, 'needsLogin' | 'risks'>
+    readonly gate: Pick<ClosureGate, 'closure'>
     readonly addresses: ClientAddresses | undefined
   }
   /**

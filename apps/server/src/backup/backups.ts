@@ -1,7 +1,8 @@
 import { lstat, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { bucketBlocksIn } from '@caskade/backup/node-side'
-import { type AbortOptions, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
+import { type AbortOptions, type Catalog, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
+import { refuseUnfinishedRestore } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'
 import { destroyBackup, unfinishedMarker, writeBackup } from './backup-directory.js'
 import type { ListedBuckets } from './bucket-backup.js'
@@ -47,6 +48,8 @@ export interface BackupsOptions {
   directory?: string | undefined
   /** Returns the wall-clock time in milliseconds since the Unix epoch. */
   clock: () => number
+  /** Returns the database's current catalog. Defaults to that of `store`. */
+  catalog?: () => Catalog | undefined
   /** Returns the bucket settings and multi-master records to back up, or `undefined` if there are no buckets. */
   listBuckets?: (options: AbortOptions) => ListedBuckets | undefined
   onMade?: (backup: Backup) => void
@@ -67,6 +70,7 @@ export class Backups {
   readonly #source: Pick<Store, 'checkpoint'>
   readonly #clock: () => number
   readonly #encryption: EncryptionOptions | undefined
+  readonly #catalog: () => Catalog | undefined
   readonly #listBuckets: BackupsOptions['listBuckets']
   readonly #onMade: (backup: Backup) => void
   /** Start time of the running backup, in milliseconds since the Unix epoch, or `undefined` if none is running. */
@@ -87,6 +91,7 @@ export class Backups {
     directory = `${store.directory}-backups`,
     clock,
     encryption,
+    catalog = () => store.bareCatalog?.value,
     listBuckets,
     onMade = () => {},
   }: BackupsOptions) {
@@ -97,6 +102,7 @@ export class Backups {
     this.#clock = clock
     this.#encryption = encryption
     this.#onMade = onMade
+    this.#catalog = catalog
     this.#listBuckets = listBuckets
     this.completedAt = clock()
     this.#writesSaved = this.#writes
@@ -149,12 +155,15 @@ export class Backups {
 
   async #checkpoint(path: string, startedAt: number, options: AbortOptions): Promise<void> {
     const writes = this.#writes
+    const checkWhole = () => refuseUnfinishedRestore(this.#store.directory, this.#catalog())
     try {
+      checkWhole()
       // Fall back to the data directory's `BUCKETS` file. After a restore, the bucket settings and multi-master records
       // exist only in that file until a node has loaded it.
       const buckets: ListedBuckets | undefined =
         this.#listBuckets?.(options) ?? bucketBlocksIn(this.#store.directory, this.#encryption)
-      const checkpoint = (to: string) => this.#source.checkpoint(to, options).then(buckets?.checkUnchanged)
+      const checkpoint = (to: string) =>
+        this.#source.checkpoint(to, options).then(buckets?.checkUnchanged).then(checkWhole)
       await writeBackup(path, checkpoint, buckets, this.#encryption)
     } catch (error) {
       this.latestFailed = true

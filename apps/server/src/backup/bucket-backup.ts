@@ -80,26 +80,38 @@ async function* blocksOf(deps: ListingDeps, prefix: Uint8Array, signal: AbortSig
 /**
  * Recreates the buckets of a restored data directory, before the node serves clients. The `BUCKETS` file is deleted
  * only after the loaded data is fsynced, so a crash makes the next start repeat the load.
+ *
+ * If the file's records cannot be loaded here, resolves to the reason why the node must refuse clients.
  */
 export async function loadRestoredBuckets(
   router: Router,
   directory: string,
   { join, encryption, signal }: Pick<NodeConfig, 'join' | 'encryption'> & AbortOptions,
   log: LogEvent,
-): Promise<void> {
+): Promise<string | undefined> {
   const blocks = bucketBlocksIn(directory, encryption)
-  if (blocks === undefined) return
+  if (blocks === undefined) return undefined
   const file = bucketFileOf(directory)
   const node = router.localMember?.node
-  const skip = (where: string, remedy: string): void => log('buckets-not-restored', { file: where, remedy })
-  if (node === undefined) return skip(file, 'to load the buckets, start the node with a --peer-port that is not in use')
+  function skip(where: string, remedy: string, isPartial: boolean, otherwise: string): string | undefined {
+    log('buckets-not-restored', { file: where, remedy })
+    const problem = `the restored multi-master records are not loaded: ${remedy}. To serve without them, ${otherwise}`
+    return isPartial ? problem : undefined
+  }
+  if (node === undefined) {
+    const remedy = 'to load the buckets, start the node with a --peer-port that is not in use'
+    return skip(file, remedy, await mayHaveRecords(blocks), `move ${file} out of the data directory, and restart it`)
+  }
   if (join.length > 0 || (node.topology && presentMembers(node.topology).size > 1)) {
+    const isPartial = await mayHaveRecords(blocks)
     // Set the file aside, so that a later start cannot overwrite newer values with its records.
     await rename(file, `${file}.unused`)
     await syncDirectory(directory)
     return skip(
       `${file}.unused`,
       'to load the buckets, restore the backup again and start this node before any other joins it',
+      isPartial,
+      'restart the node',
     )
   }
   try {
@@ -114,6 +126,18 @@ export async function loadRestoredBuckets(
   await node.syncState()
   await rm(file)
   await syncDirectory(directory)
+  return undefined
+}
+
+/** Whether a `BUCKETS` file has more than its block of settings, or is unreadable. */
+const mayHaveRecords = async (blocks: BucketBlocks): Promise<boolean> => {
+  let count = 0
+  try {
+    for await (const _ of blocks) if (++count > 1) return true
+    return false
+  } catch {
+    return true
+  }
 }
 
 async function load(

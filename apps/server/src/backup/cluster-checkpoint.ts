@@ -26,6 +26,7 @@ import type { Router } from '../routing/router.js'
 import { spaceProblem } from './copy-space-policy.js'
 import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
+import { storeCatalog } from './stored-catalog.js'
 
 /** Approximate number of bytes that are fetched from the cluster and then ingested as SSTables in one batch. */
 const ingestBytes = 16 << 20
@@ -64,8 +65,10 @@ export class ClusterCheckpoint {
     const { store, route } = this.#router
     if (route.epoch === undefined)
       throw new RequestError('CASKADE_UNAVAILABLE', 'this node is joining its cluster: try again, or ask another one')
-    if (route.epoch === 0 || presentMembers(this.#localMember.node.topology!).size === 1)
+    if (route.epoch === 0 || presentMembers(this.#localMember.node.topology!).size === 1) {
+      await storeCatalog(this.#router)
       return store.checkpoint(path, options)
+    }
     try {
       await this.#withHistory(() => this.#checkpointCluster(path, options))
     } catch (error) {

@@ -3,7 +3,7 @@ import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
 import { conditionalQuorum, publishesChanges } from '@caskade/cluster/internal'
 import { compareBytes, viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
-import { comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
+import { type BucketTable, comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { rangeUnder } from '../keyspace/keys.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/settings-rules.js'
@@ -170,8 +170,11 @@ export async function siblingsPage(
   return { records: encodeSiblings(found), last }
 }
 
-export function bucketSettingsOf({ localMember }: Router): Omit<BucketResponse, 'state'>[] {
-  const buckets = localMember?.buckets?.all.filter(({ state }) => state !== 'creating') ?? []
+export const bucketSettingsOf = ({ localMember }: Router): Omit<BucketResponse, 'state'>[] =>
+  settingsOfBuckets(localMember?.buckets)
+
+export function settingsOfBuckets(table: BucketTable | undefined): Omit<BucketResponse, 'state'>[] {
+  const buckets = table?.all.filter(({ state }) => state !== 'creating') ?? []
   return buckets
     .map(describeBucket)
     .map(({ state: _, inForce: _inForce, before: _before, warning: _warning, ...settings }) => settings)

@@ -1,11 +1,15 @@
 import { presentMembers, readStoredMember } from '@caskade/cluster'
 import type { EncryptionOptions } from '@caskade/engine'
+import { BucketTable } from '../keyspace/bucket-table.js'
 import { partitionsHeld } from '../routing/strong/local-replicas.js'
+import { settingsOfBuckets } from './raw-listing.js'
 
 /** Describes what a copy of a stopped member's records is missing, as clauses for a message to the user. */
 export interface MemberGaps {
   readonly missingKeys: readonly string[]
   readonly caveats: readonly string[]
+  /** The settings that a copy can keep without any multi-master records. */
+  readonly strongBuckets: readonly object[]
 }
 
 /**
@@ -15,15 +19,16 @@ export interface MemberGaps {
 export async function examineMember(directory: string, encryption?: EncryptionOptions): Promise<MemberGaps> {
   // The member's records may be intact even if its cluster state is corrupt.
   const stored = await readStoredMember(directory, encryption).catch(() => undefined)
-  if (stored === undefined) return { missingKeys: ['it cannot tell which partitions it has'], caveats: [] }
+  if (stored === undefined)
+    return { missingKeys: ['it cannot tell which partitions it has'], caveats: [], strongBuckets: [] }
   const { topology, member } = stored
   const [missingKeys, caveats]: [string[], string[]] = [[], []]
   const heldCount = partitionsHeld(topology, member).length
   if (heldCount < topology.partitions)
     missingKeys.push(`it has only ${heldCount} of the ${topology.partitions} partitions`)
   for (const { prefix, multiMaster } of topology.prefixes ?? [])
-    if (multiMaster === '') caveats.push(`the settings of the bucket ${prefix || '(default)'} are left out`)
-    else missingKeys.push(`the multi-master bucket ${prefix || '(default)'} is left out`)
+    if (multiMaster !== '') missingKeys.push(`the multi-master bucket ${prefix || '(default)'} is left out`)
   if (presentMembers(topology).size > 1) caveats.push('the other members may have later writes')
-  return { missingKeys, caveats }
+  const strongBuckets = settingsOfBuckets(new BucketTable(topology)).filter(({ kind }) => kind === 'strong')
+  return { missingKeys, caveats, strongBuckets }
 }

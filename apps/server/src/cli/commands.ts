@@ -339,11 +339,14 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   },
   {
     name: 'restore',
-    arguments: [['<backup>', 'the directory of a backup, or the target of "caskade backup run"']],
+    arguments: [
+      ['[backup]', 'the directory of a backup, or the target of "caskade backup run"; required unless --discard'],
+    ],
     help: 'Verify a backup and restore it into an empty or new --data-dir, or restore a continuous backup into the empty cluster at --url',
     examples: [
       'caskade restore ./data-backups/before-upgrade --data-dir ./data',
       'caskade restore s3://backups/caskade --key-file restore.key --at 2027-01-31T14:02:07.250Z --url 10.0.0.1',
+      'caskade restore --discard --url 10.0.0.1',
     ],
     load: async () => (await import('./backup/backup-commands.js')).restore,
   },

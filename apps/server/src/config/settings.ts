@@ -933,8 +933,8 @@ export const settings = [
     name: 'partial',
     type: 'boolean',
     default: false,
-    help: 'with --data-dir, allow backing up a member that holds only some keys',
-    commands: ['backup'],
+    help: 'allow copying the directory of a member that holds only some keys',
+    commands: ['backup', 'restore'],
   },
   {
     name: 'key-file',
@@ -994,6 +994,13 @@ export const settings = [
     type: 'boolean',
     default: false,
     help: 'restore to --at even if earlier writes may be missing, as after clock skew',
+    commands: ['restore'],
+  },
+  {
+    name: 'discard',
+    type: 'boolean',
+    default: false,
+    help: 'delete the records of an unfinished restore at --url, and open the database to clients',
     commands: ['restore'],
   },
   {

@@ -187,7 +187,9 @@ export class DirectRoute {
       const bytes = bodySource instanceof Promise ? await bodySource : bodySource
       if (bodyType !== undefined) this.#bodies.check(bytes!, head.headers, bodyType)
       isRead = true
+      this.#checks.checkOpen(head.method!, matched.route)
       body = await matched.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
+      this.#checks.checkOpen(head.method!, matched.route, true)
     } catch (error) {
       // Close the connection if the body could not be read, as Fastify does.
       if (!isRead) call.header('connection', 'close')

@@ -181,6 +181,8 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   app.addHook('preHandler', (request, reply, done) => {
     const { caller, method } = request
     const { command, aclChecks, isAudited, isStreaming } = routePermissionOf(method, routeOf(request))
+    checks.checkOpen(method, routeOf(request))
+    if (isStreaming === true) checks.abortIfClosed(routeOf(request), reply.raw)
     if (caller === null || command === undefined) return done()
     const required = aclChecks?.(request, options.router) ?? []
     caller.check(command, required)
@@ -190,6 +192,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   })
 
   app.addHook('onSend', async (request, reply, payload) => {
+    if (reply.statusCode < 400) checks.checkOpen(request.method, routeOf(request), true)
     responseRules.beforeSend(request.raw, reply.raw, reply, payload)
     return payload
   })

@@ -7,6 +7,7 @@ import { keyBytesMax, type Store, valueBytesMax as storeValueBytesMax } from '@c
 import { type Cancel, every, invariant, leakCheck, type PageCacheStats } from '@caskade/engine/internal'
 import type { CommandStats } from '../admin/port-stats.js'
 import { Backups } from '../backup/backups.js'
+import { ClosureGate } from '../backup/closure-gate.js'
 import { invalidClasses, readEventClasses } from '../config/event-classes.js'
 import { listenBacklog } from '../config/listen-backlog.js'
 import type { ConnectionBudget } from '../connections/connection-budget.js'
@@ -38,6 +39,7 @@ import { Monitors } from '../redis/sessions/monitors.js'
 import { ScriptSession } from '../redis/sessions/script-session.js'
 import type { RespNode } from '../redis/sessions/session.js'
 import { closeForbidden } from '../redis/sessions/session-acl.js'
+import { endRunningCommands } from '../redis/sessions/session-closure.js'
 import { SlotMapAccess } from '../redis/slot-map-access.js'
 import { LatencyEvents } from '../redis/statistics/latency-events.js'
 import { latencyKindOf, ReplyStatistics } from '../redis/statistics/reply-statistics.js'
@@ -155,6 +157,11 @@ export class RespServer {
     const notifications = new KeyspaceNotifications(() => this.#node)
     const users = new Users(router, commands, { ...options.users, password })
     users.listeners.add((locked) => closeForbidden(this.#node.sessions.values(), locked))
+    const gate = new ClosureGate(router, {
+      hasPassword: users.hasPassword,
+      hasOwnSecret: options.users?.hasOwnSecret ?? false,
+    })
+    gate.listeners.add((graceMs) => endRunningCommands(this.#node, graceMs))
     const forCommands = {
       valueBytesMax,
       counters: new RespCounters(),
@@ -179,6 +186,7 @@ export class RespServer {
       partitionCount: forCommands.partitionCount,
       leaderContext: new LeaderContext(forCommands),
       backups: options.backups ?? new Backups({ store, clock: machineClock }),
+      gate,
       disks: options.disks,
       pubsub: new PubSub(localMember),
       monitors: new Monitors(),
@@ -274,6 +282,11 @@ export class RespServer {
   /** The node's users, which all ports share. */
   get users(): Users {
     return this.#node.users
+  }
+
+  /** Whether the node is closed to clients, which all ports share. */
+  get gate(): ClosureGate {
+    return this.#node.gate
   }
 
   get sentinel(): Sentinel {

@@ -28,6 +28,7 @@ function watchesSingleCommands(session: Session): boolean {
     session.subscriber !== undefined ||
     session.replyMode !== 'on' ||
     node.config.refusal !== undefined ||
+    session.loadingId !== node.gate.id ||
     node.monitors.isOn ||
     watchesHandlers(node)
   )

@@ -133,6 +133,7 @@ export class SimulatedServer {
     const user = new User(defaultUser, commands)
     // A partial `RespNode`, without connections or notifications, and with one user.
     const node: RespNode = {
+      gate: { track() {} },
       router,
       localMember,
       partitions,

@@ -604,6 +604,7 @@ export class RunningNode extends NodeRequests {
     const protocol = Math.max(
       needed,
       catalog?.eviction ? gates.eviction.protocol : 0,
+      catalog?.loading || catalog?.awaitsLogin ? gates.closedRestore.protocol : 0,
       settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
       defaultBucket === 'multi-master' ? gates.nestedBuckets.protocol : 0,
       Math.min(highestProtocol, ...peerProtocols),

@@ -1,4 +1,5 @@
 import type { Catalog } from '../catalog.js'
+import { CaskadeError } from '../errors.js'
 import type { Store } from '../store.js'
 import type { StoreHistory } from '../store-history.js'
 import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
@@ -17,7 +18,10 @@ import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
 export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
 
-/** Maps each field of the database's metadata (`Catalog`) to the column of `copyRules` that governs it. */
+/**
+ * Maps each field of the database's metadata (`Catalog`) to the column of `copyRules` that governs it. The mark of an
+ * unfinished restore or import has no column: `copyCatalog` always keeps it, so that the copy is closed too.
+ */
 const partOfField: Readonly<Record<keyof Catalog, CopiedPart | undefined>> = {
   id: 'id',
   indexes: 'indexes',
@@ -43,12 +47,12 @@ const partOfField: Readonly<Record<keyof Catalog, CopiedPart | undefined>> = {
 export const copyRules = {
   inPlace:           { id: 'kept',    indexes: 'kept',     history: 'kept',     users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   checkpoint:        { id: 'renewed', indexes: 'kept',     history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
-  stoppedMember:     { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
+  stoppedMember:     { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   cluster:           { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
   toBitcask:         { id: 'renewed', indexes: 'left out', history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'left out' },
-  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
-  targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
+  targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'kept' },
+  targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
 } as const satisfies Record<string, Record<CopiedPart, CopyTreatment>>
 
@@ -61,11 +65,21 @@ const fieldsOf = (
   Object.fromEntries(Object.entries(catalog ?? {}).filter(([field]) => isIncluded(partOfField[field as keyof Catalog])))
 
 /**
- * Removes the user accounts from the database metadata before it is written to a backup destination (target). A restore
- * from such a backup never restores users, so their password hashes need not be stored there.
+ * Returns the metadata that a continuous backup stores with each recovery point. Users have objects of their own,
+ * because reading them needs another permission, and a restore takes the newest ones.
  */
 export const withoutUsers = (catalog: Catalog | undefined): Catalog | undefined =>
-  catalog && { id: catalog.id, ...fieldsOf(catalog, (part) => part !== 'users') }
+  catalog && { id: catalog.id, ...fieldsOf(catalog, (part) => part !== undefined && part !== 'users') }
+
+/** Throws if `directory` has only the part of a backup that an interrupted restore into a server has written. */
+export function refuseUnfinishedRestore(directory: string, catalog: Catalog | undefined): void {
+  if (catalog?.loading?.kind !== 'restore') return
+  throw new CaskadeError(
+    'CASKADE_UNAVAILABLE',
+    `${directory} has an unfinished restore: with its node running, repeat "caskade restore" to resume it, or ` +
+      'delete what it has written with "caskade restore --discard --url ADDRESS"',
+  )
+}
 
 /**
  * Returns the definitions of a catalog's indexes. A copy needs nothing more, because index entries can be rebuilt from
@@ -87,10 +101,13 @@ export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {
  */
 export async function copyCatalog(method: CopyMethod, from: Catalog | undefined, to: CopyTarget): Promise<void> {
   const rules: Record<CopiedPart, CopyTreatment> = copyRules[method]
-  const kept = fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept')
+  const kept = {
+    ...fieldsOf(from, (part) => part !== undefined && rules[part] === 'kept'),
+    ...(from?.loading && { loading: from.loading }),
+  }
   // Skip the write if the copied metadata has only counters, such as `userChanges`, and no settings. Writing metadata
   // would needlessly upgrade the destination's on-disk format.
-  if (Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
+  if (kept.awaitsLogin || Object.values(kept).some((value) => Object.keys(value ?? {}).length > 0))
     await to.bareCatalog!.change((own) => ({ ...own, ...kept }))
   if (rules.indexes === 'renewed')
     for (const { name, ...definition } of indexDefinitionsIn(from)) await to.catalog!.indexes.create(name, definition)

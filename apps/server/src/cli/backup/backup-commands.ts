@@ -1,7 +1,15 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { bucketBlocksIn, bucketFileErrors, hasLiveKeys, isAddress, nothingLeft } from '@caskade/backup/node-side'
+import {
+  type BucketBlocks,
+  bucketBlocksIn,
+  bucketFileErrors,
+  bucketFileOf,
+  hasLiveKeys,
+  isAddress,
+  nothingLeft,
+} from '@caskade/backup/node-side'
 import {
   checkEncryption,
   type EncryptionOptions,
@@ -12,17 +20,20 @@ import {
   storeExists,
   storeKind,
 } from '@caskade/engine'
+import { refuseUnfinishedRestore } from '@caskade/engine/internal'
 import { countMultiMasterKeys, countStrongKeys } from '../../backup/backup-counts.js'
 import { unfinishedMarker, writeBackup } from '../../backup/backup-directory.js'
 import { type Backup, type BackupRequest, Backups } from '../../backup/backups.js'
+import type { MemberGaps } from '../../backup/stopped-member.js'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import type { Config } from '../../config/resolve-config.js'
 import { bytesText } from '../../number-text.js'
 import { nodeAccess } from '../client/node-address.js'
 import { NodeClient } from '../client/node-client.js'
 import type { Command, CommandContext } from '../command-context.js'
-import { CliError, exitCode } from '../exit-code.js'
-import { escapingOutput } from '../output/terminal-text.js'
+import { CliError, type ExitCode, exitCode } from '../exit-code.js'
+import { RedisLink } from '../files/redis-link.js'
+import { escapingOutput, warn } from '../output/terminal-text.js'
 import { stopSignal } from '../stop-signals.js'
 import { expiredLines, pendingBucketsLine } from './restore-text.js'
 
@@ -56,30 +67,37 @@ export const backup: Command = async ({ config, args, out, err }) => {
     out.write(`the backup is in ${path}\n`)
     for (const old of removed) out.write(`removed: ${old}\n`)
   }
+  if (omittedBuckets?.length && !config.boolean('partial'))
+    throw new CliError(exitCode.failed, 'the backup is incomplete: upgrade the node, or accept that with --partial')
   return exitCode.ok
 }
 
+/** Resolves to `undefined` unless the data directory belongs to a cluster member. */
+async function examine(dataDir: string, encryption: EncryptionOptions | undefined): Promise<MemberGaps | undefined> {
+  const directory = resolve(dataDir, 'cluster')
+  if (!existsSync(resolve(directory, 'node'))) return undefined
+  return (await import('../../backup/stopped-member.js')).examineMember(directory, encryption)
+}
+
+/** Returns a `BUCKETS` file with the settings of a member's strong buckets, if it has any. */
+function bucketBlocksOf(member: MemberGaps | undefined): BucketBlocks | undefined {
+  async function* blocks(): BucketBlocks {
+    yield Buffer.from(JSON.stringify(member!.strongBuckets))
+  }
+  return member?.strongBuckets.length ? blocks() : undefined
+}
+
 /**
- * If the data directory belongs to a cluster member, warns about what a backup of that directory alone would leave out.
- * Throws if keys would be missing, unless `--partial` is given.
+ * Warns about what a copy of a member's directory alone would leave out. Throws if keys would be missing, unless
+ * `--partial` is given.
  */
-async function checkMember(
-  config: Config,
-  encryption: EncryptionOptions | undefined,
-  err: CommandContext['err'],
-): Promise<void> {
-  const directory = resolve(config.text('data-dir'), 'cluster')
-  if (!existsSync(resolve(directory, 'node'))) return
-  const { missingKeys, caveats } = await (await import('../../backup/stopped-member.js')).examineMember(
-    directory,
-    encryption,
-  )
-  const advice = 'For a backup of the whole cluster, leave out --data-dir and ask a running node'
+function checkMember({ missingKeys, caveats }: MemberGaps, config: Config, err: CommandContext['err']): void {
+  const advice = 'For a backup of the whole cluster, ask a running node with "caskade backup --url ADDRESS"'
   if (missingKeys.length > 0 && !config.boolean('partial'))
     throw new CliError(
       exitCode.failed,
-      'no backup was made, because this cluster member has only part of the data: ' +
-        `${missingKeys.join('; ')}. ${advice}. To back up that part, use --partial`,
+      'nothing was copied, because this cluster member has only part of the data: ' +
+        `${missingKeys.join('; ')}. ${advice}. To copy that part, use --partial`,
     )
   const all = [...missingKeys, ...caveats]
   if (all.length > 0)
@@ -107,8 +125,15 @@ async function backUpDirectory(config: Config, request: BackupRequest, err: Comm
   const encryption = await encryptionFrom(config)
   try {
     await using store = await openExisting(directory, encryption)
-    await checkMember(config, encryption, err)
-    const backups = new Backups({ store, directory: config.optionalText('backup-dir'), clock: Date.now, encryption })
+    const member = await examine(directory, encryption)
+    if (member !== undefined) checkMember(member, config, err)
+    const backups = new Backups({
+      store,
+      directory: config.optionalText('backup-dir'),
+      clock: Date.now,
+      encryption,
+      listBuckets: () => (existsSync(bucketFileOf(directory)) ? undefined : bucketBlocksOf(member)),
+    })
     return await backups.make({ ...request, signal: stopSignal('stopped: nothing was written') })
   } catch (error) {
     if (!(error instanceof LockedError) || error.pid === undefined) throw error
@@ -119,8 +144,34 @@ async function backUpDirectory(config: Config, request: BackupRequest, err: Comm
   }
 }
 
+async function discardRestore({ config, args, out }: CommandContext): Promise<ExitCode> {
+  // Only the flag counts, because a variable may name another database than the restore's.
+  if (args[0] !== undefined || config.resolved.get('url')?.source !== 'flag')
+    throw new CliError(
+      exitCode.usage,
+      '--discard needs --url, and no backup. To discard an unfinished restore to a directory, remove the directory',
+    )
+  const client = await NodeClient.from(config)
+  // No timeout: deleting the keys of a cluster can take long.
+  const node = new RedisLink(config, client, Number.POSITIVE_INFINITY)
+  try {
+    await node.call('CASKADE.LOADING', 'DISCARD').catch((error: Error) => {
+      error.message = error.message.replace(/^ERR CASKADE_\w+ /, '')
+      throw error
+    })
+  } finally {
+    node.close()
+    client.close()
+  }
+  const text = 'the unfinished restore is discarded, and the database is open. Its buckets and indexes remain'
+  out.write(`${config.text('output') === 'table' ? text : JSON.stringify({ isDiscarded: true })}\n`)
+  return exitCode.ok
+}
+
 export const restore: Command = async (context) => {
-  const { config, args, out } = context
+  const { config, args, out, err } = context
+  if (config.boolean('discard')) return discardRestore(context)
+  if (args[0] === undefined) throw new CliError(exitCode.usage, "missing required argument 'backup'")
   const from = resolve(args[0]!)
   const isCheckpoint = existsSync(from) && !existsSync(resolve(from, 'repository.json'))
   if (
@@ -147,8 +198,12 @@ export const restore: Command = async (context) => {
     )
   const encryption = await encryptionFrom(config)
   await using store = await openExisting(from, encryption)
+  refuseUnfinishedRestore(from, store.bareCatalog?.value)
+  const member = await examine(from, encryption)
+  if (member !== undefined) checkMember(member, config, err)
   const { errors, files, bytes, records } = await store.verify()
-  const buckets = config.boolean('buckets') ? bucketBlocksIn(from, encryption) : undefined
+  const allBuckets = bucketBlocksIn(from, encryption) ?? bucketBlocksOf(member)
+  const buckets = config.boolean('buckets') ? allBuckets : undefined
   if (buckets) errors.push(...(await bucketFileErrors(from, encryption)))
   if (errors.length > 0) {
     const locations = errors.map(({ file, offset, message }) => `\n${file} at offset ${offset}: ${message}`)
@@ -162,6 +217,7 @@ export const restore: Command = async (context) => {
   const expiredRecords = strong.expiredRecords + (buckets ? multiMaster!.expiredRecords : 0)
   const signal = stopSignal('stopped: nothing was written')
   await writeBackup(to, (path) => store.checkpoint(path, { signal }), buckets, encryption)
+  if (buckets !== allBuckets) warn(err, ['the buckets and any multi-master keys are left out'])
   if (config.text('output') !== 'table')
     out.write(`${JSON.stringify({ from, directory: to, files, bytes, records, expiredRecords })}\n`)
   else

@@ -8,12 +8,15 @@ import {
   listBackup,
   newKeys,
   pruneBackup,
+  type Restored,
   type RestoreProgress,
   restore,
   type TargetOptions,
   type VerifyOptions,
   verifyBackup,
 } from '@caskade/backup'
+import { loadingStatusIn } from '@caskade/backup/node-side'
+import type { Client } from '@caskade/client'
 import { omissionMessages, withoutCredentials } from '@caskade/engine/internal'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { keyLinesOf, readSecretFile } from '../../config/secret-file.js'
@@ -98,6 +101,11 @@ function eventText(event: BackupEvent): string | undefined {
         'the target lacks changes of multi-master keys, so these keys fall behind until the next base backup, ' +
         'which begins now'
       )
+    case 'users-omitted':
+      return (
+        'the users are left out, because this login may not read them: give it +acl|list. ' +
+        'Until then, a restored database without a password refuses clients until a login is set'
+      )
     case 'unsure':
       return event.reason
     case 'pruned':
@@ -137,7 +145,7 @@ export const run: Command = async (context) => {
       if (event.type === 'begun') return void escapingOutput(err).write(`backing up to ${event.place}\n`)
       const text = eventText(event)
       if (text === undefined) return
-      if (['failure', 'gap', 'multi-master-gap', 'unsure'].includes(event.type))
+      if (['failure', 'gap', 'multi-master-gap', 'users-omitted', 'unsure'].includes(event.type))
         escapingOutput(err).write(`warning: ${text}\n`)
       else print(context, event, [text])
     },
@@ -213,6 +221,31 @@ function parseTimestamp(text: string): Date {
   )
 }
 
+const usersWarnings: Record<NonNullable<Restored['users']>, string[]> = {
+  restored: [],
+  kept: ['the users of the backup are left out, because the destination keeps its own'],
+  missing: [
+    'the users are left out, because the backup lacks the newest ones. Nodes without a password refuse clients ' +
+      'until you create an administrator with "caskade user put", and run "caskade user put default off"',
+  ],
+  unknown: ['any users are left out'],
+}
+
+const protectionWarnings = ({ users, omitsPassword, omitsEviction, wasOpen }: Restored): string[] => [
+  ...(users ? usersWarnings[users] : []),
+  ...(omitsPassword ? ['the password of the nodes is left out: start them with --password-file'] : []),
+  ...(omitsEviction ? ['the settings of eviction are left out'] : []),
+  ...(wasOpen ? ['the nodes have served clients meanwhile: they refuse them only after "caskade upgrade finish"'] : []),
+]
+
+/** Says how to go on if a failed restore has left the database closed. */
+async function adviseIfClosed(client: Client | undefined, { err }: CommandContext): Promise<void> {
+  if (client === undefined) return
+  const reply = client.rawCommand(['CASKADE.LOADING', 'STATUS'], { timeoutMs: 2000 })
+  const status = await loadingStatusIn(reply).catch(() => undefined)
+  if (status?.loading?.kind === 'restore') warn(err, [status.reason!])
+}
+
 /** Implements `caskade restore` for a continuous backup. */
 export async function restoreTarget(context: CommandContext): Promise<ExitCode> {
   const { config, args, err } = context
@@ -235,15 +268,12 @@ export async function restoreTarget(context: CommandContext): Promise<ExitCode> 
   const directory = client === undefined ? resolve(config.text('data-dir')) : undefined
   const result = await withProgress(context, 'restore', (onProgress) =>
     restore(args[0]!, client ?? directory!, { ...options, onProgress }),
-  )
-  warn(
-    err,
-    omissionMessages(client ? 'targetToServer' : 'targetToDirectory', {
-      history: true,
-      users: 'unknown',
-      eviction: result.omitsEviction,
-    }),
-  )
+  ).catch(async (error: unknown) => {
+    await adviseIfClosed(client, context)
+    throw error
+  })
+  warn(err, omissionMessages(client ? 'targetToServer' : 'targetToDirectory', { history: true }))
+  warn(err, protectionWarnings(result))
   for (const prefix of result.omittedBuckets) warn(err, [`the bucket ${prefix || '(default)'} is left out`])
   for (const prefix of result.loweredBuckets ?? [])
     warn(err, [

@@ -51,6 +51,9 @@ export function findingsOf(
             ]
           : [],
       ),
+      ...[...new Set(checkups.flatMap(({ closure }) => closure ?? []))].map((closure) =>
+        problem('The database is closed to clients.', `In full: ${closure}.`),
+      ),
       ...clusterFindings(report),
       ...bucketFindings(report),
       ...layoutFindings(report),

@@ -9,6 +9,7 @@ import { releaseExpiry } from './held-expiry.js'
 import type { ImportReport } from './import-report.js'
 import { KeyLoader, type LoadCounts } from './key-loader.js'
 import { scanKeys } from './key-scan.js'
+import { NodeClosure } from './node-closure.js'
 import type { RedisSource } from './redis-source.js'
 import { PsyncRefusedError, Replica } from './replica.js'
 import { endingMarker, incompleteMarker, parsePosition, positionKey, positionText } from './replication-position.js'
@@ -23,7 +24,7 @@ const reportEveryMs = 5000
  */
 const largeCommandMs = 120_000
 const resumeAdvice =
-  'No key expires until the import has finished. ' +
+  'No key expires, and clients cannot write, until the import has finished. ' +
   'Run the same command to resume; without the source, run "caskade import --finish"'
 
 interface FollowDeps {
@@ -40,11 +41,14 @@ interface FollowDeps {
  * Runs `caskade import --follow` and `--finish` for `importFrom`. It loads the snapshot of each source Redis master,
  * and then applies each master's replication stream with a `Follower` until the user ends the import.
  *
+ * The node refuses the writes of other clients from the first loaded key until the clients can move.
+ *
  * All resume state is stored in the Caskade node under `positionKey`, so a retry or a later invocation can continue. If
  * any master needs a full resync, the node is emptied and all masters are reloaded. See docs/guides/move-from-redis.md.
  */
 export class FollowRun {
   readonly #deps: FollowDeps
+  readonly #closure = new NodeClosure()
   #counts: LoadCounts = { keys: 0, expired: 0, types: {} }
   #applied = 0
   /** Whether the node holds data from this import, or from an earlier unfinished one. */
@@ -80,25 +84,27 @@ export class FollowRun {
   /** Reads the replication position that the node has stored for each source master. */
   async #storedPositions(node: RedisConnection): Promise<string[]> {
     const stored: string[] = []
+    await this.#closure.examine(node)
     for (await node.call('SELECT', '0'); ;) {
       const text = await node.call('GET', positionKey(stored.length))
       if (text === null) break
       stored.push(`${text}`)
     }
-    this.#hasBegun = stored.length > 0
+    this.#hasBegun = stored.length > 0 || this.#closure.isClosed
     return stored
   }
 
   async #checkBegun(): Promise<void> {
     const stored = await this.#storedPositions(this.#deps.openNode())
-    if (stored.length === 0)
+    if (!this.#hasBegun)
       throw new CliError(
         exitCode.failed,
         'there is nothing to finish: no import with --follow was interrupted on this node',
       )
-    const warning = stored.includes(incompleteMarker)
-      ? 'keys of the source are missing'
-      : 'the last writes of the source may be missing'
+    const warning =
+      stored.length === 0 || stored.includes(incompleteMarker)
+        ? 'keys of the source are missing'
+        : 'the last writes of the source may be missing'
     if (stored[0] !== endingMarker) this.#deps.report.print(`warning: ${warning}`)
   }
 
@@ -107,7 +113,8 @@ export class FollowRun {
     const node = openNode()
     const stored = await this.#storedPositions(node)
     if (stored[0] === endingMarker) return
-    if (stored.length === 0 && !this.#isEmptying && !(await scanKeys(node).next()).done)
+    const isOwn = stored.length > 0 || this.#isEmptying || this.#closure.ownsKeys
+    if (!isOwn && !(await scanKeys(node).next()).done)
       throw new CliError(
         exitCode.failed,
         '--follow needs an empty node, because the import deletes all keys of the node whenever it must ' +
@@ -129,8 +136,11 @@ export class FollowRun {
         masters = await this.#connect(sources, [])
       }
       if (stored.length > 0) report.print('the import cannot resume where it stopped, so everything is loaded again')
-      await this.#load(masters, node)
-    } else report.print('resuming the import where it stopped')
+      await this.#load(masters, node, isOwn)
+    } else {
+      await this.#close(node, true)
+      report.print('resuming the import where it stopped')
+    }
     this.#stopped ??= onStopSignal(() => process.exit(exitCode.failed)).then(() => {
       this.#isEnding = true
       report.print(
@@ -138,9 +148,12 @@ export class FollowRun {
           'resumes later',
       )
     })
-    const followers = masters.map(
-      (master) => new Follower(master, openNode(largeCommandMs), report.rules, masters.length === 1),
-    )
+    const followers: Follower[] = []
+    for (const master of masters) {
+      const link = openNode(largeCommandMs)
+      await this.#closure.join(link)
+      followers.push(new Follower(master, link, report.rules, masters.length === 1))
+    }
     let isDone = false
     const end = () => {
       isDone = true
@@ -149,6 +162,13 @@ export class FollowRun {
     const results = await Promise.allSettled(runs.map((run) => run.finally(end)))
     for (const { applied } of followers) this.#applied += applied
     for (const result of results) if (result.status === 'rejected') throw result.reason
+  }
+
+  async #close(node: RedisConnection, isOwn: boolean): Promise<void> {
+    if (!(await this.#closure.close(node, isOwn)))
+      this.#deps.report.print(
+        'warning: keep writers away from the nodes, which refuse them only after "caskade upgrade finish"',
+      )
   }
 
   #connect(sources: readonly RedisSource[], stored: readonly string[]): Promise<Master[]> {
@@ -168,7 +188,7 @@ export class FollowRun {
     return Promise.all(sources.map(connect))
   }
 
-  async #load(masters: readonly Master[], node: RedisConnection): Promise<void> {
+  async #load(masters: readonly Master[], node: RedisConnection, isOwn: boolean): Promise<void> {
     const { report } = this.#deps
     const receive = ({ replica }: Master) => replica.snapshot((done, total) => report.rules.onProgress(done, total, 0))
     const files = await report.withProgress('receiving', () => Promise.all(masters.map(receive)))
@@ -185,6 +205,7 @@ export class FollowRun {
         ['SELECT', '0'],
         ['MSET', ...masters.flatMap(({ number, stored }) => [positionKey(number), stored])],
       ])
+    await this.#close(node, isOwn)
     for (const master of masters) master.stored = incompleteMarker
     await savePositions()
     this.#hasBegun = this.#isEmptying = true
@@ -247,13 +268,15 @@ export class FollowRun {
     const { report, openNode } = this.#deps
     const node = openNode()
     const stored = await this.#storedPositions(node)
-    if (stored.length === 0) return
+    if (!this.#hasBegun) return
+    if (this.#closure.isClosed) await this.#closure.close(node, true)
     await node.call('SET', positionKey(0), endingMarker)
+    await this.#closure.open(node)
     report.print('the clients can move now. Meanwhile, the expiry times of the keys are being applied')
     await report.withProgress('finishing', () => releaseExpiry(node, (keys) => report.rules.onProgress(0, 0, keys)))
     await node.pipeline([
       ['SELECT', '0'],
-      ['DEL', ...stored.map((_, number) => positionKey(number))],
+      ['DEL', ...Array.from({ length: stored.length || 1 }, (_, number) => positionKey(number))],
     ])
   }
 }

@@ -72,6 +72,7 @@ export const CheckupResponse = Type.Object(
     runId: optionalText('The `run_id` of the Redis command `INFO`.'),
     unreached: Type.Array(UnreachedPeer, { description: 'Live peers to which the node cannot connect.' }),
     refusal: optionalText('Why the node refuses all clients. Absent if it serves them.'),
+    closure: optionalText('Why the node refuses data requests, as during a restore, and what ends that.'),
     userRisks: Type.Array(Type.String(), {
       description: 'Unsafe settings of users: `open-default`, `shared-secret` or `unlocked-default`.',
     }),

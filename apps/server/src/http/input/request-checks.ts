@@ -1,9 +1,12 @@
+import type { ServerResponse } from 'node:http'
 import { describeValue } from '@caskade/engine/internal'
 import type { NodeProbes } from '../../admin/node-probes.js'
+import type { ClosureGate } from '../../backup/closure-gate.js'
 import { isLoopback } from '../../config/loopback.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { checkCanServe } from '../admin/node-routes.js'
 import { isFromOtherSite, requestedHost } from '../auth/authorization.js'
+import { isClosedRoute, writesRecords } from './closed-routes.js'
 import type { RequestHead } from './request-head.js'
 import { checkWriteHeaders } from './request-headers.js'
 
@@ -11,14 +14,15 @@ export interface CheckOptions {
   /** Rejects requests whose host is not `localhost` or a loopback address, to prevent DNS rebinding. */
   loopbackHostOnly: boolean
   probes: NodeProbes
+  gate: Pick<ClosureGate, 'closure' | 'listeners'>
 }
 
 /** A stopping node ends the running requests of these routes, so it starts no new ones. */
 const endlessRoutes = new Set(['/api/v1/changes', '/api/v1/kv/batch/clear', '/page/events'])
 
 /**
- * The checks that every request must pass before its body is read, shared by Fastify and `DirectRoute`. They throw
- * `RequestError` and have no side effects.
+ * The checks that every request must pass, shared by Fastify and `DirectRoute`. They throw `RequestError` and have no
+ * side effects. `checkAccess` and `checkSupported` precede the reading of the body.
  */
 export class RequestChecks {
   readonly #options: CheckOptions
@@ -60,5 +64,27 @@ export class RequestChecks {
     if (expect !== undefined && expect.toLowerCase() !== '100-continue')
       throw new RequestError('CASKADE_EXPECTATION_FAILED', `Expect must be 100-continue, got ${JSON.stringify(expect)}`)
     if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, rawHeaders, route)
+  }
+
+  /**
+   * Rejects the request if the node is closed to it, as during a restore. Call it after the body has arrived, and again
+   * with `hasRun` after the handler, during which the node may have been closed.
+   */
+  checkOpen(method: string, route: string, hasRun = false): void {
+    const { closure } = this.#options.gate
+    if (closure === undefined || !isClosedRoute(closure, method, route)) return
+    const code = hasRun && writesRecords(method, route) ? 'CASKADE_UNCERTAIN' : 'CASKADE_UNAVAILABLE'
+    throw new RequestError(code, closure.reason)
+  }
+
+  /** Destroys a streaming response if the node is closed to it later. */
+  abortIfClosed(route: string, response: ServerResponse): void {
+    const { gate } = this.#options
+    const recheck = () => {
+      if (isClosedRoute(gate.closure!, 'GET', route)) response.destroy()
+    }
+    if (response.closed) return
+    gate.listeners.add(recheck)
+    response.once('close', () => gate.listeners.delete(recheck))
   }
 }

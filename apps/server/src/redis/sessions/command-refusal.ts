@@ -4,6 +4,7 @@ import { keyRefusal } from '../command-request.js'
 import { wrongArity } from '../error-replies.js'
 import type { ServerCommand, Session } from './session.js'
 import { aclRefusal } from './session-acl.js'
+import { closureRefusal } from './session-closure.js'
 
 const dataFreeCommands =
   /^(?:auth|hello|quit|reset|select|discard|info|cluster\|myid|(?:client|command|config|sentinel)(?:\|.*)?)$/
@@ -25,6 +26,8 @@ export function commandRefusal(
   if (forbidden !== undefined) return forbidden
   const { refusal } = session.node.config
   if (refusal !== undefined && !dataFreeCommands.test(command.fullName)) return refusal
+  const closed = session.loadingId === session.node.gate.id ? undefined : closureRefusal(session, command)
+  if (closed !== undefined) return closed
   const subscriberError = session.isSubscribed ? subscriberRefusal(session, command) : undefined
   if (subscriberError !== undefined) return subscriberError
   return keyRefusal(session, command, args)

@@ -1,6 +1,7 @@
 import type { Asker } from '@caskade/cluster'
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../../backup/backups.js'
+import type { ClosureGate } from '../../backup/closure-gate.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import type { SlotMap } from '../../routing/member/slot-map.js'
@@ -40,6 +41,7 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly partitions: Partitions | undefined
   readonly leader: LeaderExecutor | undefined
   readonly backups: Backups
+  readonly gate: ClosureGate
   readonly disks: DiskAdmin | undefined
   readonly pubsub: PubSub
   readonly monitors: Monitors
@@ -235,6 +237,8 @@ export class Session {
    * told this client earlier that it is the master.
    */
   predatesRefusal = false
+  /** The restore or import to which the connection has declared that it belongs. See `ClosureGate.id`. */
+  loadingId: string | undefined
   /** Whether the latest command was postponed: it had no effect and no reply, and must run again soon. */
   isPostponed = false
   /** Number of times that the next command has been postponed to load a collection's B-tree pages from disk. */
@@ -390,6 +394,7 @@ export class Session {
     this.replyMode = 'on'
     this.noEvict = false
     this.noTouch = false
+    this.loadingId = undefined
     this.user = this.node.users.default
     this.authenticated = !this.node.users.needsLogin
   }

@@ -9,6 +9,7 @@ import { backup, dump, load } from './dump-commands.js'
 import { hello } from './hello.js'
 import { history } from './history-commands.js'
 import { index, query } from './index-commands.js'
+import { loading } from './loading-commands.js'
 import { clear, clearInCluster, scan } from './range-commands.js'
 import { argumentsPerOperation, field, readTail, writeTail } from './record-arguments.js'
 import { read, write } from './record-commands.js'
@@ -51,6 +52,14 @@ function containerCommand(
     ],
   }
 }
+
+/** Whoever may close the database may also delete all its keys. */
+const loadingStep = (name: string, arity: number, summary: string): SessionCommandSpec => ({
+  ...subcommand(name, arity, 'write', summary),
+  categories: '@keyspace @dangerous',
+  actsAs: ['flushall'],
+  aclChecks: writesAllKeys,
+})
 
 /** Builds the ACL check for the keys covered by the index named in argument `at`. */
 const indexedKeys = (at: number) => (args: CommandArguments, session: Session) => [
@@ -167,4 +176,18 @@ export const clientCommands: readonly CommandSpec[] = [
     aclChecks: backupAclChecks,
     runAsync: backup,
   },
+  containerCommand('loading', 'Close the database to clients during a restore or an import', loading, [
+    loadingStep('status', 2, 'Show whether the database is closed, and which protections it has'),
+    { ...loadingStep('begin', 4, 'Close the database'), isAudited: true },
+    loadingStep('join', 3, 'Declare that this connection belongs to a restore or import'),
+    {
+      ...loadingStep('end', 4, 'Open the database, with the users and the size limit of a backup'),
+      aclChecks: (args) => (args.is(3, '{}') ? writesAllKeys() : [...writesAllKeys(), needsCommand('config|set')]),
+      isAudited: true,
+    },
+    {
+      ...loadingStep('discard', 2, 'Delete the records of an unfinished restore, and open the database'),
+      isAudited: true,
+    },
+  ]),
 ]

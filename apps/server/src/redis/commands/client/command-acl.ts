@@ -53,5 +53,7 @@ export function historyOnAclChecks(args: CommandArguments, { node }: Session): r
   return historyChangeChecks(node.router.env.catalog, { keepMs: numberAt(2), bytesMax: numberAt(3) })
 }
 
-export const backupAclChecks = (args: CommandArguments): readonly AclCheck[] =>
-  args.is(1, 'bucket') ? [needsCommand('config|set')] : noAclChecks
+export function backupAclChecks(args: CommandArguments): readonly AclCheck[] {
+  if (args.is(1, 'users')) return [needsCommand('acl|list')]
+  return args.is(1, 'bucket') ? [needsCommand('config|set')] : noAclChecks
+}

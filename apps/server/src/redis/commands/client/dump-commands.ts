@@ -1,4 +1,4 @@
-import { hasEnclosingBucket, listedFraction } from '@caskade/backup/node-side'
+import { hasEnclosingBucket, listedFraction, loginsOf } from '@caskade/backup/node-side'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { lazyImport, withoutUsers } from '@caskade/engine/internal'
 import {
@@ -104,11 +104,14 @@ export const load = withFailureReply('caskade.load', async ({ node }, args) => {
     const tag = wholeNumber(args, at + 2, 'the tag', valueTag.derived - 1)
     puts.push(putOf(partAt(at), partAt(at + 1), tag, timeAt(args, at + 3)))
   }
-  await loadRecords(node.router, puts)
+  const written = loadRecords(node.router, puts)
+  // A restore repeats a slow request, and the first must not arrive after the database has opened.
+  node.gate.track(written)
+  await written
   return ok
 })
 
-/** CASKADE.BACKUP SETTINGS [NESTED] | BUCKET prefix json | REPORT restorable-at proven-at [json] */
+/** CASKADE.BACKUP SETTINGS [NESTED] | USERS | BUCKET prefix json | REPORT restorable-at proven-at [json] */
 export const backup = withFailureReply('caskade.backup', async ({ node, user, link }, args) => {
   const is = (word: string, count: number) => args.is(1, word) && args.count === count
   const knowsNesting = is('settings', 3) && args.is(2, 'nested')
@@ -123,7 +126,12 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
       )
     const { catalog } = node.router.env
     const isCluster = node.router.route.epoch !== 0
-    const text = JSON.stringify({ catalog: withoutUsers(catalog), buckets, isCluster })
+    const logins = loginsOf(catalog, node.users.hasPassword)
+    const text = JSON.stringify({ catalog: catalog && { ...withoutUsers(catalog), logins }, buckets, isCluster })
+    return (out) => out.bulkBytes(Buffer.from(text))
+  }
+  if (is('users', 2)) {
+    const text = JSON.stringify(node.router.env.catalog?.users ?? [])
     return (out) => out.bulkBytes(Buffer.from(text))
   }
   if (is('bucket', 4)) {
@@ -135,13 +143,13 @@ export const backup = withFailureReply('caskade.backup', async ({ node, user, li
     await node.backups.target.report({ ...health, restorableAt: timeAt(args, 2), provenAt: timeAt(args, 3) })
   } else
     throw new RangeError(
-      'syntax error, expected CASKADE.BACKUP SETTINGS [NESTED] | BUCKET <prefix> <json> | REPORT ' +
+      'syntax error, expected CASKADE.BACKUP SETTINGS [NESTED] | USERS | BUCKET <prefix> <json> | REPORT ' +
         '<restorable-at> <proven-at> [<json>]',
     )
   return ok
 })
 
-function tryParseJson(json: string): unknown {
+export function tryParseJson(json: string): unknown {
   try {
     return JSON.parse(json)
   } catch {

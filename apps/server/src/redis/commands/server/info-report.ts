@@ -101,7 +101,7 @@ const sections: Record<string, (node: RespNode, isClusterClient: boolean, sizes:
     const { runningSince, completedAt, lastDurationMs, latestFailed, completed, writesUnsaved } = node.backups
     const wholeSeconds = (ms: number) => Math.floor(ms / 1000)
     return {
-      loading: 0,
+      loading: Number(node.gate.closure?.allowsReads === false),
       rdb_changes_since_last_save: writesUnsaved,
       rdb_bgsave_in_progress: runningSince === undefined ? 0 : 1,
       rdb_last_save_time: wholeSeconds(completedAt),
