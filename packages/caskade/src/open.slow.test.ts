@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { newEncryptionKey, openStore, valueTag } from '@caskade/engine'
-import { afterAll, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
+import { afterAll, expect, expectTypeOf, test } from 'vitest'
 import type { Entry } from './database.js'
 import { open } from './open.js'
 import { databaseSuite, diskSuite, historySuite, indexSuite } from './testing/database-suite.js'
@@ -68,14 +68,33 @@ test.each(['lsm', 'bitcask'] as const)(
   },
 )
 
-test('a directory whose buckets no node has loaded yet opens with a warning', async () => {
+test.for([
+  { blocks: ['[]', ''], isWhole: true },
+  { blocks: ['[]', 'records', ''], isWhole: false },
+  { blocks: ['[]'], isWhole: false },
+  { blocks: [], isWhole: false },
+])('a directory with the blocks $blocks in its file BUCKETS opens: $isWhole', async ({ blocks, isWhole }) => {
   const at = newPath()
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  onTestFinished(() => warn.mockRestore())
   await (await open(at)).close()
-  writeFileSync(join(at, 'BUCKETS'), '')
-  await (await open(at)).close()
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('caskade server'), { code: 'CASKADE_BUCKETS_NOT_LOADED' }]])
+  const framed = blocks.flatMap((text) => [Buffer.of(0, 0, 0, 0, text.length, 0, 0, 0), Buffer.from(text)])
+  writeFileSync(join(at, 'BUCKETS'), Buffer.concat(framed))
+  const opened = open(at).then((db) => db.close())
+  if (isWhole) await expect(opened).resolves.toBeUndefined()
+  else
+    await expect(opened).rejects.toMatchObject({
+      code: 'CASKADE_WRONG_STORE',
+      message: expect.stringContaining('caskade restore'),
+    })
+})
+
+test('a directory with an unfinished restore is refused, and is not left locked', async () => {
+  const at = newPath()
+  {
+    await using store = await openStore(at)
+    const loading = { kind: 'restore', id: 'a'.repeat(12), isChecked: true } as const
+    await store.bareCatalog!.change((catalog) => ({ ...catalog, loading }))
+  }
+  for (const _ of ['first', 'again']) await expect(open(at)).rejects.toThrow('has an unfinished restore')
 })
 
 test('records are there when a directory is opened again, and in a backup', async () => {

@@ -1,13 +1,6 @@
-import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import {
-  checkOptionsObject,
-  checkSignal,
-  MemoryStore,
-  openStore,
-  type OpenOptions as StoreOptions,
-} from '@caskade/engine'
-import { checkOpenOptions, describeValue, lazyImport } from '@caskade/engine/internal'
+import { resolve } from 'node:path'
+import { checkOptionsObject, checkSignal, MemoryStore, type OpenOptions as StoreOptions } from '@caskade/engine'
+import { checkOpenOptions, describeValue, lazyImport, openWholeStore } from '@caskade/engine/internal'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
 import type { Encodings } from './record-codec.js'
@@ -96,7 +89,8 @@ export function open<V = unknown>(
  * @throws `CASKADE_LOCKED` if the directory is already open, in this or another process.
  * @throws `CASKADE_CORRUPTION` if a file is corrupt.
  * @throws `CASKADE_WRONG_KEY` if an encryption key is wrong or missing, or was given for an unencrypted database.
- * @throws `CASKADE_WRONG_STORE` if the directory was created with another `store` backend.
+ * @throws `CASKADE_WRONG_STORE` if the directory was created with another `store` backend, or is a server's and
+ * has only a part of the records in its store.
  * @throws `CASKADE_NEWER_FORMAT` if a newer release wrote the directory.
  * @throws `CASKADE_IO` or `CASKADE_DISK_FULL` if its files cannot be read or created.
  * @example
@@ -164,11 +158,6 @@ async function openOnce(
   const store =
     location === ':memory:'
       ? new MemoryStore(options)
-      : await openStore(location, { ...options, ...lockOptions, uniqueVersions, segmentGrowth })
-  if (location !== ':memory:' && existsSync(join(location, 'BUCKETS')))
-    process.emitWarning(
-      `${location} was restored with buckets, and open() does not see the keys of multi-master ones: to read them, run "caskade server" on it`,
-      { code: 'CASKADE_BUCKETS_NOT_LOADED' },
-    )
+      : await openWholeStore(location, { ...options, ...lockOptions, uniqueVersions, segmentGrowth })
   return new StoreDatabase(store, { encoding, keyEncoding }, options, eviction)
 }

@@ -7,7 +7,6 @@ import {
   encryptStore,
   expiryAfter,
   isOfCollection,
-  openStore,
   rangesSparingPages,
   repairStore,
   type Store,
@@ -22,6 +21,7 @@ import {
   asyncReadsOf,
   kindOf,
   notLoaded,
+  openWholeStore,
   prefetchPlainAt,
   threadTurn,
   withMembersLater,
@@ -352,9 +352,10 @@ export class CaskadeLevel<KDefault = string, VDefault = string> extends Abstract
       throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: does not exist (createIfMissing is false)`)
     if (exists && options.errorIfExists)
       throw new LevelError('LEVEL_IO_ERROR', `${this.#location}: exists (errorIfExists is true)`)
-    this.#opened = await openStore(this.#location, { ...engineOptions(options), signal: this.#closing.signal }).catch(
-      rethrow,
-    )
+    this.#opened = await openWholeStore(this.#location, {
+      ...engineOptions(options),
+      signal: this.#closing.signal,
+    }).catch(rethrow)
   }
 
   /**

@@ -4,6 +4,7 @@ import { crc32 } from 'node:zlib'
 import type { Store } from '@caskade/engine'
 import type { Cancel, Runtime } from '@caskade/engine/internal'
 import type { NodeId } from '../port/identity.js'
+import { wholeEpochIn } from './stored-member.js'
 
 /**
  * The content of the `MEMBER` file, which identifies a member even if its state store is corrupt or missing. See
@@ -17,6 +18,8 @@ export interface MemberMarker {
   readonly addresses: readonly string[]
   /** Sequence number up to which the state store was fsynced. */
   readonly sequence: number
+  /** Epoch of a topology in which the member's strong store has all records. `open()` reads it, in `whole-store.ts`. */
+  readonly wholeEpoch?: number | undefined
   /**
    * Set if the member's state store was corrupt, and its files are being moved to `lost/member` (`moving`) or have been
    * moved there (`moved`).
@@ -107,7 +110,8 @@ export class MemberMarkerWriter {
     const [fields, { sequence }] = [this.#fields(), this.#store.stats()]
     if (fields === undefined) return
     await this.#store.sync()
-    writeMemberMarker(this.#directory, { ...fields, sequence })
+    const wholeEpoch = await wholeEpochIn(this.#store).catch(() => undefined)
+    writeMemberMarker(this.#directory, { ...fields, sequence, wholeEpoch })
   }
 
   async close(): Promise<void> {
