@@ -36,7 +36,7 @@ const urlOf = ({ http }: Node): string[] => ['--url', `http://127.0.0.1:${http.p
 const clientOf = ({ resp }: Node) => connect(`caskade://127.0.0.1:${resp.port}`, {}, call)
 
 /** In this process, which has the clock of the test. */
-async function caskade(...args: string[]): Promise<{ out: string; err: string }> {
+export async function caskade(...args: string[]): Promise<{ out: string; err: string }> {
   const { main } = await import(new URL('../cli/main.js', pathToFileURL(caskadePath)).href)
   const streams = { out: new PassThrough(), err: new PassThrough(), input: Readable.from([]) }
   const written = Promise.all([text(streams.out), text(streams.err)])
@@ -136,7 +136,14 @@ export class Copies {
 
   async #convert(method: 'toLsm' | 'toBitcask', original: Parts, data: string): Promise<string> {
     const [copy, store] = [this.#newPath(), method === 'toLsm' ? 'lsm' : 'bitcask'] as const
-    const { err } = await caskade('convert', data, copy, '--store', store)
+    const { err } = await caskade(
+      'convert',
+      data,
+      copy,
+      '--store',
+      store,
+      ...(store === 'lsm' ? [] : ['--records-only']),
+    )
     await this.#withNode(copy, (node) => this.#compare(method, original, node, err), { store })
     return copy
   }
@@ -179,9 +186,11 @@ export class Copies {
       const fate = copyRules[method][part]
       const isSame = isDeepStrictEqual(parts[part], original[part])
       const isNamed = new RegExp(`\\b${partNames[part]}\\b.* left out`).test(warnings)
+      // A copy leaves these out only with --records-only.
+      const isChosen = part === 'indexes' || part === 'buckets'
       const isRight =
         fate === 'left out'
-          ? parts[part] === undefined && isNamed === (original[part] !== undefined)
+          ? parts[part] === undefined && isNamed === (original[part] !== undefined && !isChosen)
           : isSame !== (part === 'id' && fate === 'renewed') && !isNamed
       if (!isRight)
         throw new Disagreement(

@@ -1,7 +1,13 @@
 import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
 import { gates, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
-import { isMultiMaster, type MultiMasterBucket, needsStrongError, quorumAdvice } from '../keyspace/bucket-table.js'
+import {
+  bucketLabel,
+  isMultiMaster,
+  type MultiMasterBucket,
+  needsStrongError,
+  quorumAdvice,
+} from '../keyspace/bucket-table.js'
 import { checkConditions } from '../keyspace/condition.js'
 import { decodeOutcome } from '../keyspace/forwarded-command-format.js'
 import { type KeyList, keyHash, keyName } from '../keyspace/keys.js'
@@ -333,6 +339,10 @@ export class MultiMasterRoute {
   #writerOf(key: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
     const { bucket, operations } = key
     const first = operations[0]!
+    // A restore may repeat a key, or have siblings of a bucket that has since been replaced.
+    if (mode !== 'restore' && bucket.replication.resolution.rule === 'lww')
+      for (const { siblings } of operations)
+        if (siblings !== undefined && siblings.length > 1) throw dropsSiblings(bucket)
     if (hasConditionalWrite(key)) {
       const write = this.#conditionalWrite(bucket, operations, quorum)
       return async () => (await this.#writeAtLeader(write)).failed
@@ -516,6 +526,13 @@ export function checkedWrites(
     return { operation, context, level, w: quorum.w, readsFirst: readsFirst && index === 0, restoredRecord }
   })
 }
+
+const dropsSiblings = (bucket: MultiMasterBucket): RequestError =>
+  new RequestError(
+    'CASKADE_WRONG_BUCKET_KIND',
+    `the record has siblings, but the ${bucketLabel(bucket)} has the rule lww, and would keep only one: write a ` +
+      'single value, or use a bucket with the rule siblings',
+  )
 
 function joinedContexts(text: string): Uint8Array {
   try {

@@ -13,7 +13,7 @@ import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
  * What happens to one part of a database's metadata in a copy:
  * - `kept`: copied unchanged.
  * - `renewed`: recreated from its settings, as a new id, rebuilt indexes or an empty history.
- * - `left out`: omitted, which the command reports.
+ * - `left out`: omitted, which the command reports. Indexes and buckets are left out only if the user asks for that.
  */
 export type CopyTreatment = 'kept' | 'renewed' | 'left out'
 export type CopiedPart = 'id' | 'indexes' | 'history' | 'users' | 'eviction' | 'buckets'
@@ -49,11 +49,11 @@ export const copyRules = {
   checkpoint:        { id: 'renewed', indexes: 'kept',     history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   stoppedMember:     { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   cluster:           { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
-  toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'left out' },
+  toLsm:             { id: 'renewed', indexes: 'renewed',  history: 'renewed',  users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   toBitcask:         { id: 'renewed', indexes: 'left out', history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'left out' },
   targetToDirectory: { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'kept' },
   targetToServer:    { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'kept',     eviction: 'kept',     buckets: 'kept' },
-  export:            { id: 'renewed', indexes: 'left out', history: 'left out', users: 'left out', eviction: 'left out', buckets: 'left out' },
+  export:            { id: 'renewed', indexes: 'renewed',  history: 'left out', users: 'left out', eviction: 'left out', buckets: 'kept' },
 } as const satisfies Record<string, Record<CopiedPart, CopyTreatment>>
 
 export type CopyMethod = keyof typeof copyRules
@@ -132,34 +132,19 @@ export async function waitForIndexBuilds(
 
 /** The metadata that the source database has. `'unknown'` means that the copying command cannot inspect that part. */
 export interface SourceContents {
-  readonly indexes?: readonly { readonly name: string }[] | 'unknown' | undefined
   readonly history?: unknown
   readonly eviction?: unknown
   readonly users?: readonly { readonly name: string }[] | 'unknown' | undefined
-  readonly buckets?: readonly { readonly prefix: string }[] | 'unknown' | undefined
 }
 
-/** Returns one warning for each item of the source that the copy method leaves out. */
-export function omissionMessages(
-  method: CopyMethod,
-  { indexes = [], history, users = [], eviction, buckets = [] }: SourceContents,
-): string[] {
-  const subjects: Record<CopiedPart, string[]> = {
-    id: [],
-    indexes: indexes === 'unknown' ? ['any indexes are'] : indexes.map(({ name }) => `the index ${name} is`),
-    history: history ? ['the history and its settings are'] : [],
-    users: users === 'unknown' ? ['any users are'] : users.length > 0 ? ['the users are'] : [],
-    eviction: eviction ? ['the settings of eviction are'] : [],
-    buckets:
-      buckets === 'unknown'
-        ? ['any buckets are']
-        : buckets
-            .map(({ prefix }) => prefix || '(default)')
-            .map((prefix) =>
-              method === 'export' ? `the settings of the bucket ${prefix} are` : `the bucket ${prefix} is`,
-            ),
+/** Returns one warning for each protection of the source that the copy method cannot carry. */
+export function omissionMessages(method: CopyMethod, { history, users = [], eviction }: SourceContents): string[] {
+  const subjects = {
+    history: history && 'the history and its settings',
+    users: users === 'unknown' ? 'any users' : users.length > 0 && 'the users',
+    eviction: eviction && 'the settings of eviction',
   }
-  return Object.entries(copyRules[method]).flatMap(([part, treatment]) =>
-    treatment === 'left out' ? subjects[part as CopiedPart].map((subject) => `${subject} left out`) : [],
+  return Object.entries(subjects).flatMap(([part, subject]) =>
+    subject && copyRules[method][part as CopiedPart] === 'left out' ? `${subject} are left out` : [],
   )
 }

@@ -5,6 +5,8 @@ import { keyJson } from '../../http/data/record-json.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import type { NodeClient } from '../client/node-client.js'
 import { type Output, write } from '../command-context.js'
+import { type CollectionSource, type ListKey, PageReader, readList } from './list-snapshot.js'
+import { PageSpool } from './page-spool.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
 
@@ -17,12 +19,11 @@ export interface ListedCollection {
 
 /** Approximate size of the members on one line. A larger member gets a line of its own. */
 const lineBytes = 1 << 20
-const membersPerRequest = 1000
 
 /** Text that occurs in every NDJSON line that describes a collection rather than a plain value. */
 export const typeMarker: Buffer = Buffer.from(', "type": "')
 
-type Link = Pick<RedisLink, 'select' | 'call'>
+type Link = CollectionSource & Pick<RedisLink, 'select'>
 
 /** Parses an NDJSON line from a key scan that describes a collection. Returns `undefined` for any other record. */
 export function listedCollection(line: Buffer): ListedCollection | undefined {
@@ -47,34 +48,36 @@ const scoreJson = (score: RedisReply) => (String(score).endsWith('inf') ? `"${sc
  */
 type Section = [name: 'members' | 'groups' | 'pending', items: string[], more?: string]
 
-/** Reads one collection page by page with Redis commands. It has one method per collection type. */
+/** Whether an error means that the key was deleted or replaced meanwhile. An export is not a snapshot. */
+export const isGone = (error: unknown): boolean =>
+  error instanceof RedisError && /^(WRONGTYPE|ERR no such key)/.test(error.message)
+
+/** Rethrows an error, unless it means that a consumer group was destroyed meanwhile. */
+export function ignoreMissingGroup(error: unknown): undefined {
+  if (!(error instanceof RedisError && error.message.startsWith('NOGROUP'))) throw error
+}
+
+/**
+ * Reads one collection page by page with Redis commands. It has one method per collection type. A page continues after
+ * the hash or the id of the previous member, so concurrent writes hide no other member. Only lists have neither.
+ */
 class CollectionReader {
   readonly #link: Link
   readonly #key: Uint8Array
-  #count = membersPerRequest
+  readonly #listKey: ListKey
+  readonly #pages: PageReader
 
-  constructor(link: Link, key: Uint8Array) {
+  constructor(link: Link, key: ListKey) {
     this.#link = link
-    this.#key = key
-  }
-
-  /**
-   * Fetches one page of a collection's members. If the reply would be too large, retries with fewer members per page.
-   */
-  async #fetchPage(argsOf: (count: number) => Argument[]): Promise<RedisReply[]> {
-    for (;;)
-      try {
-        return (await this.#link.call(...argsOf(this.#count))) as RedisReply[]
-      } catch (error) {
-        if (!(error instanceof RedisError) || !error.message.startsWith('ERR') || this.#count === 1) throw error
-        this.#count = Math.ceil(this.#count / 10)
-      }
+    this.#key = key.name
+    this.#listKey = key
+    this.#pages = new PageReader(link)
   }
 
   async *#scan(command: string, itemsOf: (page: RedisReply[]) => string[]): AsyncGenerator<Section> {
     let cursor = '0'
     do {
-      const [next, page] = await this.#fetchPage((count) => [command, this.#key, cursor, 'COUNT', `${count}`])
+      const [next, page] = await this.#pages.read((count) => [command, this.#key, cursor, 'COUNT', `${count}`])
       yield ['members', itemsOf(page as RedisReply[])]
       cursor = String(next)
     } while (cursor !== '0')
@@ -86,11 +89,9 @@ class CollectionReader {
     this.#scan('ZSCAN', (page) => pairsOf(page).map(([name, score]) => listJson([json(name), scoreJson(score)])))
 
   async *list(): AsyncGenerator<Section> {
-    for (let at = 0; ; at += this.#count) {
-      const page = await this.#fetchPage((count) => ['LRANGE', this.#key, `${at}`, `${at + count - 1}`])
-      yield ['members', page.map(json)]
-      if (page.length < this.#count) return
-    }
+    using pages = new PageSpool<Buffer>()
+    await readList(this.#link, this.#listKey, pages)
+    for (const page of pages) yield ['members', page.map(json)]
   }
 
   /**
@@ -99,9 +100,9 @@ class CollectionReader {
    */
   async *#byId(argsOf: (start: string, count: string) => Argument[]): AsyncGenerator<RedisReply[][]> {
     for (let start = '-'; ;) {
-      const page = (await this.#fetchPage((count) => argsOf(start, `${count}`))) as RedisReply[][]
+      const page = (await this.#pages.read((count) => argsOf(start, `${count}`))) as RedisReply[][]
       yield page
-      if (page.length < this.#count) return
+      if (page.length < this.#pages.count) return
       start = `(${page.at(-1)![0]}`
     }
   }
@@ -113,21 +114,28 @@ class CollectionReader {
     const info = fieldsOf(await link.call('XINFO', 'STREAM', key))
     const groups = ((await link.call('XINFO', 'GROUPS', key)) as RedisReply[]).map(fieldsOf)
     const items: string[] = []
+    const exported: Buffer[] = []
     for (const { name, 'last-delivered-id': lastId, 'entries-read': read } of groups) {
-      const consumers = (await link.call('XINFO', 'CONSUMERS', key, name as Buffer)) as RedisReply[]
-      const names = listJson(consumers.map((each) => json(fieldsOf(each).name!)))
+      const consumers = await link.call('XINFO', 'CONSUMERS', key, name as Buffer).catch(ignoreMissingGroup)
+      if (consumers === undefined) continue
+      exported.push(name as Buffer)
+      const names = listJson((consumers as RedisReply[]).map((each) => json(fieldsOf(each).name!)))
       items.push(listJson([json(name!), json(lastId!), `${read ?? -1}`, names]))
     }
     const ids = `"lastId": "${info['last-generated-id']}", "maxDeletedId": "${info['max-deleted-entry-id']}"`
     yield ['groups', items, `, ${ids}, "entriesAdded": ${info['entries-added']}`]
-    for (const { name } of groups)
-      for await (const page of this.#byId((start, count) => ['XPENDING', key, name as Buffer, start, '+', count]))
-        yield [
-          'pending',
-          page.map(([id, consumer, idleMs, count]) =>
-            listJson([json(name!), json(id!), json(consumer!), `${idleMs}`, `${count}`]),
-          ),
-        ]
+    for (const name of exported)
+      try {
+        for await (const page of this.#byId((start, count) => ['XPENDING', key, name, start, '+', count]))
+          yield [
+            'pending',
+            page.map(([id, consumer, idleMs, count]) =>
+              listJson([json(name), json(id!), json(consumer!), `${idleMs}`, `${count}`]),
+            ),
+          ]
+      } catch (error) {
+        ignoreMissingGroup(error)
+      }
   }
 }
 
@@ -136,7 +144,7 @@ class CollectionReader {
  * key scan returned it.
  */
 export async function* collectionLines(link: Link, { key, type, expiresAt }: ListedCollection): AsyncGenerator<Buffer> {
-  const reader = new CollectionReader(link, await link.select(key))
+  const reader = new CollectionReader(link, { name: await link.select(key), stored: key })
   const start = `{"key": ${keyJson(key)}, "type": "${type}"`
   const end = `${expiresAt === undefined ? '' : `, "expiresAt": ${expiresAt}`}}\n`
   let more = ''
@@ -149,8 +157,7 @@ export async function* collectionLines(link: Link, { key, type, expiresAt }: Lis
         from = to
       }
   } catch (error) {
-    // Ignore errors that mean that the key was deleted or replaced meanwhile. An export is not a snapshot.
-    if (!(error instanceof RedisError && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(error.message))) throw error
+    if (!isGone(error)) throw error
   }
 }
 

@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keyBytesMax } from '@caskade/engine'
 import { didYouMean } from '@caskade/engine/internal'
+import { isLongPast, longPastText } from '../../http/data/past-expiry.js'
 import { JsonScanner, storedDepthMax } from '../../keyspace/json-scanner.js'
 import type { Argument } from '../../rdb/rdb-format.js'
 import { settleMs } from './failover.js'
@@ -128,6 +129,7 @@ export function collectionChunkOf(
   ])
   const expiry = named('expiresAt')
   const expiresAt = expiry === undefined ? 0 : Number(expiryJson(String(JSON.parse(expiry.json)), expiry.at))
+  if (isLongPast(expiresAt)) throw new RecordError(expiry!.at, longPastText(expiresAt))
   const isMore = read('more', (value = false) => expect(value as boolean, typeof value === 'boolean', 'true or false'))
 
   const batchedCommands = (command: string, argsOf: (item: unknown) => Argument[]): CollectionChunk['commands'] => {

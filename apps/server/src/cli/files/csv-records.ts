@@ -68,12 +68,10 @@ function keyMember(text: string, encoding: string, at: number, encodingAt: numbe
   }
 }
 
-function recordMembers(names: readonly string[], { warn, valueBytesMax }: ImportRules): RowMembers {
-  const known = ['key', 'value', 'encoding', 'keyEncoding', 'expiresAt', 'ttlSeconds', 'version', 'timestamp']
-  const columns = known.map((name) => columnOf(names, name))
+const recordColumns = ['key', 'value', 'encoding', 'keyEncoding', 'expiresAt', 'ttlSeconds', 'version', 'timestamp']
+
+function recordMembers(columns: readonly number[], valueBytesMax: number): RowMembers {
   const [key = 0, value = 0, encoding = 0, keyEncoding = 0, expiresAt = 0, ttlSeconds = 0] = columns
-  const others = names.filter((name, at) => name !== '' && !columns.includes(at))
-  if (others.length > 0) warn(`these columns are not imported: ${quoted(others)}. To store whole rows, use --key`)
   return (cells) => {
     // An export puts an apostrophe before text that a spreadsheet would misread. Strip it only in exported files, which
     // are recognised by their `encoding` column.
@@ -165,7 +163,7 @@ function utf8Check(): (chunk: Buffer | undefined) => boolean {
 }
 
 export async function* csvRecords(text: InputText, rules: ImportRules): RecordReader {
-  const { keyFields, warn } = rules
+  const { keyFields, warn, valueBytesMax } = rules
   const found = findHeader(text.head, keyFields ?? ['key', 'value'])
   if ('cause' in found) return yield [found]
   const header = found
@@ -182,15 +180,29 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   if (/[^\s,;|"]/.test(text.head.slice(0, header.offset).replace(/^"?sep=./i, '')))
     warn(`the header is line ${header.line}: the text above it is left out`)
 
+  const columns = recordColumns.map((name) => columnOf(names, name))
   const membersOf =
-    keyFields === undefined ? recordMembers(names, rules) : documentMembers(names, keyFields, rules.valueBytesMax)
+    keyFields === undefined ? recordMembers(columns, valueBytesMax) : documentMembers(names, keyFields, valueBytesMax)
   const width = names.findLastIndex((name) => name !== '') + 1
-  const unnamed = new Set(names.slice(0, width).flatMap((name, at) => (name === '' ? [at] : [])))
+  /** The columns whose cells would be left out. */
+  const unused = names
+    .slice(0, width)
+    .flatMap((name, at) => (name === '' || (keyFields === undefined && !columns.includes(at)) ? [at] : []))
   const hasGuards = columnOf(names, 'encoding') !== -1
+  const keyColumn = columnOf(names, keyFields?.[0] ?? 'key')
+  const keyStart = Buffer.byteLength(rules.keyPrefix)
   const isStillUtf8 = utf8Check()
   let isUtf8 = true
-  let hasPaddedKey = false
-  let last: ImportWrite | undefined
+  const warned = new Set<string>()
+  /** A row that is a mistake if no other follows. */
+  let totals: ImportWrite | undefined
+
+  /** Refuses a row with a likely mistake. With `--lenient`, warns once of each kind instead. */
+  function suspect(line: number, at: number, mistake: string, advice: string): void {
+    if (!rules.isLenient) throw new RecordError(at, `${mistake}: ${advice}, or accept that with --lenient`)
+    if (!warned.has(mistake)) warn(`line ${line}: ${mistake}`)
+    warned.add(mistake)
+  }
 
   function read({ line, cells }: Row): ImportWrite {
     const broken = isUtf8 ? -1 : cells.findIndex((cell) => cell.includes('\ufffd'))
@@ -205,30 +217,48 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
       )
     if (names.every((name, at) => name === (cells[at] ?? '').trim()))
       throw new RecordError(0, 'the row repeats the header, probably because files were concatenated: remove it')
-    for (const at of unnamed)
-      if (cells[at]!.trim() !== '' && unnamed.delete(at)) warn(`column ${at + 1} has no name, and is left out`)
-    last = writeOf(line, membersOf(cells), rules)
-    const { key } = last.operation
-    if (!hasGuards && !hasPaddedKey && (key[0] === 0x20 || key.at(-1) === 0x20)) {
-      hasPaddedKey = true
-      warn(
-        `line ${line}: the key begins or ends with a space, and is imported with that space. ` +
-          'This warning is shown only once',
-      )
-    }
-    return last
+    for (const at of unused)
+      if (cells[at]!.trim() === '') continue
+      else if (names[at] === '') suspect(line, at, `column ${at + 1} has no name, and is left out`, 'name or remove it')
+      else suspect(line, at, `the column ${quoted([names[at]!])} is left out`, 'remove it, store whole rows with --key')
+    const write = writeOf(line, membersOf(cells), rules)
+    const { key } = write.operation
+    if (!hasGuards && (key[keyStart] === 0x20 || key.at(-1) === 0x20))
+      suspect(line, keyColumn, 'the key begins or ends with a space', 'remove it')
+    return write
   }
 
-  function* records(rows: Iterable<Row | BrokenRow>): Generator<ImportWrite | BadLine> {
+  const isTotals = ({ operation: { key } }: ImportWrite): boolean =>
+    !hasGuards && key.length - keyStart < 20 && /^(?:(?:grand )?totals?|sum):?$/i.test(key.toString('utf8', keyStart))
+
+  function* records(rows: Iterable<Row | BrokenRow>, isEnd: boolean): Generator<ImportWrite | BadLine> {
+    let line = 0
+    const refused = (error: unknown): BadLine => {
+      if (!(error instanceof RecordError)) throw error
+      return badLine(line, error.at, error.message)
+    }
     for (const row of rows) {
-      if ('cause' in row) yield badLine(row.line, row.cell, row.cause)
-      else if (row.line !== header.line && row.cells.some((cell) => cell.trim() !== ''))
+      if ('cells' in row && (row.line === header.line || row.cells.every((cell) => cell.trim() === ''))) continue
+      if (totals !== undefined) yield totals
+      totals = undefined
+      line = row.line
+      if ('cause' in row) yield badLine(line, row.cell, row.cause)
+      else
         try {
-          yield read(row)
+          const write = read(row)
+          if (isTotals(write)) totals = write
+          else yield write
         } catch (error) {
-          if (!(error instanceof RecordError)) throw error
-          yield badLine(row.line, error.at, error.message)
+          yield refused(error)
         }
+    }
+    if (!isEnd || totals === undefined) return
+    line = totals.line
+    try {
+      suspect(line, keyColumn, 'the last row looks like a row of totals', 'remove it')
+      yield totals
+    } catch (error) {
+      yield refused(error)
     }
   }
 
@@ -236,12 +266,9 @@ export async function* csvRecords(text: InputText, rules: ImportRules): RecordRe
   let { offset } = header
   for await (const chunk of text.chunks) {
     isUtf8 = isStillUtf8(chunk)
-    yield records(reader.read(chunk.subarray(offset)))
+    yield records(reader.read(chunk.subarray(offset)), false)
     offset = Math.max(0, offset - chunk.length)
   }
   isUtf8 = isStillUtf8(undefined)
-  yield records(reader.read(Buffer.alloc(0), true))
-  const lastKey = last?.operation.key.toString().slice(rules.keyPrefix.length) ?? ''
-  if (!hasGuards && /^(?:(?:grand )?totals?|sum):?$/i.test(lastKey))
-    warn(`line ${last!.line} looks like a row of totals, but is imported as the record "${lastKey}"`)
+  yield records(reader.read(Buffer.alloc(0), true), true)
 }

@@ -5,7 +5,11 @@ import { caskade } from '../../testing/caskade-process.js'
 import { fixedNodes, pollOptions, untilHealthy } from '../../testing/fixed-nodes.js'
 
 const runbook = readFileSync(new URL('../../../../../docs/runbooks/damaged-member.md', import.meta.url), 'utf8')
-const sortedLines = (text: string) => text.split('\n').filter(Boolean).sort()
+const sortedLines = (text: string) =>
+  text
+    .split('\n')
+    .filter((line) => line.startsWith('{"key"'))
+    .sort()
 const records = Array.from({ length: 20 }, (_, i) => [
   { key: `cart:text${i}`, value: `tea ${i}`, expiresAt: 4_102_444_800_000 },
   { key: `cart:json${i}`, value: { items: [i] } },
@@ -42,6 +46,8 @@ test('the runbook brings back all records of a bucket with N=1 from a node whose
   await third.halt()
   const own = await offline()
   expect(own).toMatchObject({ code: 0, err: expect.stringContaining("only this node's multi-master records") })
+  expect(JSON.parse(own.out.split('\n')[0]!).buckets).toMatchObject([{ prefix: 'cart:', n: 1, rule: 'siblings' }])
+  expect(JSON.parse((await offline('--format', 'json')).out)).toHaveLength(own.out.split('\n').length - 1)
   const ownLines = sortedLines(own.out)
   expect(all).toEqual(expect.arrayContaining(ownLines))
   expect(sortedLines((await offline('--prefix', 'cart:j')).out)).toEqual(

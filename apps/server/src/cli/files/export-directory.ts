@@ -13,7 +13,9 @@ import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { createProgress } from '../output/progress.js'
 import { warn } from '../output/terminal-text.js'
 import { linesOf } from '../records/record-pages.js'
-import { formatterOf, report, writeFile } from './export-output.js'
+import { headerOf } from './export-header-format.js'
+import { formatterOf, hasLayout, headerLines, report, writeFile } from './export-output.js'
+import { memberLayout } from './stored-layout.js'
 
 const runbook = manualPage('runbooks/damaged-member.md#load-saved-records')
 
@@ -61,8 +63,10 @@ export async function exportDirectory(context: CommandContext, path: string, for
   const limit = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
   const started = performance.now()
   let [records, bytes, isDamaged] = [0, 0, false]
+  const encryption = await encryptionFrom(config)
+  const layout = hasLayout(config) ? await memberLayout(directory, encryption) : undefined
   const pages = (await loadStoredBuckets()).readStoredBuckets(state, {
-    encryption: await encryptionFrom(config),
+    encryption,
     prefix: Buffer.from(config.optionalText('prefix') ?? ''),
     wallMs: Date.now(),
     scratchPrefix: toFile ? `${resolve(path)}.repair-` : join(tmpdir(), 'caskade-repair-'),
@@ -76,11 +80,13 @@ export async function exportDirectory(context: CommandContext, path: string, for
     bytes += chunk.length
     return chunk
   }
-  async function* chunks(first: IteratorResult<StoredBucketRecord[]>): AsyncGenerator<Buffer> {
+  async function* chunks(header: Buffer[], first: IteratorResult<StoredBucketRecord[]>): AsyncGenerator<Buffer> {
     yield counted(Buffer.from(formatter.start))
+    if (header.length > 0) yield counted(formatter.page(header, true))
     for (let page = first; page.done !== true; page = await pages.next()) {
       const entries = page.value.slice(0, limit - records).map(entryOf)
-      if (entries.length > 0) yield counted(formatter.page(linesOf(pageLines(entries, true)), records === 0))
+      const isFirst = records + header.length === 0
+      if (entries.length > 0) yield counted(formatter.page(linesOf(pageLines(entries, true)), isFirst))
       records += entries.length
       progress.update(records, 0, records)
       if (records >= limit) break
@@ -90,8 +96,9 @@ export async function exportDirectory(context: CommandContext, path: string, for
   try {
     // Open the store before the output, so that a refused export writes nothing.
     const first = await pages.next()
-    if (toFile) await writeFile(path, chunks(first), 0)
-    else for await (const chunk of chunks(first)) await write(out, chunk)
+    const header = await headerLines(context, path, format, layout && headerOf(layout, config.optionalText('prefix')))
+    if (toFile) await writeFile(path, chunks(header, first), 0)
+    else for await (const chunk of chunks(header, first)) await write(out, chunk)
   } finally {
     progress.stop()
     await pages.return(undefined)
@@ -99,6 +106,8 @@ export async function exportDirectory(context: CommandContext, path: string, for
   const warning = formatter.warning?.()
   if (warning !== undefined) warn(err, [warning])
   warn(err, [`the export has only this node's multi-master records. For the records of strong buckets, see ${runbook}`])
+  if (hasLayout(config) && layout === undefined)
+    warn(err, ['the buckets and indexes are unreadable: import the records into a cluster that has them'])
   if (toFile) report(context, path, records, bytes, started)
   if (!isDamaged) return exitCode.ok
   throw new CliError(

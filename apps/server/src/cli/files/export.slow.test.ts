@@ -131,7 +131,7 @@ describe('every export can be imported', () => {
     for (const fill of ['\x01', '\x02', '\x03']) await from.caskade('put', 'cart:long', fill.repeat(100_000))
     for (const value of ['tea', '=milk;=1']) await from.caskade('put', 'cart:short', value)
     const siblings = async (server: Server) =>
-      (await server.caskade('export')).out
+      (await server.caskade('export', '--records-only')).out
         .trim()
         .split('\n')
         .map((line) => JSON.parse(line).siblings.map(JSON.stringify).sort())
@@ -144,7 +144,7 @@ describe('every export can be imported', () => {
     }
 
     const to = await withBucket()
-    await writeFile(file, (await from.caskade('export')).out.replace(/^\{/gm, '{"condition": "ifNotExists", '))
+    await writeFile(file, (await from.caskade('export')).out.replace(/^\{(?="key")/gm, '{"condition": "ifNotExists", '))
     expect((await to.caskade('import', file)).out).toMatch(/^imported 2 records/)
     expect((await to.caskade('import', file, '--skip-bad-lines')).err.match(/condition/g)).toHaveLength(2)
     expect(await siblings(to)).toEqual(await siblings(from))
@@ -231,6 +231,7 @@ describe('after an interruption', () => {
       text
         .trim()
         .split('\n')
+        .slice(1)
         .map((line) => JSON.parse(line).key as string)
     const complete = (await server.caskade('export')).out
     expect(keysIn(complete).toSorted()).toEqual(all.map(({ key }) => key).sort())

@@ -10,14 +10,15 @@ import { warn } from '../output/terminal-text.js'
 import { linesOf } from '../records/record-pages.js'
 import { collectionLines, listedCollection, typeMarker } from './collection-export.js'
 import { type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
-import { formatterOf, isGzip, report, writeFile } from './export-output.js'
+import { type ExportHeader, headerOf } from './export-header-format.js'
+import { formatterOf, hasLayout, headerLines, isGzip, report, writeFile } from './export-output.js'
 import { ExportPages, type ExportPosition } from './export-pages.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
 import { oldCheckpointKey, oldCheckpointPrefix } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisLink } from './redis-link.js'
-import { fetchServerInfo, fetchSourceContents } from './server-info.js'
+import { fetchLayout, fetchProtections, fetchServerInfo } from './server-info.js'
 
 interface ExportProgress extends ExportPosition {
   records: number
@@ -67,19 +68,23 @@ function recordsOf(
 }
 
 /**
- * After a full export, warns about what the file leaves out, such as indexes and users. A partial export is not meant
+ * After a full export, warns about what the file leaves out, such as the users. A partial export is not meant
  * as a copy of the database, and gets no warning.
  */
 async function warnOfOmissions({ config, err }: CommandContext, client: NodeClient): Promise<void> {
   if (!config.has('prefix') && !config.has('limit'))
-    warn(err, omissionMessages('export', await fetchSourceContents(client)))
+    warn(err, omissionMessages('export', await fetchProtections(client)))
 }
+
+const fetchHeader = async ({ config }: CommandContext, failover: Failover): Promise<ExportHeader | undefined> =>
+  hasLayout(config) ? headerOf(await fetchLayout(failover), config.optionalText('prefix')) : undefined
 
 /** Exports to an RDB file. Such an export cannot resume, and always starts over. */
 async function exportRdb(context: CommandContext, path: string): Promise<ExitCode> {
   const { config, out, err } = context
   if (config.has('limit')) throw new CliError(exitCode.usage, '--limit cannot be used for an RDB file')
   const { RdbExport } = await import('../move-in/rdb-export.js')
+  const { encodeSupplement } = await import('../move-in/rdb-supplement-format.js')
   const started = performance.now()
   const client = await NodeClient.from(config)
   const link = new RedisLink(config, client)
@@ -88,7 +93,13 @@ async function exportRdb(context: CommandContext, path: string): Promise<ExitCod
   )
   try {
     const { keysEstimate } = await fetchServerInfo(client)
-    const rdb = new RdbExport(link, config.optionalText('prefix'))
+    using failover = await Failover.of(client, config.number('timeout-ms'))
+    const prefix = config.optionalText('prefix')
+    const pages = new ExportPages(failover, prefix, undefined).from(undefined)
+    const supplement = config.boolean('records-only')
+      ? []
+      : encodeSupplement(await fetchHeader(context, failover), pages)
+    const rdb = new RdbExport(link, prefix, supplement)
     const chunks = rdb.chunks(() => progress.update(rdb.keys, keysEstimate, rdb.keys))
     if (path === '-') for await (const chunk of chunks) await write(out, chunk)
     else {
@@ -126,8 +137,10 @@ export const exportFile: Command = async (context) => {
     const { identity, keysEstimate } = await fetchServerInfo(client)
     using failover = await Failover.of(client, config.number('timeout-ms'))
     using link = new FailoverLink(config, failover)
+    const header = await fetchHeader(context, failover)
+    const firstLines = await headerLines(context, path, format, header)
     // No progress is saved for gzip, because a compressed stream cannot be resumed.
-    if (toFile && !isGzip(path)) saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit])
+    if (toFile && !isGzip(path)) saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit, header])
     const stored = config.boolean('restart') ? undefined : saved?.read()
     const resumedHash =
       stored && (await hasWitness(client, stored.witness)) && (await hashOfPart(`${path}.part`, stored))
@@ -171,7 +184,10 @@ export const exportFile: Command = async (context) => {
       if (plain.length > 0) yield flush()
     }
     async function* chunks(): AsyncGenerator<Buffer> {
-      if (resumed === undefined) yield counted(Buffer.from(formatter.start))
+      if (resumed === undefined) {
+        yield counted(Buffer.from(formatter.start))
+        if (firstLines.length > 0) yield counted(formatter.page(firstLines, true))
+      }
       const pages = new ExportPages(failover, prefix, config.has('limit') ? () => limit - records : undefined)
       for await (const { body, next } of pages.from(resumed)) {
         const { lines, count, last } = recordsOf(body, formatter)

@@ -1,5 +1,6 @@
 import type { Config } from '../../config/resolve-config.js'
 import type { Argument } from '../../rdb/rdb-format.js'
+import type { HttpRequest, HttpResponse } from '../client/node-client.js'
 import type { Failover } from './failover.js'
 import { RedisError, type RedisReply } from './redis-connection.js'
 import { RedisLink } from './redis-link.js'
@@ -29,6 +30,11 @@ export class FailoverLink implements Disposable {
   /** Runs a command with retries. Use it only for reads, because the command may run more than once. */
   call(...args: Argument[]): Promise<RedisReply> {
     return this.retry((link) => link.call(...args))
+  }
+
+  /** Sends a read to the HTTP port, with retries. */
+  ask(request: HttpRequest): Promise<HttpResponse> {
+    return this.#failover.read(request)
   }
 
   async retry<T>(attempt: (link: RedisLink) => Promise<T>): Promise<T> {

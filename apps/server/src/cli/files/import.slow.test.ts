@@ -71,7 +71,7 @@ describe('files give the same records as clean ones', () => {
     ['empty rows and columns', ',,,\n,key,value,\n,a,1,\n,,,\n,b,"two, too",\n,,,\n', ''],
     ['other names and order', '"Value ","KEY"\n"1","a"\n"two, too","b"', ''],
     ['a title', 'All "our" keys; values,\n\nkey,value\na,1\nb,"two, too"\n', 'the header is line 3'],
-    ['another column', 'key,value,ttl\na,1,5\nb,"two, too",\n', 'these columns are not imported: "ttl"'],
+    ['another column that is empty', 'key,value,ttl\na,1,\nb,"two, too",\n', ''],
   ])('CSV with %s', async (_how, text, warning) => {
     const { code, err, records } = await importOne('table.csv', text)
     expect([code, records]).toEqual([0, { a: '1', b: 'two, too' }])
@@ -112,14 +112,27 @@ describe('records', () => {
   })
 
   test.each([
-    ['in.ndjson', '{"key": "a", "value": 1}\n{"key": "b", "value": 1, "expiresAt": 4102444800}\n'],
-    ['in.csv', 'key,value,expires_at\nb,1,4102444800\na,1,\n'],
-  ])('an expiry in seconds is counted in a warning: %s', async (name, text) => {
-    const { code, out, err, lines } = await importOne(name, text, '-o', 'json')
-    expect([code, lines.length, JSON.parse(out).expired]).toEqual([0, 1, 1])
-    expect(err).toMatch(
-      /^warning: 1 record had expired already, the first in line 2: .*milliseconds.* means 1970-02-17\n$/,
-    )
+    ['in.ndjson', '{"key": "b", "value": 2, "expiresAt": TIME}'],
+    ['in.ndjson', '{"key": "b", "value": 2, "expiresAt": "TIME"}'],
+    ['in.ndjson', '{"key": "b", "type": "set", "members": ["x"], "expiresAt": TIME}'],
+    ['in.ndjson', '{"key": "b", "value": 2, "siblings": [{"value": 2, "expiresAt": TIME}]}'],
+    ['in.csv', 'key,value,expires_at\nb,2,TIME\n'],
+  ])('an expiry in seconds is a bad line, and one that has passed is not: %s, %j', async (name, text) => {
+    const { run } = await importer()
+    await run('in.ndjson', ab)
+    expect(await run(name, text.replace('TIME', '4102444800'))).toMatchObject({
+      code: 1,
+      records: { a: 1, b: 'é😀' },
+      err: expect.stringMatching(/line \d, column \d+.*milliseconds.* means 1970-02-17/),
+    })
+    const { code, lines } = await run(name, text.replace('TIME', '1700000000000'))
+    expect([code, lines]).toEqual([0, ['{"key": "a", "value": 1}']])
+  })
+
+  test('that have expired are counted in a warning', async () => {
+    const text = `${ab}{"key": "c", "value": 1, "expiresAt": 1700000000000}\n`
+    const { out, err } = await importOne('in.ndjson', text, '-o', 'json')
+    expect([JSON.parse(out).expired, err]).toEqual([1, 'warning: 1 record had expired already, the first in line 3\n'])
   })
 })
 
@@ -152,20 +165,26 @@ describe('documents', () => {
     ])
   })
 
-  test.each([
-    [
-      'id,at\nu1,1\nu1,2\n',
-      'at least 1 record replaced an earlier one with the same key (line 3 has the key of line 2)',
-    ],
-    ['id,n\nu1,1\nTotal,1\n', 'line 3 looks like a row of totals'],
-    ['id,n\nu1 ,1\n', 'line 2: the key begins or ends with a space'],
-    [',id\n0,u1\n', 'column 1 has no name'],
-  ])('get a warning for %j', async (text, warning) => {
-    expect(await importOne('in.csv', text, '--key', 'id')).toMatchObject({
-      code: 0,
-      err: expect.stringContaining(warning),
-    })
+  test('may be repeated unchanged, and be named like a total if others follow', async () => {
+    const { code, err, records } = await importOne('in.csv', 'id\nu1\nsum\n\nu1\n', '--key', 'id')
+    expect([code, err, records]).toEqual([0, '', { u1: { id: 'u1' }, sum: { id: 'sum' } }])
   })
+})
+
+test.each([
+  ['id,at\nu1,1\nu1,2\n', 'line 3, column 1: the record would replace that of line 2', { u1: { id: 'u1', at: '2' } }],
+  ['id\nu1\nTotal\n\n', 'line 3, column 1 (id): the last row looks like a row of totals', { u1: {}, Total: {} }],
+  ['id,n\nu1 ,1\n', 'line 2, column 1 (id): the key begins or ends with a space', { 'u1 ': {} }],
+  [',id\n0,u1\n1,u2\n', 'line 2, column 1: column 1 has no name', { u1: { id: 'u1' }, u2: {} }],
+  ['key,value,ttl\na,1,\nb,2,5\n', 'line 3, column 3 (ttl): the column "ttl" is left out', { a: '1', b: '2' }],
+])('a likely mistake is a bad line, and with --lenient one warning: %j', async (text, message, records) => {
+  const { run } = await importer()
+  const flags = text.startsWith('key') ? [] : ['--key', 'id']
+  const refused = await run('in.csv', text, ...flags)
+  expect(refused).toMatchObject({ code: 1, lines: [], err: expect.stringContaining(message) })
+  expect(refused.err).toContain('--lenient')
+  const accepted = await run('in.csv', text, ...flags, '--lenient')
+  expect(accepted).toMatchObject({ code: 0, records, err: expect.stringMatching(/^warning: .*line \d.*\n$/) })
 })
 
 test('a message names the line, the column and the cause, and nothing of a small file is stored', async () => {

@@ -1,4 +1,6 @@
+import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
+import { buffer } from 'node:stream/consumers'
 import { jobsOf } from '@caskade/backup/node-side'
 import { valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
@@ -13,19 +15,21 @@ import { createProgress } from '../output/progress.js'
 import { printable } from '../output/terminal-text.js'
 import { BatchSender, RefusedError } from './batch-sender.js'
 import { type CollectionChunk, storeCollectionChunk } from './collection-import.js'
+import { headerFileOf } from './export-header-format.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
+import { headerFrom, ImportLayout, LayoutError } from './import-layout.js'
 import type { InputPosition } from './import-window.js'
 import { type InputText, openText } from './input-text.js'
 import { badLineText } from './json-errors.js'
-import { jsonRecords } from './json-records.js'
-import type { BadLine, ImportRules, RecordReader } from './line-writes.js'
+import { type HeaderLine, jsonRecords } from './json-records.js'
+import { type BadLine, type ImportRules, type ImportWrite, latestSiblingOf, type RecordReader } from './line-writes.js'
 import { recordTextBytesMax } from './long-records.js'
 import { LostRecords } from './lost-records.js'
 import { deleteOldCheckpoints, oldCheckpointKey } from './old-checkpoints.js'
 import { hasWitness, ProgressFile, type Witness, witnessIn } from './progress-file.js'
 import { RedisError } from './redis-connection.js'
-import { fetchServerInfo, type ServerInfo, siblingPrefixes } from './server-info.js'
+import { fetchServerInfo, type ServerInfo } from './server-info.js'
 
 /**
  * The saved state of an interrupted import. `witness` is a sample record that was written after all input up to
@@ -53,12 +57,22 @@ function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   return !/json(?:l|lines)?(?:\.gz)?$/i.test(name) && !/^\s*[[{]/.test(head)
 }
 
-async function readerOf(
+/** Reads a CSV file. If an export has written its header to a second file, that comes first. */
+async function* csvWithHeader(text: InputText, rules: ImportRules): RecordReader<HeaderLine> {
+  const path = headerFileOf(text.name)
+  if (!rules.isRecordsOnly && rules.keyFields === undefined && existsSync(path)) {
+    const { chunks } = await openText(path, process.stdin)
+    yield [{ header: headerFrom(await buffer(chunks), path, rules.keyPrefix) }]
+  }
+  yield* (await import('./csv-records.js')).csvRecords(text, rules)
+}
+
+function readerOf(
   text: InputText,
   format: string | undefined,
   rules: ImportRules,
-): Promise<RecordReader<CollectionChunk>> {
-  if (isCsv(text, format)) return (await import('./csv-records.js')).csvRecords(text, rules)
+): RecordReader<CollectionChunk | HeaderLine> {
+  if (isCsv(text, format)) return csvWithHeader(text, rules)
   return jsonRecords(text, rules, format === undefined ? undefined : format === 'dynamodb')
 }
 
@@ -98,23 +112,74 @@ async function serverInfoOf({ config, err }: CommandContext, client: NodeClient)
   }
 }
 
-async function importRecords(context: CommandContext, text: InputText, client: NodeClient): Promise<Outcome> {
+/** Prints a line to standard error. On a terminal, it erases the progress bar first. */
+const printTo = ({ err }: CommandContext, message: string): void =>
+  void err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${message}\n`)
+
+/** The node that a file is imported into. */
+interface Destination {
+  readonly client: NodeClient
+  readonly failover: Failover
+  readonly serverInfo: ServerInfo
+  /** When `serverInfo` arrived, by `performance.now()`. */
+  readonly infoAtMs: number
+  readonly layout: ImportLayout
+}
+
+async function withDestination<T>(
+  context: CommandContext,
+  text: InputText,
+  use: (destination: Destination) => Promise<T>,
+): Promise<T> {
+  const { config } = context
+  const [isDryRun, timeoutMs] = [config.boolean('dry-run'), config.number('timeout-ms')]
+  const client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
+  try {
+    const serverInfo = await serverInfoOf(context, client)
+    const infoAtMs = performance.now()
+    using failover = isDryRun ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
+    const layout = await ImportLayout.of({
+      failover,
+      identity: serverInfo.identity,
+      isOrdered: serverInfo.isOrdered,
+      path: text.stamp && text.name,
+      isDryRun,
+      warn: (message) => printTo(context, `warning: ${printable(message)}`),
+    })
+    return await use({ client, failover, serverInfo, infoAtMs, layout }).catch(async (error: unknown) => {
+      await layout.abandon()
+      throw error
+    })
+  } finally {
+    client.close()
+  }
+}
+
+const expires = ({ type, expiresAt, ttlMs, siblings }: ImportWrite['operation']): boolean =>
+  siblings?.every(expires) ?? (type !== 'put' || expiresAt !== 0 || ttlMs !== 0)
+
+/** Stores the records of a JSON or CSV file. `skips` is whether it continues after a bad line. */
+async function importRecords(
+  context: CommandContext,
+  text: InputText,
+  { client, failover, serverInfo, infoAtMs, layout }: Destination,
+  format: string | undefined,
+  skips: boolean,
+): Promise<Outcome> {
   const { config, err } = context
   const isDryRun = config.boolean('dry-run')
-  const skips = config.boolean('skip-bad-lines')
-  const format = config.optionalText('format')
-  // On a terminal, erase the progress bar before printing the line.
-  const printLine = (message: string) => err.write(`${err.isTTY === true ? '\r\x1b[K' : ''}${message}\n`)
-  const warn = (message: string) => void printLine(`warning: ${printable(message)}`)
+  const printLine = (message: string) => printTo(context, message)
+  const warn = (message: string) => printLine(`warning: ${printable(message)}`)
+  const keepsSiblings = config.boolean('siblings')
   const keyFields = keyFieldsOf(config)
   const keyPrefix = config.optionalText('key-prefix') ?? ''
-  const serverInfo = await serverInfoOf(context, client)
-  const infoAtMs = performance.now()
   const { valueBytesMax = storeValueBytesMax } = serverInfo
   // Accept records of at least 64 MiB, because an export may write that much JSON-escaped text for one value. Escaping
   // can make a value six times as long.
   const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
-  const reader = await readerOf(text, format, { valueBytesMax, recordBytesMax, keyFields, keyPrefix, warn })
+  const [isRecordsOnly, isLenient] = [config.boolean('records-only'), config.boolean('lenient')]
+  const rules = { valueBytesMax, recordBytesMax, keyFields, keyPrefix, isRecordsOnly, isLenient, warn }
+  const reader = readerOf(text, format, rules)
 
   // `job` identifies this import, and the progress file's encryption key is derived from it. `job` includes the first
   // 64 KiB of the input, so the progress file cannot be decrypted without the input file.
@@ -126,6 +191,9 @@ async function importRecords(context: CommandContext, text: InputText, client: N
     keyFields,
     keyPrefix,
     valueBytesMax,
+    isRecordsOnly,
+    isLenient,
+    keepsSiblings,
   ]
   const saved = isDryRun || text.stamp === undefined ? undefined : new ProgressFile<ImportProgress>(text.name, job)
   const previous = config.boolean('restart') ? undefined : saved?.read()
@@ -140,11 +208,9 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   }
   let refused = 0
   const bodyBytesMax = jsonBytesMaxOf(valueBytesMax)
-  const timeoutMs = config.number('timeout-ms')
-  using failover = isDryRun ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
   const sender = new BatchSender({
     failover,
-    siblingPrefixes: failover.isCluster ? await siblingPrefixes(client) : [],
+    siblingPrefixes: layout.siblingPrefixes,
     nodeClockMs: serverInfo.clockMs + performance.now() - infoAtMs,
     recordsMax: config.number('batch-records'),
     bytesMax: Math.min(config.number('batch-bytes'), bodyBytesMax),
@@ -163,7 +229,7 @@ async function importRecords(context: CommandContext, text: InputText, client: N
       if (witness) saved.save({ position, witness, sinceMs: serverInfo.clockMs })
     },
   })
-  const lost = new LostRecords(serverInfo.clockMs, keyFields !== undefined)
+  const lost = new LostRecords(serverInfo.clockMs, rules)
   const clock = () => performance.now()
   const progress = await createProgress(isDryRun ? 'checking' : 'importing', err, config.boolean('progress'), clock)
 
@@ -182,6 +248,8 @@ async function importRecords(context: CommandContext, text: InputText, client: N
   async function storeChunk(chunk: CollectionChunk, followsSameKey: boolean): Promise<BadLine | undefined> {
     const bad = (cause: string) => ({ line: chunk.line, column: '1', cause })
     if (chunk.isMore && !followsSameKey) return bad('a line with "more" must follow a valid line of the same key')
+    const problem = layout.problemOf(chunk.key, chunk.expiresAt !== 0)
+    if (problem !== undefined) return bad(problem)
     if (toSkip <= 0) {
       // Finish the pending batches first, because an earlier line may write the same key.
       if (!isDryRun) await sender.finish()
@@ -196,20 +264,42 @@ async function importRecords(context: CommandContext, text: InputText, client: N
     return undefined
   }
 
+  /** Returns the write to send for a record, or a bad line if it or another record would be lost. */
+  function checked(read: ImportWrite): ImportWrite | BadLine | undefined {
+    if (oldCheckpointKey(read.bytes) !== undefined) return undefined
+    const { siblings } = read.operation
+    const write = siblings !== undefined && (siblings.length === 1 || !keepsSiblings) ? latestSiblingOf(read) : read
+    const { operation } = write
+    const cause =
+      layout.problemOf(operation.key, expires(operation), operation.siblings !== undefined) ?? lost.track(write)
+    return cause === undefined ? write : { line: write.line, column: '1', cause }
+  }
+
   try {
     for await (const records of reader) {
       for (const item of records) {
         const keyBefore = unfinished
         unfinished = undefined
-        const record = 'isMore' in item ? await storeChunk(item, keyBefore?.equals(item.key) === true) : item
+        if ('header' in item) {
+          if (item.header === undefined) continue
+          // Concatenated exports have further headers, and the earlier records belong to the earlier buckets.
+          await sender.finish()
+          await layout.plan(item.header)
+          await layout.create()
+          continue
+        }
+        const record =
+          'isMore' in item
+            ? await storeChunk(item, keyBefore?.equals(item.key) === true)
+            : 'cause' in item
+              ? item
+              : checked(item)
         if (record === undefined) continue
         if ('cause' in record) {
           if (record.isFatal || !(skips || isDryRun)) throw new RefusedError(badLineText(record))
           reportBadLine(record)
           continue
         }
-        if (oldCheckpointKey(record.bytes) !== undefined) continue
-        lost.track(record)
         if (toSkip-- > 0) continue
         outcome.records++
         outcome.bytes += record.bytes.length + 1
@@ -249,7 +339,7 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
   const isRefusal = error instanceof RefusedError
   const reason = `${isRefusal || !(error instanceof CliError) ? `${name}: ` : ''}${(error as Error).message}`
   const code = error instanceof CliError ? error.exitCode : exitCode.failed
-  if (stored === undefined) return new CliError(code, reason)
+  if (stored === undefined || error instanceof LayoutError) return new CliError(code, reason)
   const advice = isRefusal
     ? 'fix the line, then run the command again. --dry-run lists all bad lines, and --skip-bad-lines leaves ' +
       'them out'
@@ -257,25 +347,29 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
   return new CliError(code, `${reason}\n${countOf(stored, 'record')} ${stored === 1 ? 'is' : 'are'} stored; ${advice}`)
 }
 
-/** Imports Redis data from the RDB file `text`, or from a running server if `text` is absent. */
-async function importRedis(context: CommandContext, text?: InputText): Promise<ExitCode> {
+async function importServer(context: CommandContext): Promise<ExitCode> {
   const client = await NodeClient.from(context.config)
   try {
     const { valueBytesMax = storeValueBytesMax } = await serverInfoOf(context, client)
-    if (text !== undefined)
-      return await (await import('../move-in/import-rdb.js')).importRdb(context, client, valueBytesMax, text)
     return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
   } finally {
-    text?.close()
     client.close()
   }
+}
+
+async function importRdbFile(context: CommandContext, text: InputText, destination: Destination): Promise<ExitCode> {
+  const { valueBytesMax = storeValueBytesMax } = destination.serverInfo
+  const importLines = (lines: InputText) =>
+    importRecords(context, lines, destination, 'ndjson', context.config.boolean('skip'))
+  const { importRdb } = await import('../move-in/import-rdb.js')
+  return importRdb(context, { ...destination, valueBytesMax, importLines }, text)
 }
 
 export const importFile: Command = async (context) => {
   const { config, args, out, input } = context
   const started = performance.now()
   const [path] = args
-  if (path === undefined && (config.has('from') || config.boolean('finish'))) return importRedis(context)
+  if (path === undefined && (config.has('from') || config.boolean('finish'))) return importServer(context)
   const isFlag = (name: 'from' | 'follow' | 'finish') => config.resolved.get(name)?.source === 'flag'
   if (path === undefined || isFlag('from') || isFlag('follow') || isFlag('finish'))
     throw new CliError(
@@ -285,11 +379,15 @@ export const importFile: Command = async (context) => {
   if (/^(?:redis|valkey)s?:\/\//.test(path))
     throw new CliError(exitCode.usage, 'the argument is the address of a server, not a file: give it with --from')
   const text = await openText(path, input)
-  if (isRdb(text.head) || config.optionalText('format') === 'rdb') return importRedis(context, text)
-  let client: NodeClient | undefined
+  const format = config.optionalText('format')
   try {
-    client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
-    const outcome = await importRecords(context, text, client)
+    if (isRdb(text.head) || format === 'rdb')
+      return await withDestination(context, text, (destination) => importRdbFile(context, text, destination))
+    const outcome = await withDestination(context, text, async (destination) => {
+      const stored = await importRecords(context, text, destination, format, config.boolean('skip-bad-lines'))
+      await destination.layout.finish()
+      return stored
+    })
     const { records, bytes, badLines } = outcome
     const dryRun = config.boolean('dry-run')
     const seconds = (performance.now() - started) / 1000
@@ -304,6 +402,5 @@ export const importFile: Command = async (context) => {
     return succeeded ? exitCode.ok : exitCode.failed
   } finally {
     text.close()
-    client?.close()
   }
 }

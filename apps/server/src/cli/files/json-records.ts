@@ -6,6 +6,7 @@ import { operationMembers, readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
 import { isDynamoItem, plainDocument } from './dynamodb-item.js'
+import { decodeHeader, type ExportHeader, headerMember } from './export-header-format.js'
 import type { InputText } from './input-text.js'
 import { badLine, firstNotUtf8 } from './json-errors.js'
 import { itemSplitter, type JsonItem, withoutWhitespace } from './json-items.js'
@@ -219,6 +220,20 @@ function checkLength(bytes: Buffer, { valueBytesMax, keyFields }: ImportRules): 
     throw tooLargeError(0, `the object with ${namesOf(members)}`, valueBytesMax)
 }
 
+/** The header of an export, which is absent if the import ignores it. */
+export interface HeaderLine {
+  readonly header: ExportHeader | undefined
+}
+
+function headerLineOf({ bytes, line, column }: JsonItem, rules: ImportRules): HeaderLine | BadLine {
+  try {
+    return { header: rules.isRecordsOnly ? undefined : decodeHeader(JSON.parse(bytes.toString()), rules.keyPrefix) }
+  } catch (error) {
+    // Without their buckets, the following records would not be stored as they were.
+    return { line, column: `${column}`, cause: (error as Error).message, isFatal: true }
+  }
+}
+
 /**
  * Reads the records of a JSON file. If `isDynamo` is `undefined`, the DynamoDB format is detected from the first item.
  */
@@ -226,11 +241,13 @@ export async function* jsonRecords(
   text: InputText,
   rules: ImportRules,
   isDynamo: boolean | undefined,
-): RecordReader<CollectionChunk> {
+): RecordReader<CollectionChunk | HeaderLine> {
   const splitter = itemSplitter(text.head, rules.recordBytesMax)
   const { keyFields } = rules
 
-  function read(item: JsonItem): ImportWrite | CollectionChunk {
+  type Item = ImportWrite | CollectionChunk | HeaderLine | BadLine
+
+  function read(item: JsonItem): Item {
     const { bytes, line } = item
     if (!isUtf8(bytes)) throw new RecordError(firstNotUtf8(bytes), notUtf8)
     checkLength(bytes, rules)
@@ -240,10 +257,11 @@ export async function* jsonRecords(
     const write = bytes.includes(splitter.lineEnd) ? undefined : parseVerbatim(item, rules)
     if (write !== undefined) return write
     const members = membersOf(bytes)
+    if (members.some(({ name }) => name === headerMember)) return headerLineOf(item, rules)
     return collectionChunkOf(line, bytes, members, rules) ?? writeOf(line, recordMembers(members), rules)
   }
 
-  function* records(items: Iterable<JsonItem | BadLine>): Generator<ImportWrite | CollectionChunk | BadLine> {
+  function* records(items: Iterable<JsonItem | BadLine>): Generator<Item> {
     for (const item of items) {
       if ('cause' in item) return yield item
       try {

@@ -14,6 +14,10 @@ export interface ImportRules {
   /** The fields that form a document's key, or `undefined` if the file has records with `key` and `value`. */
   keyFields: readonly string[] | undefined
   keyPrefix: string
+  /** Whether the header of an export is ignored. */
+  isRecordsOnly?: boolean
+  /** Whether a likely mistake, such as an unknown column, is only a warning. */
+  isLenient?: boolean
   warn(message: string): void
 }
 
@@ -131,6 +135,14 @@ function compactMembers({ value, tag, expiresAt, ttlMs }: Operation): string {
   if (tag === valueTag.json) return `${expiry},"value":${value}`
   const encoding = tag === valueTag.text ? 'base64-text' : 'base64'
   return `${expiry},"value":"${value.toString('base64')}","encoding":"${encoding}"`
+}
+
+/** Returns a write of only the latest of a record's siblings. */
+export function latestSiblingOf(write: ImportWrite): ImportWrite {
+  const { value, tag, expiresAt, ttlMs } = write.operation.siblings![0]!
+  const { siblings: _, ...plain } = write.operation
+  const operation = { ...plain, value, tag, expiresAt, ttlMs }
+  return { line: write.line, operation, bytes: splitIntoLines({ ...write, operation }, 0)[0]! }
 }
 
 /**

@@ -1,52 +1,61 @@
-import { isLongPast, longPastText } from '../../http/data/past-expiry.js'
+import { crc32 } from 'node:zlib'
 import { countOf } from '../../number-text.js'
-import type { ImportWrite } from './line-writes.js'
+import type { ImportRules, ImportWrite } from './line-writes.js'
 
-/** Duplicate keys are detected only within blocks of this many consecutive records, which bounds the memory. */
-const runRecords = 1000
+/** Repeated keys are detected only within runs of this many records or bytes of keys, which bounds the memory. */
+const runRecordsMax = 100_000
+const runBytesMax = 8 << 20
 
-/**
- * Counts imported records that will be missing afterwards, because they have already expired or a duplicate key
- * overwrites them.
- */
+/** Finds imported records that would be missing afterwards, because they have expired or a repeated key replaces them. */
 export class LostRecords {
   expired = 0
   #firstExpiredLine = 0
-  #longPast: number | undefined
   #repeated = 0
   #firstRepeated = ''
-  readonly #lines: Map<string, number> | undefined
+  /** For each key of the current run, its line and the checksum of its value. */
+  readonly #seen: Map<string, readonly [line: number, checksum: number]> | undefined
+  #seenBytes = 0
   readonly #clockMs: number
+  readonly #isLenient: boolean
 
   /**
-   * `hasUniqueKeys` enables warnings about duplicate keys. It is set if `--key` names the key fields, because a
-   * duplicate then suggests that the wrong fields were chosen, rather than a newer version of the record.
+   * Keys must be unique only if `--key` names their fields, because a repeated one then suggests that the wrong fields
+   * were chosen, rather than a newer version of the record.
    */
-  constructor(clockMs: number, hasUniqueKeys: boolean) {
+  constructor(clockMs: number, { keyFields, isLenient = false }: ImportRules) {
     this.#clockMs = clockMs
-    this.#lines = hasUniqueKeys ? new Map() : undefined
+    this.#seen = keyFields && new Map()
+    this.#isLenient = isLenient
   }
 
-  track({ line, operation: { key, expiresAt } }: ImportWrite): void {
-    if (expiresAt !== 0 && expiresAt <= this.#clockMs) {
-      if (this.expired++ === 0) this.#firstExpiredLine = line
-      if (isLongPast(expiresAt)) this.#longPast ??= expiresAt
+  /** Notes a record. Returns why it must not be imported, if it would replace another document. */
+  track({ line, operation: { key, value, expiresAt } }: ImportWrite): string | undefined {
+    if (expiresAt !== 0 && expiresAt <= this.#clockMs && this.expired++ === 0) this.#firstExpiredLine = line
+    const seen = this.#seen
+    if (seen === undefined) return undefined
+    const [name, checksum] = [key.toString('latin1'), crc32(value)]
+    const earlier = seen.get(name)
+    if (earlier !== undefined && earlier[1] !== checksum) {
+      if (!this.#isLenient)
+        return (
+          `the record would replace that of line ${earlier[0]}, which has the same key: if a key has several fields, ` +
+          'name all with --key FIELD,FIELD. To keep the last record of each key, use --lenient'
+        )
+      if (this.#repeated++ === 0) this.#firstRepeated = `line ${line} has the key of line ${earlier[0]}`
     }
-    const lines = this.#lines
-    if (lines === undefined) return
-    const name = key.toString('latin1')
-    if (lines.has(name) && this.#repeated++ === 0)
-      this.#firstRepeated = `line ${line} has the key of line ${lines.get(name)}`
-    if (lines.size === runRecords) lines.clear()
-    lines.set(name, line)
+    if (seen.size === runRecordsMax || this.#seenBytes > runBytesMax) {
+      seen.clear()
+      this.#seenBytes = 0
+    }
+    seen.set(name, [line, checksum])
+    this.#seenBytes += name.length
+    return undefined
   }
 
   *warnings(): Generator<string> {
     if (this.expired > 0)
-      yield `${countOf(this.expired, 'record')} had expired already, the first in line ${this.#firstExpiredLine}` +
-        (this.#longPast === undefined ? '' : `: ${longPastText(this.#longPast)}`)
+      yield `${countOf(this.expired, 'record')} had expired already, the first in line ${this.#firstExpiredLine}`
     if (this.#repeated > 0)
-      yield `at least ${countOf(this.#repeated, 'record')} replaced an earlier one with the same key (${this.#firstRepeated}): ` +
-        'if a key has several fields, name all with --key FIELD,FIELD'
+      yield `at least ${countOf(this.#repeated, 'record')} replaced an earlier one with the same key (${this.#firstRepeated})`
   }
 }

@@ -13,7 +13,7 @@ const keysIn = (text: string): string[] =>
     .split('\n')
     .filter(Boolean)
     .map((line) => JSON.parse(line))
-    .filter(({ key, more }) => !more && !key.startsWith('\0caskade'))
+    .filter(({ key, more }) => key !== undefined && !more && !key.startsWith('\0caskade'))
     .map(({ key }) => key)
     .sort()
 
@@ -83,18 +83,15 @@ test('each format carries nested buckets to another cluster, and collections nee
     await from.run(`export ${file} --format ${format}`)
     await to.redis.last('FLUSHALL')
     await to.run(`import ${file}`)
-    // Redis has no siblings.
-    expect(await contentOf(to, keys), format).toEqual(
-      format === 'rdb' ? { ...expected, siblings: undefined } : expected,
-    )
+    expect(await contentOf(to, keys), format).toEqual(expected)
   }
   for (const format of ['ndjson', 'rdb']) {
-    const { code, err } = await whole.attempt(`import ${join(directory, format)}`)
+    const { code, err } = await whole.attempt(`import ${join(directory, format)} --records-only --no-siblings`)
     expect([code, err]).toEqual([1, expect.stringMatching(/multi-master default bucket: .*--kind strong/)])
   }
   await from.redis.last('DEL lock:queue')
   await to.redis.last('FLUSHALL')
-  await to.run('import - --format csv', await from.run('export --format csv --prefix l'))
+  await to.run('import - --format csv', await from.run('export --format csv --prefix l --records-only'))
   expect(keysIn(await to.run('export'))).toEqual(keys.filter((key) => key.startsWith('l') && key !== 'lock:queue'))
 
   const follow = await whole.attempt(`import --from redis://127.0.0.1:${from.server.resp.port} --follow`)

@@ -3,7 +3,7 @@ import { databaseOfKey } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { withoutDatabasePrefix } from '../../keyspace/keys.js'
 import { connectionError, hostOf, type NodeAccess } from '../client/node-address.js'
-import type { NodeClient } from '../client/node-client.js'
+import type { HttpRequest, HttpResponse, NodeClient } from '../client/node-client.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { RedisConnection } from './redis-connection.js'
 
@@ -30,6 +30,11 @@ export class RedisLink extends RedisConnection {
     if (database !== this.#database) await this.call('SELECT', `${database}`)
     this.#database = database
     return withoutDatabasePrefix(database, stored)
+  }
+
+  /** Sends a request to the node's HTTP port. */
+  ask(request: HttpRequest): Promise<HttpResponse> {
+    return this.#http.ask(request)
   }
 
   /** Whether the node's HTTP port responds. */

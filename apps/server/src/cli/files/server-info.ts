@@ -1,6 +1,9 @@
 import type { EvictionSettings } from '@caskade/engine'
 import { evicts, type SourceContents } from '@caskade/engine/internal'
 import type { NodeClient } from '../client/node-client.js'
+import { CliError, exitCode } from '../exit-code.js'
+import { type DatabaseLayout, type ExportedBucket, exportedBuckets } from './export-header-format.js'
+import type { Failover } from './failover.js'
 
 /** The properties of a node that import and export depend on. */
 export interface ServerInfo {
@@ -37,15 +40,26 @@ export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
   }
 }
 
-/** Returns the key prefixes, as latin1, of the buckets that keep concurrent values as siblings. */
-export async function siblingPrefixes(client: NodeClient): Promise<string[]> {
-  const { status, body } = await client.ask({ path: '/api/v1/buckets', accept: [403, 404, 409] })
-  const buckets: { prefix: string; rule?: string }[] = status === 200 ? JSON.parse(body.toString()).buckets : []
-  return buckets.filter(({ rule }) => rule === 'siblings').map(({ prefix }) => Buffer.from(prefix).toString('latin1'))
+export async function fetchBuckets(failover: Failover): Promise<ExportedBucket[]> {
+  const { status, body } = await failover.read({ path: '/api/v1/buckets', accept: [404, 409] })
+  return status === 200 ? exportedBuckets(JSON.parse(body.toString()).buckets) : []
 }
 
-/** Fetches what the database holds besides records, such as indexes and users, as far as this user may see it. */
-export async function fetchSourceContents(client: NodeClient): Promise<SourceContents> {
+/** Fetches the buckets and indexes. Throws if the user may not list them. */
+export async function fetchLayout(failover: Failover): Promise<DatabaseLayout> {
+  const response = await failover.read({ path: '/api/v1/indexes', accept: [403, 404, 409] })
+  if (response.status === 403)
+    throw new CliError(
+      exitCode.failed,
+      `the indexes cannot be exported: ${failover.leaders.fallback.refusal(response)}. To export without buckets and ` +
+        'indexes, use --records-only',
+    )
+  const indexes = response.status === 200 ? JSON.parse(response.body.toString()).indexes : []
+  return { buckets: await fetchBuckets(failover), indexes }
+}
+
+/** Fetches what the database holds that no export can carry, as far as this user may see it. */
+export async function fetchProtections(client: NodeClient): Promise<SourceContents> {
   /**
    * Fetches one field of an API endpoint's response. Returns `undefined` on 404 (an earlier release) or 409 (a store
    * without the feature), and `'unknown'` on other failures.
@@ -60,9 +74,7 @@ export async function fetchSourceContents(client: NodeClient): Promise<SourceCon
   const eviction = await field<object>('status', 'eviction')
   return {
     eviction: eviction !== 'unknown' && eviction,
-    indexes: await field<{ name: string }[]>('indexes'),
     history: await field<boolean>('history', 'isOn'),
     users: users === 'unknown' ? users : users?.filter(({ name }) => name !== 'default'),
-    buckets: await field<{ prefix: string }[]>('buckets'),
   }
 }

@@ -289,7 +289,9 @@ test('an export with a prefix has the keys of multi-master buckets and the value
   const file = join(await temporaryDirectory(), 'some.rdb.gz')
   expect((await caskade('export', file, '--prefix', 'a*')).out).toMatch(/^exported 2 records/)
   const other = await nodeWithCommands()
-  await other.caskade('import', file)
+  expect((await other.caskade('import', file)).err).toMatch(/bucket "a\*:cart:" cannot be created: .* --records-only/)
+  expect(await contentOf(other.respPort)).toEqual({})
+  await other.caskade('import', file, '--records-only')
   expect(await contentOf(other.respPort)).toEqual({
     '0 a*:json': { type: 'string', expiresAt: -1, value: '{"a":1}' },
     '0 a*:cart:1': { type: 'string', expiresAt: 4e12, value: 'tea' },

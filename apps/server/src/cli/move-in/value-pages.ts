@@ -9,7 +9,7 @@ import { scanPages } from './key-scan.js'
 export const sizeCommands = { list: 'LLEN', set: 'SCARD', zset: 'ZCARD', hash: 'HLEN', stream: 'XLEN' } as const
 const membersPerPage = streamNodeEntries
 
-type Entry = [id: Buffer, fields: Buffer[]]
+export type Entry = [id: Buffer, fields: Buffer[]]
 
 export async function* listPages(link: RedisConnection, key: Buffer): AsyncGenerator<Buffer[], undefined> {
   for (let first = 0; ; first += membersPerPage) {

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
-import { readdir, stat } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
-import { bucketFileErrors, bucketFileOf } from '@caskade/backup/node-side'
+import { mkdir, readdir, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+import { Readable } from 'node:stream'
+import { bucketFileErrors, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/node-side'
 import {
   checkEncryption,
   damagedCollections,
@@ -19,8 +20,17 @@ import {
   type VerifyReport,
   versionMin,
 } from '@caskade/engine'
-import { copyCatalog, omissionMessages, realRuntime, recordIs, waitForIndexBuilds } from '@caskade/engine/internal'
+import {
+  checkNoBucketRecords,
+  copyCatalog,
+  omissionMessages,
+  realRuntime,
+  recordIs,
+  refuseUnfinishedRestore,
+  waitForIndexBuilds,
+} from '@caskade/engine/internal'
 import { replacedLines } from '../../admin/scrub/replaced-records.js'
+import { unfinishedMarker } from '../../backup/backup-directory.js'
 import { encryptionFrom } from '../../config/encryption-config.js'
 import { bytesText } from '../../number-text.js'
 import { type Command, write } from '../command-context.js'
@@ -34,6 +44,17 @@ const count = (value: number) => value.toLocaleString('en-US')
  * multi-master buckets.
  */
 const stateDirectoryOf = (directory: string): string => join(directory, 'cluster', 'node')
+
+/** Returns a warning if a command that reads only the store in `directory` leaves out other records of its database. */
+function scopeWarnings(directory: string): string[] {
+  if (existsSync(stateDirectoryOf(directory)))
+    return [
+      `this covers only the strong records of this member. Its state and multi-master records are in ${stateDirectoryOf(directory)}, ` +
+        'from which "caskade export --data-dir" reads the records',
+    ]
+  if (!existsSync(bucketFileOf(directory))) return []
+  return [`this covers only the strong records. Buckets and multi-master records are in ${bucketFileOf(directory)}`]
+}
 
 export const check: Command = async (context) => {
   const { config, args, out } = context
@@ -69,6 +90,10 @@ export const check: Command = async (context) => {
     out.write(
       damaged === 0 ? `${directory} is intact: ${read}\n` : `${directory} is damaged in ${locationsText}: ${read}\n`,
     )
+    if (isMember || existsSync(bucketFileOf(directory)))
+      out.write(
+        `The count is of strong records. The ${isMember ? "member's state and " : ''}multi-master records were checked too.\n`,
+      )
     if (isMember && errors.length > 0)
       out.write('This node is a member of a cluster. To repair it, start it and run "caskade check --cluster".\n')
   }
@@ -93,12 +118,13 @@ async function verify(
   return { ...report, collections: damaged.map(({ key, message }) => ({ key: Buffer.from(key).toString(), message })) }
 }
 
-export const repair: Command = async ({ config, args, out }) => {
+export const repair: Command = async ({ config, args, out, err }) => {
   const directory = resolve(args[0] ?? config.text('data-dir'))
   const report = await repairStore(directory, {
     mmap: config.text('mmap') === 'off' ? 'off' : 'auto',
     encryption: await encryptionFrom(config),
   })
+  warn(err, scopeWarnings(directory))
   if (config.text('output') !== 'table') {
     out.write(`${JSON.stringify({ directory, ...report })}\n`)
     return exitCode.ok
@@ -121,9 +147,10 @@ export const repair: Command = async ({ config, args, out }) => {
   return exitCode.ok
 }
 
-export const dump: Command = async ({ config, args, out }) => {
+export const dump: Command = async ({ config, args, out, err }) => {
   const encryption = await encryptionFrom(config)
   if (existsSync(join(args[0]!, 'CURRENT'))) {
+    warn(err, scopeWarnings(resolve(args[0]!)))
     for await (const line of replacedLines(args[0]!, encryption)) await write(out, `${line}\n`)
     return exitCode.ok
   }
@@ -152,34 +179,77 @@ export const convert: Command = async ({ config, args, out, err }) => {
       exitCode.usage,
       'a bitcask store cannot be encrypted: for an unencrypted copy, use --no-encryption',
     )
-  const isEncrypted = fileKeys(from).some(({ keyId }) => keyId !== undefined)
-  await using source = await openStore(from, {
-    store: kind,
-    readOnly: true,
-    encryption: isEncrypted ? keys : undefined,
-  })
-  // Open and close the new store once, because reopening a store makes its sequence numbers jump ahead. Sequence
-  // numbers serve as record versions, so without the jump the new store would reuse versions of the source store.
-  await (await openStore(to, { store, uniqueVersions: true, encryption })).close()
-  await using target = await openStore(to, { store, uniqueVersions: true, encryption })
-  const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'
-  const catalog = source.bareCatalog!.value
-  const records = await copyRecords(source, target)
-  await copyCatalog(method, catalog, target)
-  const stuck = target.catalog && (await waitForIndexBuilds(target.catalog.indexes, () => realRuntime.sleep(20)))
-  if (stuck) throw new CliError(exitCode.failed, `the index ${stuck.name} cannot be built: ${stuck.problem!.message}`)
-  await target.sync()
-  warn(err, omissionMessages(method, { ...catalog, buckets: existsSync(bucketFileOf(from)) ? 'unknown' : [] }))
-  if (storeExists(stateDirectoryOf(from))) {
-    const { examineMember } = await import('../../backup/stopped-member.js')
-    const { missingKeys, caveats } = await examineMember(join(from, 'cluster'), isEncrypted ? keys : undefined)
-    warn(
-      err,
-      [...missingKeys, ...caveats].map((gap) => `this is a member of a cluster: ${gap}`),
+  const sourceKeys = fileKeys(from).some(({ keyId }) => keyId !== undefined) ? keys : undefined
+  checkNoBucketRecords(from)
+  await using source = await openStore(from, { store: kind, readOnly: true, encryption: sourceKeys })
+  refuseUnfinishedRestore(from, source.bareCatalog!.value)
+  warn(err, await memberCaveats(from, sourceKeys))
+  const isRecordsOnly = config.boolean('records-only')
+  const { indexes = [], ...others } = source.bareCatalog!.value ?? { id: '' }
+  const catalog = { ...others, indexes: isRecordsOnly ? [] : indexes }
+  const { storedBuckets } = await import('../files/stored-layout.js')
+  const buckets = isRecordsOnly ? [] : await storedBuckets(from, sourceKeys)
+  if (store === 'bitcask' && buckets.length + catalog.indexes.length > 0)
+    throw new CliError(
+      exitCode.failed,
+      `${from} has ${buckets.length > 0 ? 'buckets' : 'indexes'}, which a bitcask store cannot hold: to copy the ` +
+        'records without buckets and indexes, use --records-only',
     )
-  }
+  const method = store === 'bitcask' ? 'toBitcask' : 'toLsm'
+  const records = await writeWhole(to, async (directory) => {
+    // Open and close the new store once, because reopening a store makes its sequence numbers jump ahead. Sequence
+    // numbers serve as record versions, so without the jump the new store would reuse versions of the source store.
+    await (await openStore(directory, { store, uniqueVersions: true, encryption })).close()
+    await using target = await openStore(directory, { store, uniqueVersions: true, encryption })
+    const copied = await copyRecords(source, target)
+    await copyCatalog(method, catalog, target)
+    const stuck = target.catalog && (await waitForIndexBuilds(target.catalog.indexes, () => realRuntime.sleep(20)))
+    if (stuck) throw new CliError(exitCode.failed, `the index ${stuck.name} cannot be built: ${stuck.problem!.message}`)
+    await target.sync()
+    if (buckets.length > 0)
+      await writeBucketFile(directory, Readable.from([Buffer.from(JSON.stringify(buckets))]), encryption)
+    return copied
+  })
+  warn(err, omissionMessages(method, catalog))
   out.write(`copied ${count(records)} records from ${from} (${kind}) to ${to} (${store})\n`)
   return exitCode.ok
+}
+
+/** Throws if `directory` is that of a cluster member with only a part of the records. Otherwise returns any warnings. */
+async function memberCaveats(directory: string, encryption: EncryptionOptions | undefined): Promise<string[]> {
+  if (!existsSync(stateDirectoryOf(directory)) && !existsSync(join(directory, 'cluster', 'MEMBER'))) return []
+  const { examineMember } = await import('../../backup/stopped-member.js')
+  const { missingKeys, caveats } = await examineMember(join(directory, 'cluster'), encryption)
+  if (missingKeys.length > 0)
+    throw new CliError(
+      exitCode.failed,
+      `nothing was copied, because this cluster member has only part of the data: ${missingKeys.join('; ')}. For all ` +
+        'records, start the node, run "caskade export FILE", and "caskade import FILE" at a node with the new store, ' +
+        `with --records-only for bitcask. To convert only that part, run "caskade backup --data-dir ${directory} ` +
+        '--partial", and convert the backup',
+    )
+  return caveats.map((each) => `this is a member of a cluster: ${each}`)
+}
+
+/**
+ * Has `fill` write a store, and moves it into the empty or new directory `to`. Until then `to` is marked as unfinished,
+ * so that no program takes a part of the records for all of them.
+ */
+async function writeWhole<T>(to: string, fill: (directory: string) => Promise<T>): Promise<T> {
+  const [marker, work] = [join(to, unfinishedMarker), join(to, 'converting')]
+  await mkdir(to, { recursive: true, mode: 0o700 })
+  await writeFile(marker, 'A conversion has not ended. Empty this directory, and run it again.\n')
+  await syncDirectory(to)
+  const result = await fill(work).catch(async (error: unknown) => {
+    for (const path of [work, marker]) await rm(path, { recursive: true, force: true })
+    throw error
+  })
+  for (const name of await readdir(work)) await rename(join(work, name), join(to, name))
+  await rmdir(work)
+  await syncDirectory(to)
+  await rm(marker)
+  for (const path of [to, dirname(to)]) await syncDirectory(path)
+  return result
 }
 
 const copyRecordsMax = 1000

@@ -135,7 +135,7 @@ export class StoreChange {
       'CASKADE_BUCKET_NOT_EMPTY',
       `the key ${name} exists, and ${state} the ${bucketLabel({ prefix })} would make it unreadable. To move ` +
         `such keys, stop their writers, save them with "caskade export${flag} FILE", delete them with ` +
-        `${deletion}, repeat this request, and run "caskade import FILE". ` +
+        `${deletion}, repeat this request, and run "caskade import FILE --records-only". ` +
         'A multi-master bucket cannot store collections, and a strong one cannot store siblings',
     )
   }
