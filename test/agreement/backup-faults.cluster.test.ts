@@ -87,7 +87,6 @@ async function expectAgreement(from: Served, to: Served, records: number): Promi
  * a node joins. The eighteenth waits for the end of the move. The result tells whether all that has happened.
  */
 function strikeDuringCommands({ cluster, client }: Served, meanwhile = async (): Promise<void> => {}): () => boolean {
-  const send = client.rawCommand.bind(client)
   const faults: Record<number, () => Promise<unknown>> = {
     4: () => cluster.kill(2),
     12: () =>
@@ -103,11 +102,18 @@ function strikeDuringCommands({ cluster, client }: Served, meanwhile = async ():
   }
   let count = 0
   let struck: Promise<unknown> = Promise.resolve()
-  vi.spyOn(client, 'rawCommand').mockImplementation(async (args, options, slot) => {
-    if (slot === undefined) return send(args, options)
-    struck = struck.then(faults[++count])
-    return (await Promise.all([send(args, options, slot), struck]))[0]
-  })
+  function watch(watched: typeof client): typeof client {
+    const send = watched.rawCommand.bind(watched)
+    vi.spyOn(watched, 'rawCommand').mockImplementation(async (args, options, slot) => {
+      if (slot === undefined) return send(args, options)
+      struck = struck.then(faults[++count])
+      return (await Promise.all([send(args, options, slot), struck]))[0]
+    })
+    return watched
+  }
+  // A restore sends its records on connections of its own.
+  const connectAgain = client.rawConnect.bind(client)
+  vi.spyOn(watch(client), 'rawConnect').mockImplementation((...args) => connectAgain(...args).then(watch))
   return () => count > 18
 }
 

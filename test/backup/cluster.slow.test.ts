@@ -8,7 +8,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import type { TestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
-import { killed, Runner, restoreKey, scratch, writeKey } from './runner.js'
+import { hasRestored, killed, Runner, restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf, timeoutMs, urlOf } from './served.js'
 
 const key = restoreKey
@@ -127,7 +127,7 @@ test('five nodes are restored to random moments, in a directory and on three nod
   const at = new Date(random.pick(covered).ms)
   const flags = ['--key-file', inside('restore.key'), '--at', at.toISOString(), '--work-dir', inside('')]
   await killed(['restore', inside('target'), ...flags, '--url', three.cluster.url, '--bytes-per-second', '1'], () =>
-    three.db.has('a:0'),
+    hasRestored(three.db, 'a:0'),
   )
   const stopping = new AbortController()
   const onProgress = ({ records }: { records: number }) => records > 0 && stopping.abort(new Error('stopped'))

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createTestCluster } from '@caskade/server/testing'
 import { open } from 'caskade'
 import { expect, onTestFinished, test } from 'vitest'
-import { killed, restoreKey, scratch, writeKey } from './runner.js'
+import { hasRestored, killed, restoreKey, scratch, writeKey } from './runner.js'
 import { caskade } from './served.js'
 
 const password = 'open-sesame'
@@ -33,7 +33,7 @@ test('a runner and a restore that were killed are run again, and give all record
   expect((await caskade('status', ...source.flags)).text).toMatch(/restorable up to 20.*, last test restore never/)
 
   const restore = ['restore', target, '--key-file', inside('restore.key'), '--work-dir', inside(''), ...empty.flags]
-  await killed([...restore, '--bytes-per-second', '1k'], () => empty.db.has('key:0'))
+  await killed([...restore, '--bytes-per-second', '1k'], () => hasRestored(empty.db, 'key:0'))
   expect(await caskade(...restore, '--no-progress')).toMatchObject({
     code: 0,
     text: expect.stringMatching(/: 100 records\nwarning: the history .* left out\n$/),

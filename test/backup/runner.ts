@@ -10,6 +10,7 @@ import {
   type RestoreOptions,
   restore,
 } from '@caskade/backup'
+import type { Client } from '@caskade/client'
 import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, onTestFinished } from 'vitest'
@@ -32,6 +33,15 @@ export async function restoredKeys(
   const restored = await restore(target, directory, { key: restoreKey, ...options })
   await using db = await open(directory)
   return { ...restored, keys: await db.keys().toArray() }
+}
+
+/** Whether a running restore has written the key, which only its own connections may read. */
+export async function hasRestored(database: Database, key: string): Promise<boolean> {
+  const client = (database as Database & { rawClient: Client }).rawClient
+  const { loading } = JSON.parse(String(await client.rawCommand(['CASKADE.LOADING', 'STATUS'])))
+  if (loading === undefined) return false
+  await using joined = await client.rawConnect(['CASKADE.LOADING', 'JOIN', loading.id])
+  return (await joined.get(key)) !== undefined
 }
 
 /** Runs the command until the condition holds, and then kills it. */

@@ -87,8 +87,10 @@ test('our client, ioredis and the backup runner work in a cluster with the rules
   expect(await caskade('backup', 'run', target, '--once', '--no-encryption', '--url', url)).toMatchObject({ code: 0 })
   expect(await caskade('restore', target, '--data-dir', restored)).toMatchObject({ code: 0 })
   const { url: restoredUrl } = await nodeWith({ dataDir: restored })
-  expect(await (await fetch(`${restoredUrl}/api/v1/kv/app:1`)).json()).toMatchObject({ value: 'one' })
-  expect(await (await fetch(`${restoredUrl}/api/v1/users`)).json()).toMatchObject({ users: [{ name: 'default' }] })
+  const record = `${restoredUrl}/api/v1/kv/app:1`
+  expect((await fetch(record)).status).toBe(401)
+  const headers = { authorization: `Basic ${btoa(`ours:${password}`)}` }
+  expect(await (await fetch(record, { headers })).json()).toMatchObject({ value: 'one' })
 })
 
 test('an administrator adds a node that has only its own password, and runs doctor and bench', async () => {

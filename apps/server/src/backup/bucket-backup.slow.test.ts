@@ -63,7 +63,8 @@ test('the backup of four nodes has all keys and buckets, and another node joins 
   expected.records = expected.records.filter(({ key }) => key !== 'likes:1')
   const second = await testNode({ ...settings, dataDir: other, join: [`127.0.0.1:${first.node.peers!.port}`] })
   expect(await readdir(other)).toContain('BUCKETS.unused')
-  await expect.poll(() => stateOf(second.node), { timeout: 60_000 }).toEqual(expected)
+  expect(second.node.refusal).toMatch(/multi-master records are not loaded: .*restart the node/)
+  await expect.poll(() => stateOf(first.node), { timeout: 60_000 }).toEqual(expected)
 })
 
 test('a member backs up buckets while another is dead, and leaves nothing behind without a quorum', async () => {

@@ -93,8 +93,8 @@ export class ClosureGate {
    * its stores. A read then sees every write that a client was told about. Call it only while the node is closed.
    */
   async fence(): Promise<void> {
-    const { env, localMember, runtime } = this.#router
-    if (localMember?.isClustered !== true) return this.#settle()
+    const { env, localMember, runtime, route } = this.#router
+    if (localMember === undefined || route.epoch === 0) return this.#settle()
     await env.spread()
     const request: SettleRequest = { about: 'loading-settled', round: runtime.random() }
     const haveSettled = async () => {

@@ -33,12 +33,12 @@ function ownMark(catalog: Catalog | undefined, id: string): CatalogLoading {
   return catalog.loading
 }
 
-const isClustered = ({ localMember }: Router): boolean => localMember?.isClustered === true
+const isMember = ({ route }: Router): boolean => route.epoch !== 0
 
 export async function loadingStatus({ router, gate }: LoadingNode): Promise<LoadingStatus> {
   await router.env.catchUp()
   const { loading, users = [], eviction } = router.env.catalog ?? {}
-  const isCluster = isClustered(router)
+  const isCluster = isMember(router)
   return {
     canClose: !isCluster || protocolOf(router.localMember!.node.topology ?? {}) >= gates.closedRestore.protocol,
     loading,
@@ -66,7 +66,7 @@ async function hasKeys(router: Router): Promise<boolean> {
 export async function beginLoading(node: LoadingNode, mark: CatalogLoading, previousId: string): Promise<void> {
   const { router, gate } = node
   const { id } = mark
-  if (isClustered(router)) requireGate(router.localMember!, gates.closedRestore, 'restores that refuse clients')
+  if (isMember(router)) requireGate(router.localMember!, gates.closedRestore, 'restores that refuse clients')
   await router.env.catchUp()
   await change(node, (catalog) => {
     const { loading } = catalog
@@ -93,7 +93,7 @@ function withProtections({ router, gate }: LoadingNode, catalog: Catalog, given:
   const next = eviction === undefined || catalog.eviction?.maxmemory ? catalog : { ...catalog, eviction }
   if (catalog.users?.length) return next
   if (users === undefined) return awaitsLogin && !gate.secrets.hasPassword ? { ...next, awaitsLogin } : next
-  if (isClustered(router) && !gate.secrets.hasOwnSecret) throw refusal(sharedSecretProblem)
+  if (isMember(router) && !gate.secrets.hasOwnSecret) throw refusal(sharedSecretProblem)
   return { ...next, users, userChanges: (catalog.userChanges ?? 0) + 1 }
 }
 

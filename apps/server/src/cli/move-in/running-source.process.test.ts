@@ -136,6 +136,7 @@ describe.skipIf(!hasRedis)('from redis-server', () => {
     await until(async () => expect(await own.run('SELECT 3', 'EXISTS renewed short')).toContain(2))
     await run.stop('SIGKILL')
     await replica.redis.stop()
+    await expect(own.run('SET first 2')).rejects.toThrow(/^LOADING .*caskade import --finish/)
     expect(await node.caskade('import', '--finish')).toMatchObject({
       code: 0,
       err: expect.stringContaining('may be missing'),

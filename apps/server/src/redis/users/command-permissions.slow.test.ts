@@ -49,6 +49,11 @@ const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> 
   ],
   'caskade.dump': [undefined, 'CASKADE.DUMP '],
   'caskade.load': [undefined, 'CASKADE.LOAD own:a 1 0 0'],
+  'caskade.loading|status': [undefined, 'CASKADE.LOADING STATUS'],
+  'caskade.loading|begin': [undefined, 'CASKADE.LOADING BEGIN {} '],
+  'caskade.loading|join': [undefined, 'CASKADE.LOADING JOIN 0123456789ab'],
+  'caskade.loading|end': [undefined, 'CASKADE.LOADING END 0123456789ab {}'],
+  'caskade.loading|discard': [undefined, 'CASKADE.LOADING DISCARD'],
 }
 
 test('every command that reads or writes without naming its keys is tested, or shows no key', () => {
