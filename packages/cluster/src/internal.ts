@@ -8,6 +8,8 @@ export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
 export { ClusterClock } from './health/cluster-clock.js'
 export { type UnfitReason, unfitReasons } from './health/verdict-policy.js'
 export { publishesChanges } from './multi-master/changes/change-feed.js'
+export type { CatchUpRequest, CatchUpResponse } from './multi-master/convergence/catch-ups.js'
+export { CopyCount, type PartitionWrites } from './multi-master/convergence/copy-count.js'
 export type * from './multi-master/indexes/index-messages.js'
 export type { IndexQuorum } from './multi-master/indexes/index-quorum.js'
 export type {

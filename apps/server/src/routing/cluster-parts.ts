@@ -10,6 +10,7 @@ import { conditionalWriteKind } from './multi-master/conditions/conditional-writ
 import { ConditionalWrites } from './multi-master/conditions/conditional-writes.js'
 import { ReadOnlyCommands } from './multi-master/conditions/read-only-commands.js'
 import { Reservations } from './multi-master/conditions/reservations.js'
+import { registerCatchUpHandler } from './multi-master/copy-tracker.js'
 import { BucketIndexes } from './multi-master/indexes/bucket-indexes.js'
 import { MultiMaster } from './multi-master/multi-master.js'
 import { ClusterScans } from './strong/cluster-scans.js'
@@ -61,6 +62,8 @@ export function wireCluster(options: MemberOptions): ClusterParts {
   const readOnlyCommands = new ReadOnlyCommands({ localMember, multiMaster, leader })
 
   const bucketSettings = new BucketSettingsWriter({ localMember, space, partitions, scans, multiMaster, bucketKeys })
+
+  registerCatchUpHandler(localMember)
 
   // Calls from earlier objects to later ones.
   localMember.catalogListeners.push(() => bucketSettings.onTopology())

@@ -295,7 +295,8 @@ export class SimulatedServer {
       queued.map(({ args }) => encodeRedisCommand(2, 0, args)),
     )
     const key = multiMasterKeyOf(this.#node, queued)
-    if (key !== undefined) return decodeReplies(await runOnOneKey(this.#node, key, queued, command))
+    if (key !== undefined)
+      return decodeReplies(await runOnOneKey(new Session(0, this.#node, noConnection), key, queued, command))
     return decodeReplies(
       (await this.#parts.partitions.transact({ keys: lockedKeys(queued), command, writes: true })).reply,
     )

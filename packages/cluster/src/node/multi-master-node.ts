@@ -191,6 +191,10 @@ export class MultiMasterNode {
     return isResponsive(this.#deps, member)
   }
 
+  get routes(): RoutingTable {
+    return this.#deps.routes
+  }
+
   get topology(): Topology {
     return this.#deps.routes.topology
   }

@@ -3,8 +3,10 @@ import type { TopologyChange } from '../coordination/topology-change.js'
 import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ClusterClock } from '../health/cluster-clock.js'
 import type { ChangeFeed } from '../multi-master/changes/change-feed.js'
+import type { CatchUpRequest, CatchUpResponse } from '../multi-master/convergence/catch-ups.js'
 import type { MultiMasterIndexes } from '../multi-master/indexes/multi-master-indexes.js'
 import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
+import type { RoutingTable } from '../multi-master/replication/route.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { RequestQuorum } from '../node/request-intake.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -64,6 +66,22 @@ export abstract class NodeRequests {
     this.runtime = runtime
     this.#clock = clock
     this.#requestId = Math.floor(runtime.random() * 2 ** 48)
+  }
+
+  /** The replicas of multi-master partitions, or `undefined` until this node is a member. */
+  get routes(): RoutingTable | undefined {
+    return this.core?.node?.routes
+  }
+
+  /** See `CatchUps.poll`. `sync` fsyncs the multi-master store. Returns `undefined` until this node is a member. */
+  pollCatchUp(request: CatchUpRequest, uptimeMs: number, sync: () => Promise<void>): CatchUpResponse | undefined {
+    const catchUps = this.core?.node?.repair.catchUps
+    const response = catchUps?.poll(request, uptimeMs)
+    const onSynced = catchUps?.beginSync()
+    // The store reports a failed fsync, and the writes stay unconfirmed.
+    if (onSynced !== undefined) sync().then(onSynced, () => {})
+    this.wake()
+    return response
   }
 
   /** The current readings of the node's monotonic and wall clocks. */

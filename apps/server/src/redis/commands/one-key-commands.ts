@@ -82,15 +82,17 @@ export function oneKeyOptions(
 
 /** Runs an encoded script or EXEC on a multi-master key, while its connection has no other command in flight. */
 export function runOnOneKey(
-  node: RespNode,
+  session: Session,
   key: Uint8Array,
   commands: readonly QueuedCommand[],
   command: Uint8Array,
   deadline?: Deadline,
 ): Promise<Uint8Array> {
+  const { node } = session
   return new Promise((resolve, failed) => {
     const replied: ConditionalRequest['replied'] = ({ reply }) => resolve(reply)
     const { isReadOnly, modifies, w } = oneKeyOptions(node, commands)
+    if (!isReadOnly) session.bucketWrites.add(node.localMember!.buckets!.multiMasterOf(key)!, key, 0, key.length)
     node.router.multiMaster!.prepareOnKey(key, { command, isReadOnly, modifies, w, replied, failed }, deadline).start()
   })
 }

@@ -38,7 +38,7 @@ async function fetchAndEvaluate(session: Session, args: CommandArguments): Promi
   const key = multiMasterKeyOf(node, [queued])
   const reply = await (key === undefined
     ? transact(session, queued, encoded)
-    : runOnOneKey(node, key, [queued], encoded))
+    : runOnOneKey(session, key, [queued], encoded))
   return (out) => out.raw(reply)
 }
 

@@ -279,7 +279,7 @@ async function execAtLeader(session: Session, { queue, bytes }: Transaction): Pr
     const encoded = encodeTransaction(watched, encodeCommands(session, forwarded))
     const reply = await (key === undefined
       ? transact(session, forwarded, encoded)
-      : runOnOneKey(node, key, forwarded, encoded, session.deadline))
+      : runOnOneKey(session, key, forwarded, encoded, session.deadline))
     replies = decodeReplies(reply)
     if (replies === undefined) session.tracking?.discardReads()
     if (!session.closed) session.setPendingBytes(bytes + reply.length)

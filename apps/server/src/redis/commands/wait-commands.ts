@@ -1,4 +1,5 @@
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { CopyTracker } from '../../routing/multi-master/copy-tracker.js'
 import { ReplicationTracker } from '../../routing/strong/replication-tracker.js'
 import type { Reply } from '../command.js'
 import { integerArgument } from '../command-replies.js'
@@ -7,7 +8,7 @@ import { type Session, writeState } from '../sessions/session.js'
 import type { CommandSpec } from './command-spec.js'
 
 /**
- * Maximum pause between the polls with which WAIT and WAITAOF ask leaders for replication progress. The pause starts at
+ * Maximum pause between the polls with which WAIT and WAITAOF ask other nodes for replication progress. The pause starts at
  * 1 ms and doubles.
  */
 const pauseMsMax = 100
@@ -37,47 +38,99 @@ function parseWait(args: CommandArguments, out: ReplyWriter): WaitRequest | unde
   return timeoutMs >= 0 ? { onDisk, numLocal, numReplicas, timeoutMs } : undefined
 }
 
+/** Whether the leader has the writes (1 or 0), and how many other nodes have them. */
+type Counts = readonly [numLocal: number, numReplicas: number]
+
+/** Polls the nodes that should have one kind of the connection's writes. */
+interface Tracker {
+  /** What is known so far. */
+  readonly counts: Counts
+  /** Whether the counts cannot rise further. */
+  readonly areComplete: boolean
+  update(): Promise<void>
+  end(): void
+}
+
+function strongTracker(session: Session, { onDisk }: WaitRequest): Tracker {
+  const localMember = session.node.localMember!
+  const writeStates = session.hasStrongWrites ? session.writeStates : new Uint8Array()
+  const reached = onDisk ? writeState.synced : writeState.replicated
+  const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
+  // If this connection has no writes to wait for, the reply must still give a number of replicas. Any partition will do
+  // for that, so use partition 0.
+  const acks = new ReplicationTracker(localMember, written.length > 0 ? written : [0], onDisk)
+  return {
+    get counts(): Counts {
+      const [leaders, others] = acks.counts
+      return [leaders, Math.max(others, onDisk ? 0 : localMember.guaranteedFollowers)]
+    },
+    get areComplete() {
+      return acks.areComplete
+    },
+    update: () => acks.update(),
+    end() {
+      acks.isEnded = true
+      for (const partition of written) if (acks.isComplete(partition)) writeStates[partition] = reached
+    },
+  }
+}
+
+/** Whether the reply depends on strong partitions, which also serve a connection that has written nothing. */
+const countsStrong = (session: Session): boolean => session.hasStrongWrites || session.bucketWrites.isEmpty
+
+const bucketTracker = ({ node, bucketWrites }: Session, { onDisk }: WaitRequest): Tracker[] =>
+  bucketWrites.isEmpty ? [] : [new CopyTracker(node.localMember!, bucketWrites, onDisk)]
+
+const lowest = (trackers: readonly Tracker[]): Counts => [
+  Math.min(...trackers.map(({ counts }) => counts[0])),
+  Math.min(...trackers.map(({ counts }) => counts[1])),
+]
+
 /**
- * Returns how many followers are known, without querying them, to have this connection's writes: a write is
- * acknowledged only once a majority of replicas has it. Returns 0 for WAITAOF.
+ * Returns how many other nodes are known, without querying them, to have this connection's writes: a write is
+ * acknowledged only once a majority or a write quorum has it. Returns 0 for WAITAOF.
  */
-const knownReplicas = ({ node }: Session, { onDisk }: WaitRequest) =>
-  onDisk ? 0 : (node.localMember?.guaranteedFollowers ?? 0)
+function knownReplicas(session: Session, request: WaitRequest): number {
+  const { localMember } = session.node
+  if (request.onDisk || localMember === undefined) return 0
+  const strong = countsStrong(session) ? localMember.guaranteedFollowers : Number.POSITIVE_INFINITY
+  return Math.min(strong, lowest(bucketTracker(session, request))[1])
+}
 
 const replyOf =
-  (session: Session, request: WaitRequest, numLocal = 0, numReplicas = 0): Reply =>
+  ({ onDisk }: WaitRequest, [numLocal, numReplicas]: Counts): Reply =>
   (out) => {
-    if (request.onDisk) {
+    if (onDisk) {
       out.array(2)
       out.integer(numLocal)
     }
-    out.integer(Math.max(numReplicas, knownReplicas(session, request)))
+    out.integer(numReplicas)
   }
 
 /** Replies without waiting, as Redis does inside MULTI. */
 function replyNow(session: Session, args: CommandArguments, out: ReplyWriter): void {
   const request = parseWait(args, out)
-  if (request !== undefined) replyOf(session, request)(out)
+  if (request !== undefined) replyOf(request, [0, knownReplicas(session, request)])(out)
 }
 
 function wait(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const request = parseWait(args, out)
   if (request === undefined) return undefined
-  if (!request.onDisk) return void replyOf(session, request)(out)
+  if (!request.onDisk) return void replyOf(request, [0, 0])(out)
   return finishesInTime(session, session.node.store.sync(), request).then((isSynced) =>
-    replyOf(session, request, Number(isSynced)),
+    replyOf(request, [Number(isSynced), 0]),
   )
 }
 
 function waitInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
   const request = parseWait(args, out)
   if (request === undefined) return undefined
-  if (!request.onDisk && request.numReplicas <= knownReplicas(session, request))
-    return void replyOf(session, request)(out)
+  const known = knownReplicas(session, request)
+  if (!request.onDisk && request.numReplicas <= known) return void replyOf(request, [0, known])(out)
   return waitForReplicas(session, request)
 }
 
-function finishesInTime({ node }: Session, work: Promise<void>, { timeoutMs }: WaitRequest): Promise<boolean> {
+function finishesInTime({ node }: Session, work: Promise<unknown>, { timeoutMs }: WaitRequest): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const cancel = timeoutMs === 0 ? undefined : node.router.runtime.after(timeoutMs, () => resolve(false))
     void work.then(() => resolve(true), reject).finally(cancel)
@@ -85,25 +138,23 @@ function finishesInTime({ node }: Session, work: Promise<void>, { timeoutMs }: W
 }
 
 async function waitForReplicas(session: Session, request: WaitRequest): Promise<Reply> {
-  const { writeStates, node } = session
-  const reached = request.onDisk ? writeState.synced : writeState.replicated
-  const written = [...writeStates.keys()].filter((partition) => writeStates[partition]! > reached)
-  // If this connection has no writes to wait for, the reply must still give a number of replicas. Any partition will do
-  // for that, so use partition 0.
-  const acks = new ReplicationTracker(node.localMember!, written.length > 0 ? written : [0], request.onDisk)
-  const isEnough = ([numLocal, numReplicas]: [number, number]) =>
+  const trackers = bucketTracker(session, request)
+  if (countsStrong(session)) trackers.push(strongTracker(session, request))
+  let isEnded = false
+  const isEnough = ([numLocal, numReplicas]: Counts) =>
     numLocal >= request.numLocal && numReplicas >= request.numReplicas
-  const poll = async () => {
-    for (let pauseMs = 1; !acks.isEnded && !session.closed; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
-      await acks.update()
-      if (isEnough(acks.counts) || acks.areComplete || session.link.isClosing) return
-      await node.router.runtime.sleep(pauseMs)
+  const poll = async (tracker: Tracker) => {
+    for (let pauseMs = 1; !isEnded && !session.closed; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
+      await tracker.update()
+      if (isEnough(tracker.counts) || tracker.areComplete || session.link.isClosing) return
+      await session.node.router.runtime.sleep(pauseMs)
     }
   }
-  await finishesInTime(session, poll(), request)
-  acks.isEnded = true
-  for (const partition of written) if (acks.isComplete(partition)) writeStates[partition] = reached
-  return replyOf(session, request, ...acks.counts)
+  await finishesInTime(session, Promise.all(trackers.map(poll)), request)
+  isEnded = true
+  const counts = lowest(trackers)
+  for (const tracker of trackers) tracker.end()
+  return replyOf(request, counts)
 }
 
 const shared = {

@@ -51,7 +51,18 @@ export function prepareAtQuorum(
   readRedisCommand(range.bytes, args, range.start)
   request.reset(session, command, args)
   const body = new QuorumCommand(node, command, range, replies, slot).plan()
+  if (body !== undefined && request.writes) trackWrites(session)
   return body && node.router.multiMaster!.prepare(request, body, deadline)
+}
+
+/** Records for WAIT that the command in `request` may write its keys. */
+function trackWrites({ node, bucketWrites }: Session): void {
+  for (let i = 0; i < request.keyCount; i++) {
+    const start = request.keyStart(i)
+    const end = request.keyEnd(i)
+    const bucket = node.localMember!.buckets!.multiMasterOf(args.bytes, start, end)!
+    bucketWrites.add(bucket, args.bytes, start, end, request.command.recordSpec !== undefined)
+  }
 }
 
 /** Points `args` at an encoded command, and makes `out` use its RESP version. */

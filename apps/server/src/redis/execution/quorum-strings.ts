@@ -112,6 +112,7 @@ export function submitString(
       if (replies.count > 0) replies.addImmediate()
       return true
     }
+    session.bucketWrites.add(bucket, args.bytes, args.start(1), args.end(1))
   }
   const slot = replies.add(args.end(args.count - 1) - args.start(0), false, start)
   const run = new QuorumString(session, command, fetched, replies, slot)

@@ -5,6 +5,7 @@ import type { ClosureGate } from '../../backup/closure-gate.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import type { SlotMap } from '../../routing/member/slot-map.js'
+import { BucketWrites } from '../../routing/multi-master/bucket-writes.js'
 import type { Deadline } from '../../routing/request/request-timeouts.js'
 import type { Traffic } from '../../routing/request/traffic.js'
 import type { Router } from '../../routing/router.js'
@@ -268,6 +269,7 @@ export class Session {
   deadline: Deadline | undefined
   readonly #beganStandalone: boolean
   #writeStates: Uint8Array | undefined
+  #bucketWrites: BucketWrites | undefined
 
   /** `beganStandalone` says whether the node was standalone when the client connected. */
   constructor(id: number, node: RespNode, link: SessionLink, beganStandalone = false) {
@@ -317,6 +319,17 @@ export class Session {
       this.#beganStandalone ? writeState.acknowledged : writeState.synced,
     )
     return this.#writeStates
+  }
+
+  /** Whether this connection may have written a strong key. */
+  get hasStrongWrites(): boolean {
+    return this.#writeStates !== undefined || this.#beganStandalone
+  }
+
+  /** Like `writeStates`, for multi-master buckets. */
+  get bucketWrites(): BucketWrites {
+    this.#bucketWrites ??= new BucketWrites(this.node.localMember!)
+    return this.#bucketWrites
   }
 
   /** Records for WAIT that a transaction may write these keys. */

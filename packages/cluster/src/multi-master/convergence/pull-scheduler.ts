@@ -35,6 +35,8 @@ const burstMs = 100
 const responseTimeoutMs = 1000
 /** Retry delay if either replica's hash tree is not ready. */
 const busyRetryMs = 50
+/** That delay is shorter while a client waits for the exchange. */
+const busyRetryMsOf = ({ purpose }: PassState): number => (purpose === 'wait' ? 5 : busyRetryMs)
 /** A request waits for a throttled store only this long, so that busy clients cannot stop a move or a repair. */
 const throttledMsMax = 1000
 /** An anti-entropy exchange fails after this long without progress, so that queued exchanges can run. */
@@ -54,12 +56,12 @@ export interface PullSource {
  * Why a partition's records are fetched from other replicas.
  * - `fill`: the partition is moving to this node.
  * - `refetch`: this node is recovering from corruption.
- * - `repair` (periodic anti-entropy), `verify` (after a power cut) and `scrub`: this node has already received every
- *   record that all replicas once had.
+ * - `repair` (periodic anti-entropy), `verify` (after a power cut), `scrub` and `wait` (a client waits for copies): this
+ *   node has already received every record that all replicas once had.
  *
  * `fill` and `refetch` are urgent, because this node may be missing even such records.
  */
-type PullPurpose = 'fill' | 'refetch' | 'repair' | 'verify' | 'scrub'
+type PullPurpose = 'fill' | 'refetch' | 'repair' | 'verify' | 'scrub' | 'wait'
 
 const isUrgent = (purpose: PullPurpose | undefined): boolean => purpose === 'fill' || purpose === 'refetch'
 
@@ -176,9 +178,10 @@ export class PullScheduler {
       wakeAtMs: 0,
       deadlineMs: undefined,
     })
-    // For a partition move or corruption recovery, query the replicas one at a time, so that later ones send only what
-    // is still missing.
-    if (!isFirst) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
+    // `CatchUps` limits its own pulls. For a partition move or corruption recovery, query the replicas one at a time, so
+    // that later ones send only what is still missing.
+    if (purpose === 'wait') for (const index of from.keys()) this.#running.add(passAt(index))
+    else if (!isFirst) this.#queued.repair.push(...from.map((_, index) => passAt(index)))
     else if (from.length > 0) this.#queued.fill.push(passAt(0))
     if (from.length === 0) done(true)
     else this.wakeAtMs = 0
@@ -248,7 +251,7 @@ export class PullScheduler {
       (status === replyStatus.damaged && purpose === 'refetch') ||
       // A move waits until its old replicas are verified, because it may drop the only one that has a forgotten write.
       (status === replyStatus.unverified && purpose !== 'fill')
-    if (status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMs
+    if (status === replyStatus.overloaded) pass.wakeAtMs = now.monotonicMs + busyRetryMsOf(pass)
     else if (isUsable && !this.#isOutdated(pass) && this.#fits(pass, response, now))
       this.#applyResponse(pass, response, now)
     else this.#end(pass, false)
@@ -264,11 +267,11 @@ export class PullScheduler {
     const hasLostSource =
       pass.purpose === 'fill'
         ? !isAlive(this.#deps, member)
-        : pass.purpose === 'verify' && !isReachable(this.#deps, member)
+        : (pass.purpose === 'verify' || pass.purpose === 'wait') && !isReachable(this.#deps, member)
     if (nowMs > pass.deadlineMs || hasLostSource || this.#isOutdated(pass)) this.#end(pass, false)
     else if (pass.deletionCheck !== undefined) this.#checkDeletedValues(pass, now)
     else if (pass.query === undefined) {
-      pass.wakeAtMs = nowMs + busyRetryMs
+      pass.wakeAtMs = nowMs + busyRetryMsOf(pass)
       const tree = this.#trees.of(partition)
       if (tree === undefined) return
       const isWanted = (bucket: Bucket): boolean =>
@@ -360,6 +363,7 @@ export class PullScheduler {
    * of them reveals every candidate.
    */
   #shouldCompare({ partition, n, member, purpose }: PassState, { status }: PullResponse): boolean {
+    if (purpose === 'wait') return false
     const others = otherReplicas(this.#deps.routes.route(partition, n), this.#deps.self)
     if (purpose === 'repair' || purpose === 'verify')
       return member === others[0] && others.every((each) => isAlive(this.#deps, each))

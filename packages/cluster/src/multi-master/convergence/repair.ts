@@ -8,6 +8,7 @@ import type { Messenger } from '../replication/messenger.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { gainedBuckets, type RoutingTable } from '../replication/route.js'
+import { CatchUps } from './catch-ups.js'
 import { DeletedValueRemover } from './deleted-value-remover.js'
 import type { FenceClock } from './fence-clock.js'
 import { HiddenValues } from './hidden-values.js'
@@ -46,6 +47,7 @@ export class Repair implements ColdReceiver {
   readonly fenceClock: FenceClock
   readonly losses: LossReports
   readonly verification: Verification
+  readonly catchUps: CatchUps
   readonly #hints: HintStore
   readonly #hidden: HiddenValues
   readonly #scrubs = new Map<string, ReplicaScrub>()
@@ -76,6 +78,7 @@ export class Repair implements ColdReceiver {
     this.collection = new TombstoneCollection(deps, this.trees)
     this.losses = new LossReports(deps)
     this.verification = new Verification(deps, this.pulls, this.losses)
+    this.catchUps = new CatchUps(deps, this.pulls)
     this.#refetch = new Refetch(deps, {
       losses: this.losses,
       trees: this.trees,

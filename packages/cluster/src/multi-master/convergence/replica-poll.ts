@@ -6,7 +6,7 @@ import type { Messenger } from '../replication/messenger.js'
 import { isAlive, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { replyStatus } from '../replication/reply-status.js'
 import { type PendingRequest, RequestTable } from '../replication/request-table.js'
-import type { Route } from '../replication/route.js'
+import { type Route, readReplicas } from '../replication/route.js'
 import type { ReplicaResponse } from './removal-policy.js'
 
 const resendMs = 500
@@ -23,12 +23,9 @@ interface PendingPoll extends PendingRequest, PollResult {
   readonly done: (result: PollResult | undefined) => void
 }
 
-/**
- * Returns the replicas that serve reads, except `self`. These hold the entire partition, unlike a node to which it is
- * still being copied.
- */
-export const otherReplicas = ({ members, readSets }: Route, self: MemberNumber): MemberNumber[] =>
-  members.filter((member, index) => member !== self && readSets[0]! & (1 << index))
+/** Returns the replicas that serve reads, except `self`. */
+export const otherReplicas = (route: Route, self: MemberNumber): MemberNumber[] =>
+  readReplicas(route).filter((member) => member !== self)
 
 /**
  * Reads one key from all other live replicas, to check whether a local value was deleted. Unlike a client's read, it

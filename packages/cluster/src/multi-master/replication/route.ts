@@ -51,6 +51,10 @@ export function bitOf({ members }: Route, member: MemberNumber): number {
 export const maskOf = ({ members }: Route, test: (member: MemberNumber) => boolean): number =>
   members.reduce((mask, member, i) => (test(member) ? mask | (1 << i) : mask), 0)
 
+/** Returns the replicas that serve reads. These hold the entire partition, unlike a node to which it is still being copied. */
+export const readReplicas = ({ members, readSets }: Route): MemberNumber[] =>
+  members.filter((_, index) => readSets[0]! & (1 << index))
+
 /**
  * An index of one topology, in which requests look up members, buckets and each partition's preference list (`Route`).
  * `MultiMasterNode` builds a new table for each topology epoch, so the lists are computed on demand and cached without

@@ -30,6 +30,8 @@ async function flush(session: Session, database: FlushTarget): Promise<Reply> {
   node.dbsizeCache.clear()
   node.tracking.invalidateAll()
   if (node.localMember !== undefined) session.writeStates.fill(writeState.acknowledged)
+  // Only database 0 has buckets.
+  if (!database) for (const bucket of node.localMember?.buckets?.multiMaster ?? []) session.bucketWrites.addAll(bucket)
   await node.router.clear(database, session.deadline)
   // Set `wrote` again: `clear` may have deleted keys in later event loop turns, and the reply must wait until those
   // deletions are durable too.
