@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from 'node:fs'
+import { closeSync, fchmodSync, fstatSync, openSync, writeSync } from 'node:fs'
 import { type Runtime, realRuntime } from '@caskade/engine/internal'
 import { type Logger, levels, pino } from 'pino'
 import { ConfigError } from '../config/config-error.js'
@@ -53,15 +53,29 @@ export function hideData(name: string, value: unknown): unknown {
 }
 
 /**
+ * Opens a log file for appending. Its lines can name keys, so a file that all users may access gets mode 0600 like a new
+ * one. Access for only a group is taken as the operator's choice.
+ */
+function openPrivately(path: string): number {
+  const descriptor = openSync(path, 'a', 0o600)
+  try {
+    const stats = fstatSync(descriptor)
+    if (stats.isFile() && (stats.mode & 0o007) !== 0) fchmodSync(descriptor, 0o600)
+  } catch {
+    // Only its owner may change a file's mode, and some file systems have none.
+  }
+  return descriptor
+}
+
+/**
  * Writes JSON lines to a file or to standard error. Writes are synchronous, so that no line is lost if the process
  * crashes. Lines that cannot be written, for example to a full disk, are dropped and counted. Keys, values and
  * passwords must not be logged.
  */
 export function createLog({ level, file, hidesData = false, onLine, runtime = realRuntime }: LogOptions): Log {
-  const open = (path: string) => openSync(path, 'a')
   let descriptor: number | undefined
   try {
-    descriptor = file === undefined ? standardError : open(file)
+    descriptor = file === undefined ? standardError : openPrivately(file)
   } catch (error) {
     throw new ConfigError(`cannot write the log file: ${error instanceof Error ? error.message : error}`)
   }
@@ -112,7 +126,7 @@ export function createLog({ level, file, hidesData = false, onLine, runtime = re
       if (descriptor === undefined) return
       if (file === undefined) return logEvent('log-not-reopened', { hasFile: false })
       try {
-        const reopened = open(file)
+        const reopened = openPrivately(file)
         closeFile()
         descriptor = reopened
         logEvent('log-reopened')
