@@ -57,6 +57,37 @@ const lazyChunks = {
 }
 
 /**
+ * Lists the chunks that a node may load after its start, for `keepInstalledFiles`. The list is named after the chunk of
+ * the command `server`, whose hash covers them.
+ *
+ * @type {import('rolldown').Plugin}
+ */
+const laterChunks = {
+  name: 'later-chunks',
+  generateBundle(_, files) {
+    const chunks = Object.values(files).filter(({ type }) => type === 'chunk')
+    const closure = (roots, next) => {
+      const found = new Set(roots)
+      // The entry is always loaded, and refers to all other commands.
+      for (const chunk of found) if (chunk.fileName !== 'main.js') for (const each of next(chunk)) found.add(each)
+      return found
+    }
+    const imported = ({ imports }) => chunks.filter(({ fileName }) => imports.includes(fileName))
+    // This also finds dynamic imports and the URLs of workers.
+    const named = ({ code }) => {
+      const names = new Set(code.match(/[\w.-]+\.js(?=["'])/g))
+      return chunks.filter(({ fileName }) => names.has(fileName))
+    }
+    const server = chunks.find(({ moduleIds }) => moduleIds.includes(join(dist, 'cli/server/server.js')))
+    const reachable = closure([server], named)
+    const workers = [...reachable].filter(({ facadeModuleId }) => facadeModuleId?.endsWith('-worker.js'))
+    const later = reachable.difference(closure([server], imported)).union(closure(workers, named))
+    const source = JSON.stringify([...later].map(({ fileName }) => fileName))
+    this.emitFile({ type: 'asset', fileName: `${server.fileName}.json`, source })
+  },
+}
+
+/**
  * Loads the compiler's source maps, so that the bundle's source maps point to the TypeScript files.
  *
  * @type {import('rolldown').Plugin}
@@ -74,7 +105,15 @@ export default defineConfig({
   platform: 'node',
   // The load generator is not bundled, because it reads files from its own dependencies at run time.
   external: ['@caskade/loadgen'],
-  plugins: [compilerMaps, jobWorkerAsText({ minify: false }), fileUrls, lazyChunks, asciiOnly, licenceNotices],
+  plugins: [
+    compilerMaps,
+    jobWorkerAsText({ minify: false }),
+    fileUrls,
+    lazyChunks,
+    laterChunks,
+    asciiOnly,
+    licenceNotices,
+  ],
   output: {
     dir,
     cleanDir: true,

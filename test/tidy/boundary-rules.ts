@@ -140,6 +140,7 @@ const serverRows = [
     'decimal-digits.ts',
     'manual-page.ts',
     'node-flags.ts',
+    'installed-files.ts',
     'number-text.ts',
     'resident-memory.ts',
     'schema-type.ts',

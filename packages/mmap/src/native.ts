@@ -2,6 +2,7 @@ import { closeSync, existsSync, openSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { devNull } from 'node:os'
 import { join } from 'node:path'
+import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads'
 import { MmapError } from './mmap-error.js'
 
 /**
@@ -91,11 +92,34 @@ function load(): Native | string {
   }
 }
 
+/** The key of the addon's path in the environment data, which worker threads inherit. */
+const addonKey = 'caskade:koffi-addon'
+let loadedKoffi: typeof import('koffi') | undefined
+
+/** Returns koffi. Once a thread has loaded it, that thread and its workers no longer need its files. */
+export function loadKoffi(): typeof import('koffi') {
+  loadedKoffi ??= inheritedKoffi() ?? installedKoffi()
+  return loadedKoffi
+}
+
+/** The dynamic linker finds a loaded library by its path, even if an installation has since removed that file. */
+function inheritedKoffi(): typeof import('koffi') | undefined {
+  const path = getEnvironmentData(addonKey) as string | undefined
+  if (path === undefined || isMainThread || process.versions.bun || process.versions.deno) return undefined
+  const addon = { exports: {} }
+  try {
+    process.dlopen(addon, path)
+    return addon.exports as typeof import('koffi')
+  } catch {
+    return undefined
+  }
+}
+
 /**
  * Loads koffi's native addon directly, which takes 3 ms. koffi's JavaScript loader would spend another 8 ms searching
  * for the addon. That loader is the fallback if the addon is elsewhere or fails to load, for example with another libc.
  */
-export function loadKoffi(): typeof import('koffi') {
+function installedKoffi(): typeof import('koffi') {
   // A program bundled as CommonJS has no `import.meta.url`.
   const require = createRequire(import.meta.url ?? __filename)
   const { platform, arch } = process
@@ -104,9 +128,12 @@ export function loadKoffi(): typeof import('koffi') {
       .paths('koffi')!
       .map((directory) => join(directory, 'koffi'))
       .find(existsSync)!
-    return require(
+    const path = require.resolve(
       join(realpathSync.native(koffi), `../@koromix/koffi-${platform}-${arch}/${platform}_${arch}/koffi.node`),
     )
+    const addon = require(path)
+    setEnvironmentData(addonKey, path)
+    return addon
   } catch {
     return require('koffi')
   }

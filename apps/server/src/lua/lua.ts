@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { LimitError, SliceCopier } from '@caskade/engine'
 import { requireSpareFiles } from '@caskade/engine/internal'
+import { installedAsset } from '../installed-files.js'
 import { withLoopChecks } from './loop-checks.js'
 import { blackBit, callLayout, stateLayout, stringLayout, tableLayout, valueLayout } from './memory-layout.js'
 import { withLongerHashes } from './string-hash.js'
@@ -112,14 +113,16 @@ function instantiate(interpreter: object, imports: Record<string, unknown>): unk
   }
 }
 
+const readInterpreter = installedAsset('lua', () =>
+  readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')),
+)
+
 function compileModules() {
   if (typeof WebAssembly === 'undefined')
     throw new RangeError('Lua needs WebAssembly: start the node without --jitless')
   requireSpareFiles('load the Lua interpreter')
-  const require = createRequire(import.meta.url)
-  const path = require.resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
   return {
-    interpreter: new WebAssembly.Module(withLoopChecks(withLongerHashes(readFileSync(path)), checkImport)),
+    interpreter: new WebAssembly.Module(withLoopChecks(withLongerHashes(readInterpreter()), checkImport)),
     adapter: new WebAssembly.Module(Buffer.from(adapterHex, 'hex')),
   }
 }

@@ -4,6 +4,7 @@ import { commentWarnings } from '../../config/cluster-secret.js'
 import { passwordWarnings } from '../../config/load-config.js'
 import { type NodeConfig, nodeConfigFrom } from '../../config/node-config.js'
 import { checkSentinelPorts } from '../../config/sentinel-ports.js'
+import { keepInstalledFiles } from '../../installed-files.js'
 import { defaultLogLevel } from '../../log/log-file.js'
 import { type Node, startNode } from '../../node.js'
 import { version } from '../../version.js'
@@ -53,6 +54,7 @@ async function runNode(nodeConfig: NodeConfig, { out, parent }: CommandContext):
   })
   const stopped = Promise.race([signalled, parent?.stopped ?? signalled])
   prepareServerProcess(nodeConfig.memoryLimitBytes)
+  keepInstalledFiles(import.meta.url)
   node = await startUnlessStopped({ ...nodeConfig, killDemoNode: parent?.killDemoNode }, stopped, out)
   if (node === undefined) return exitCode.ok
   if (isReloadDue) reload()

@@ -1,7 +1,8 @@
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import type { FastifyPluginAsync } from 'fastify'
 import { type LiveView, viewersMax } from '../../admin/live/live-view.js'
 import type { PageLogin } from '../../admin/live/update.js'
+import { installedAsset } from '../../installed-files.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { readsAllKeys } from '../../redis/acl-checks.js'
 import type { Users } from '../../redis/users/users.js'
@@ -21,6 +22,21 @@ const files = [
   ['/page/index.css', 'page/index.css', 'text/css'],
   ['/page/icon.svg', 'page/icon.svg', 'image/svg+xml'],
 ] as const
+
+const readers = new Map(
+  files
+    .flatMap(([, name]) => [name, `${name}.gz`])
+    .map((name) => [name, installedAsset(name, () => readFileSync(new URL(name, directory)))]),
+)
+
+function readPageFile(name: string): Uint8Array {
+  try {
+    return readers.get(name)!()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    throw new RequestError('CASKADE_NO_ROUTE', 'the admin page is not built: run "npm run build"')
+  }
+}
 
 const headers = {
   'content-security-policy':
@@ -47,10 +63,7 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
     for (const [path, name, type] of files)
       app.get(path, async (request, reply) => {
         const acceptsGzip = /\bgzip\b(?!; ?q=0(\.0*)?(,|$))/.test(request.headers['accept-encoding'] ?? '')
-        const bytes = await readFile(new URL(acceptsGzip ? `${name}.gz` : name, directory)).catch((error) => {
-          if (error.code !== 'ENOENT') throw error
-          throw new RequestError('CASKADE_NO_ROUTE', 'the admin page is not built: run "npm run build"')
-        })
+        const bytes = readPageFile(acceptsGzip ? `${name}.gz` : name)
         if (acceptsGzip) reply.header('content-encoding', 'gzip')
         return reply.headers(headers).type(`${type}; charset=utf-8`).send(bytes)
       })

@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer'
 import type { IncomingHttpHeaders } from 'node:http'
 import { createRequire } from 'node:module'
 import { areAddressesScarce } from '@caskade/engine/internal'
+import { installedAsset } from '../../installed-files.js'
 import type { RequestHead } from '../input/request-head.js'
 
 /** Size limits for requests that bypass node:http: one for the request line with headers, and one for the body. */
@@ -180,13 +181,17 @@ export function requestParser(): RequestParser {
   return shared
 }
 
+const readLlhttp = installedAsset('llhttp', () => {
+  const require = createRequire(import.meta.url)
+  return require('undici/lib/llhttp/llhttp-wasm.js')
+})
+
 function loadLlhttp(): Llhttp | undefined {
   // Do without the WebAssembly parser under `ulimit -v`. Its memory would reserve 10 GiB of address space, which
   // memory-mapped SSTables and Lua need.
   if (areAddressesScarce()) return undefined
   try {
-    const require = createRequire(import.meta.url)
-    return new Llhttp(require('undici/lib/llhttp/llhttp-wasm.js'))
+    return new Llhttp(readLlhttp())
   } catch {
     return undefined
   }

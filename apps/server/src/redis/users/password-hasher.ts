@@ -1,6 +1,7 @@
 import { once } from 'node:events'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { requireSpareFiles } from '@caskade/engine/internal'
+import { startWorker } from '../../installed-files.js'
 
 const waitingMax = 256
 const waitingInQueueMax = 4
@@ -64,7 +65,7 @@ export class PasswordHasher {
   async #compute({ salt, digest }: Job): Promise<string> {
     try {
       if (this.#worker === undefined) requireSpareFiles('start the thread that checks passwords')
-      this.#worker ??= new Worker(new URL('./password-worker.js', import.meta.url), { execArgv: [] })
+      this.#worker ??= startWorker(new URL('./password-worker.js', import.meta.url), { execArgv: [] })
       this.#worker.ref()
       this.#worker.postMessage({ salt, digest })
       return (await once(this.#worker, 'message'))[0]

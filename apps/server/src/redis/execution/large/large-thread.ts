@@ -1,5 +1,6 @@
-import { MessageChannel, Worker } from 'node:worker_threads'
+import { MessageChannel, type Worker } from 'node:worker_threads'
 import { type Cancel, realRuntime, requireSpareFiles } from '@caskade/engine/internal'
+import { startWorker } from '../../../installed-files.js'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
 /** Idle time after which the thread is stopped to free its memory. Starting it again takes up to a second. */
@@ -35,7 +36,7 @@ export class LargeThread {
     const { port1, port2 } = new MessageChannel()
     const workerData: ThreadData = { port: port2, responseFlag: new Int32Array(new SharedArrayBuffer(4)) }
     const options = { execArgv: [], workerData, transferList: [port2] }
-    const worker = new Worker(new URL('./large-worker.js', import.meta.url), options)
+    const worker = startWorker(new URL('./large-worker.js', import.meta.url), options)
     const isCurrent = (): boolean => this.#running?.worker === worker
     worker.on('message', (message: ThreadMessage) => isCurrent() && this.#listener?.onMessage(message))
     worker.on('error', (error: Error) => isCurrent() && this.fail(error))
