@@ -319,7 +319,7 @@ const cannotResume = ({ time }: RestorePlan, why: string): BackupError =>
   new BackupError(
     'CASKADE_BAD_DESTINATION',
     `the destination contains an unfinished restore to ${isoTimeOf(time)}, ${why}. To start over, remove its ` +
-      'directory, or for a server run "caskade restore --discard --url ADDRESS"',
+      'directory, or for a server run "caskade restore --discard --url ADDRESS", or FLUSHALL if it serves clients',
   )
 
 /**

@@ -115,7 +115,7 @@ test('buckets are loaded once, also after a start that could not or did not comp
     await use(node)
     await node.close()
   }
-  await started(async (node) => expect(await bucketClient({ server: node }).keys('')).toHaveLength(100), {})
+  await started(async (node) => expect((await bucketClient({ server: node }).get('likes:1')).status).toBe(503), {})
   expect(await readdir(await backUp('--data-dir', dataDir))).toContain('BUCKETS')
   await started(async (node) => expect(await stateOf(node)).toEqual(expected))
   // Put the file back, to simulate a crash between loading and removing it.

@@ -137,6 +137,6 @@ export function refuseUnfinished(storage: Storage, directory: string): void {
   if (storage.size(join(directory, unfinishedName)) === undefined) return
   throw new CaskadeError(
     'CASKADE_IO',
-    `${directory} is an unfinished checkpoint: remove it, and create the checkpoint again`,
+    `${directory} is an unfinished checkpoint or restore: run that again, or remove the directory`,
   )
 }

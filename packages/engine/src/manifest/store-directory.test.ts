@@ -40,7 +40,7 @@ describe('readDirectory', () => {
 
   test('refuses an unfinished checkpoint', () => {
     expect(() => read(new RecordedDisk('UNFINISHED'))).toThrow(
-      failure('CASKADE_IO', '/store is an unfinished checkpoint: remove it, and create the checkpoint again'),
+      failure('CASKADE_IO', '/store is an unfinished checkpoint or restore: run that again, or remove the directory'),
     )
   })
 

@@ -156,7 +156,12 @@ async function discardRestore({ config, args, out }: CommandContext): Promise<Ex
   const node = new RedisLink(config, client, Number.POSITIVE_INFINITY)
   try {
     await node.call('CASKADE.LOADING', 'DISCARD').catch((error: Error) => {
-      error.message = error.message.replace(/^ERR CASKADE_\w+ /, '')
+      error.message = error.message
+        .replace(/^ERR CASKADE_\w+ /, '')
+        .replace(
+          /^ERR unknown command.*/s,
+          'this node is of an earlier release, and stays open: empty it with FLUSHALL',
+        )
       throw error
     })
   } finally {
