@@ -155,7 +155,7 @@ test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the 
   const client = bucketClient(cluster.node(1))
   for (const [prefix, settings] of Object.entries(buckets)) await client.create(prefix, settings)
   for (const key of keys.slice(0, -1)) await client.set(key, 'old')
-  await succeeds('import', file, '--url', cluster.url)
+  await succeeds('import', file, '--records-only', '--url', cluster.url)
   expect(await stateOf(cluster.node(1).server)).toEqual(expected)
 })
 

@@ -12,7 +12,7 @@ import { type HttpRequest, type HttpResponse, NodeClient } from '../client/node-
 
 const linesOf = (count: number, value: number) =>
   Array.from({ length: count }, (_, i) => `{"key": "k${1000 + i}", "value": ${value}}\n`).join('')
-const exported = async (url: string) => (await caskade(['export', '--url', url])).out
+const exported = async (url: string) => (await caskade(['export', '--records-only', '--url', url])).out
 
 /**
  * Starts a proxy that hides the slot map, as a node does from a restricted user. `onWrite` may return a status to send
