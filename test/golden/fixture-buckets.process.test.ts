@@ -17,7 +17,7 @@ import {
 } from './fixture-buckets.js'
 import { ask, type Ports } from './fixture-content.js'
 import { repliesTo } from './fixture-features.js'
-import { configsOf, type Fixture, fixtures, unpack } from './fixture-nodes.js'
+import { configsOf, type Fixture, fixtures, hasProtocol11Features, unpack } from './fixture-nodes.js'
 
 // What released programs have stored for nested buckets, conditional writes and published changes goes on working.
 
@@ -74,6 +74,11 @@ describe.each(fixtures.filter(({ hasNestedBuckets }) => hasNestedBuckets))('$nam
     let ports = await start()
     await untilSettled(ports, { n: 3, r: 2, w: 2 })
     expect(await readRecords(ports)).toMatchObject(past.records)
+
+    if (hasProtocol11Features(fixture)) {
+      const query = async () => (await repliesTo(ports.resp, ['CASKADE.QUERY by-size GT 4']))[0]!.match(/doc:\d/g)
+      await expect.poll(query, pollOptions).toEqual(['doc:5', 'doc:6', 'doc:7'])
+    }
 
     const changes = await changesSince(ports, past.firstCursor)
     const stored = past.changes.map(({ cursor: _, ...change }) => change)

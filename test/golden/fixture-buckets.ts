@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { changesUpTo, type StreamedChange } from '../support/change-stream.js'
 import { ask, expiresAt, type Ports } from './fixture-content.js'
-import { type FixturePast, run, switchOnHistory } from './fixture-features.js'
+import { type FixturePast, repliesTo, run, switchOnHistory } from './fixture-features.js'
 
 /** `past.json` of an archive with nested buckets. */
 export interface BucketsPast extends Pick<FixturePast, 'firstCursor' | 'changes' | 'keys'> {
@@ -48,6 +48,13 @@ export async function writeFirstRecords(ports: Ports): Promise<void> {
   await run(ports.resp, ['SET owner Ada NX', 'DEL plain:0'])
   for (const key of ['siblings', 'replaced', 'merged'])
     for (const value of ['tea', 'milk']) await put(ports, `kv/queue:cart:${key}`, { value })
+}
+
+/** An index of the default bucket, whose query `by-size GT 4` finds `doc:5` to `doc:7`. */
+export async function writeIndexedRecords(ports: Ports): Promise<void> {
+  await run(ports.resp, ['CASKADE.INDEX CREATE by-size doc: size'])
+  for (const [size, key] of numbered('doc:').entries()) await put(ports, `kv/${key}?w=3`, { value: { size } })
+  while ((await repliesTo(ports.resp, ['CASKADE.INDEX LIST']))[0]!.includes('"isReady":false')) await sleep(50)
 }
 
 export async function writeLaterRecords(ports: Ports): Promise<void> {

@@ -11,6 +11,8 @@ import { type Fixture, hasFeatures, hasProtocol7Features } from './fixture-nodes
 export interface Ports {
   readonly resp: number
   readonly http: number
+  /** The HTTP port of the last node. */
+  readonly lastHttp?: number
 }
 
 const keyCount = 300

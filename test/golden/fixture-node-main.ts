@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { configsOf, fixtures } from './fixture-nodes.js'
 
-const [server, name, directory] = process.argv.slice(2) as [string, string, string]
+const [server, name, directory, count] = process.argv.slice(2) as [string, string, string, string]
 const { startNode }: typeof import('@caskade/server') = await import(pathToFileURL(join(server, 'dist/index.js')).href)
 const fixture = fixtures.find((each) => each.name === name)!
 const load = (path: string) => import(pathToFileURL(join(server, '../../packages/cluster/dist', path)).href)
@@ -20,9 +20,9 @@ if (fixture.hasBacklog) {
   const { defaultStrongConfig } = await import(pathToFileURL(deps).href)
   Object.assign(defaultStrongConfig, { keptBytes: 64 << 10, checkpointBytes: 64 << 10 })
 }
-const configs = await configsOf(fixture, directory)
+const configs = (await configsOf(fixture, directory)).slice(0, Number(count))
 const recopy = fixture.hasOutages && { recopyAfterSeconds: 1 }
-const repair = fixture.hasNestedBuckets && { repairIntervalSeconds: 1 }
+const repair = (fixture.hasNestedBuckets || fixture.state === 'future-fence') && { repairIntervalSeconds: 1 }
 const nodes = await Promise.all(configs.map((config) => startNode({ ...config, ...recopy, ...repair })))
 
 /** Stores what the release's repairs store, with its own code: a hidden value, and a checkpoint of the strong records. */
@@ -49,6 +49,22 @@ async function beginBucketChanges(): Promise<void> {
   for (const change of changes) assert.equal((await node.change(change, 30_000)).status, 'ok')
 }
 
+/** Begins to drain the first node and to lower the N of `cart:`. Neither can finish, because the last node has stopped. */
+async function beginMoves(): Promise<void> {
+  const { node } = nodes[0]!.partitions!
+  const name = node.topology!.prefixes!.find(({ prefix }) => prefix === 'cart:')!.multiMaster
+  await nodes.pop()!.close()
+  assert.equal((await node.change({ type: 'drain', member: 1 }, 30_000)).status, 'ok')
+  while (node.topology!.moves.length === 0) await sleep(10)
+  assert.equal((await node.change({ type: 'alterBucket', name, options: { n: 2 } }, 30_000)).status, 'ok')
+}
+
+/** The third step of `caskade upgrade finish`. */
+async function raiseProtocol(): Promise<void> {
+  const change = { type: 'raiseProtocol', protocol: 11, ready: [1, 2, 3] } as const
+  assert.equal((await nodes[0]!.partitions!.node.change(change, 30_000)).status, 'ok')
+}
+
 /** The first node's `LocalReplica`, which has the release's types. */
 const firstReplica = () => Reflect.get(nodes[0]!.partitions!.node, 'core').node.local
 
@@ -57,6 +73,13 @@ const steps = {
   'begin repairs': beginRepairs,
   'begin bucket changes': beginBucketChanges,
   'reset the streams': () => firstReplica().marks.reset(),
+  'reset the streams of a bucket': () =>
+    firstReplica().marks.reset([nodes[0]!.partitions!.node.topology!.buckets[1]!.number]),
+  'distrust the records': () => Reflect.get(nodes[0]!.partitions!.node, 'core').node.unverified.addAll(),
+  'mark the replicas as damaged': () => assert(nodes[0]!.partitions!.node.files!.distrust([...Array(16).keys()])),
+  'begin moves': beginMoves,
+  'raise the formats': () => Promise.all(nodes.map(({ partitions }) => partitions!.node.formats.raise())),
+  'raise the protocol': raiseProtocol,
   async 'wait for a repair round'() {
     const { repairedMs } = firstReplica().watermarks
     while (repairedMs.includes(0)) await sleep(100)
@@ -70,4 +93,4 @@ process.on('message', async (step: FixtureStep) => {
 })
 process.once('SIGTERM', () => Promise.all(nodes.map((node) => node.close())).then(() => process.exit()))
 process.once('disconnect', () => process.exit())
-process.send!({ resp: nodes[0]!.resp.port, http: nodes[0]!.http.port })
+process.send!({ resp: nodes[0]!.resp.port, http: nodes[0]!.http.port, lastHttp: nodes.at(-1)!.http.port })

@@ -26,8 +26,33 @@ export interface Fixture {
   readonly hasRepairs?: boolean
   /** The default bucket is multi-master, and the content is that of fixture-buckets.ts. */
   readonly hasNestedBuckets?: boolean
+  /** A state that the cluster is left in: see `states`. */
+  readonly state?: keyof typeof states
   readonly end: 'stopped' | 'killed'
 }
+
+const states = {
+  /** 0.6.0 has run the cluster, without `caskade upgrade finish`. */
+  unfinished: { release: '142fc620', nodes: 3 },
+  /** That command has raised the formats, but not the protocol. */
+  'formats-raised': { release: '142fc620', nodes: 3 },
+  /** That command has raised the protocol, but the last node has not learned of it. */
+  'finish-missed': { release: '142fc620', nodes: 3 },
+  /** The first node has a write fence an hour ahead, and ignores the writes of `fencedKeys`. There is no other content. */
+  'future-fence': { release: '78dd70a2', nodes: 3 },
+  /** The replicas of the first node are marked as damaged. */
+  damaged: { release: 'e2f16eff', nodes: 3 },
+  /** The first node is being drained, and the N of `cart:` lowered. */
+  moving: { release: '78dd70a2', nodes: 4 },
+  /** The topology is in etcd, of which `etcd.db` is a snapshot. */
+  etcd: { release: '78dd70a2', nodes: 3 },
+} as const
+
+export const fencedKeys: readonly string[] = Array.from({ length: 40 }, (_, i) => `cart:${i}`)
+/** The topology names the id of its etcd cluster, which depends on this address. */
+export const etcdHost = '127.99.0.1'
+/** The time at which the programs begin to write. A history from the future of the machine that opens it would hold its readers up. */
+export const writtenAtMs: number = Date.UTC(2024)
 
 const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: 'e52a946', store: 'lsm', nodes: 1 },
@@ -70,12 +95,20 @@ const kinds: Omit<Fixture, 'name' | 'end'>[] = [
   { release: '03ca02af', store: 'lsm', nodes: 1 },
   { release: '03ca02af', store: 'lsm', nodes: 1, isEncrypted: true },
   { release: '03ca02af', store: 'bitcask', nodes: 1 },
+  { release: '03ca02af', store: 'lsm', nodes: 3 },
+  { release: '03ca02af', store: 'lsm', nodes: 4, hasOutages: true },
+  { release: '03ca02af', store: 'lsm', nodes: 3, hasBacklog: true },
+  { release: '03ca02af', store: 'lsm', nodes: 2, replicas: 1 },
+  { release: '03ca02af', store: 'lsm', nodes: 5, replicas: 5, hasRepairs: true },
+  { release: '03ca02af', store: 'lsm', nodes: 3, hasNestedBuckets: true },
 ]
 
 /** The highest protocol of the release that wrote the fixture, or 0 if that had no cluster. */
 export const releasedProtocolOf = ({ release }: Fixture): number =>
   releases.find(({ commit }) => commit === release)!.protocol ?? 0
 
+/** Indexes of multi-master buckets, resets of one bucket, and unverified replicas. */
+export const hasProtocol11Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 11
 export const hasFeatures = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 6
 /** HyperLogLogs, eviction settings and active times of consumers; with history, also timelines. */
 export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProtocolOf(fixture) >= 7
@@ -83,9 +116,9 @@ export const hasProtocol7Features = (fixture: Fixture): boolean => releasedProto
 export const hasHistory = (fixture: Fixture): boolean =>
   hasFeatures(fixture) &&
   fixture.store === 'lsm' &&
-  !(fixture.hasOutages || fixture.hasBacklog || fixture.replicas || fixture.hasNestedBuckets)
+  !(fixture.hasOutages || fixture.hasBacklog || fixture.replicas || fixture.hasNestedBuckets || fixture.state)
 
-export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
+const ofKinds: Fixture[] = kinds.flatMap((kind) =>
   (['stopped', 'killed'] as const).map((end) => ({
     ...kind,
     end,
@@ -103,6 +136,13 @@ export const fixtures: readonly Fixture[] = kinds.flatMap((kind) =>
       .join('-'),
   })),
 )
+
+const ofStates = Object.entries(states).map(([state, kind]): Fixture => {
+  const { version } = releases.find(({ commit }) => commit === kind.release)!
+  return { ...kind, name: `${version}-${state}`, store: 'lsm', state: state as keyof typeof states, end: 'stopped' }
+})
+
+export const fixtures: readonly Fixture[] = [...ofKinds, ...ofStates]
 
 export const archiveOf = ({ name }: Fixture): string =>
   fileURLToPath(new URL(`../../fixtures/released/${name}.tar.gz`, import.meta.url))
@@ -139,6 +179,7 @@ export async function configsOf(fixture: Fixture, directory: string): Promise<Pa
       ...(replicas && { replicas }),
       ...(replicas === 5 && { zone: `zone-${(i % 3) + 1}` }),
       ...(fixture.hasNestedBuckets && { defaultBucket: 'multi-master' as const }),
+      ...(fixture.state === 'etcd' && { etcd: { endpoints: [`http://${etcdHost}:12379`], prefix: 'fixture/' } }),
       requestTimeoutMs: 30_000,
       advertise: `127.0.0.1:${firstPeerPort + i}`,
       join: i === 0 ? [] : [`127.0.0.1:${firstPeerPort}`],

@@ -3,29 +3,39 @@
 import assert from 'node:assert'
 import { type ChildProcess, execFileSync, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { newKeys } from '@caskade/backup'
 import { connect } from '@caskade/client'
+import { EtcdProcess } from '@caskade/cluster/testing'
 import { RespClient } from '@caskade/loadgen/testing'
 import { changesUpTo, newestCursor } from '../support/change-stream.js'
 import { builtRelease } from '../support/released-program.js'
 import { recordsOfServer } from '../support/stored-records.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import * as buckets from './fixture-buckets.js'
-import { missedRecords, type Ports, readContent, transfer, writeContent } from './fixture-content.js'
+import { ask, missedRecords, type Ports, readContent, transfer, writeContent } from './fixture-content.js'
 import { type FixturePast, lastKey, switchOnHistoryAndIndexes, writeFeatures } from './fixture-features.js'
 import type { FixtureStep } from './fixture-node-main.js'
-import { archiveOf, type Fixture, fixtures, hasFeatures, hasHistory } from './fixture-nodes.js'
+import {
+  archiveOf,
+  etcdHost,
+  type Fixture,
+  fencedKeys,
+  fixtures,
+  hasFeatures,
+  hasHistory,
+  hasProtocol11Features,
+  writtenAtMs,
+} from './fixture-nodes.js'
 
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
-// The programs write in 2024. A history from the future of the machine that opens it would hold its readers up.
 using clock = new TemporaryDirectory()
 const env = { ...process.env, CLOCK_ERROR_FILE: join(clock.path, 'error') }
-writeFileSync(env.CLOCK_ERROR_FILE, `${Date.UTC(2024) - Date.now()}`)
+const setClock = (wallMs: number): void => writeFileSync(env.CLOCK_ERROR_FILE, `${wallMs - Date.now()}`)
 
 async function start(main: string, { release }: Fixture, cwd: string, ...args: string[]): Promise<ChildProcess> {
   const execArgv = ['--import', pathOf('../chaos/wrong-clock-main.js')]
@@ -38,6 +48,7 @@ for (const fixture of fixtures) {
   const archive = archiveOf(fixture)
   if (existsSync(archive)) continue
   using directory = new TemporaryDirectory()
+  setClock(writtenAtMs)
   await write(fixture, directory.path)
   // Logs are allocated in advance, so most of their bytes are zeros.
   const plain = ['--sparse', '--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--mtime=@0']
@@ -46,12 +57,61 @@ for (const fixture of fixtures) {
 }
 
 async function write(fixture: Fixture, directory: string): Promise<void> {
-  const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.')
+  const { state } = fixture
+  if (state === 'future-fence') return writeFutureFence(fixture, directory)
+  await using etcd = state === 'etcd' ? await new EtcdProcess('http', etcdHost).start() : undefined
+  await withNodes(fixture, directory, async (child, ports) => {
+    await (fixture.hasNestedBuckets ? writeNestedBuckets : writeUsualContent)(fixture, directory, child, ports)
+    if (state === 'moving') await perform(child, 'begin moves')
+    if (state !== 'damaged') return
+    for (const step of ['stop the last node', 'stop the last node', 'mark the replicas as damaged'] as const)
+      await perform(child, step)
+    await sleep(1000)
+  })
+  await etcd?.etcdctl('snapshot', 'save', join(directory, 'etcd.db'))
+  if (state !== 'unfinished' && state !== 'formats-raised' && state !== 'finish-missed') return
+  await withNodes({ ...fixture, release: '03ca02af' }, directory, async (child) => {
+    if (state !== 'unfinished') await perform(child, 'raise the formats')
+    if (state === 'finish-missed')
+      for (const step of ['stop the last node', 'raise the protocol'] as const) await perform(child, step)
+  })
+}
+
+/** Starts the first `count` nodes with the fixture's release, calls `work`, and ends them. */
+async function withNodes(
+  fixture: Fixture,
+  directory: string,
+  work: (child: ChildProcess, ports: Ports) => Promise<void>,
+  count = fixture.nodes,
+): Promise<void> {
+  const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.', `${count}`)
   const [ports] = (await once(child, 'message')) as [Ports]
-  while (fixture.nodes > 1 && !(await isComplete(fixture, ports))) await sleep(100)
-  await (fixture.hasNestedBuckets ? writeNestedBuckets : writeUsualContent)(fixture, directory, child, ports)
+  while (count > 1 && !(await isComplete(fixture, ports))) await sleep(100)
+  await work(child, ports)
   child.kill(fixture.end === 'killed' ? 'SIGKILL' : 'SIGTERM')
   await once(child, 'exit')
+}
+
+/** The first node runs repair rounds with its clock an hour ahead. The others join after the clock is corrected. */
+async function writeFutureFence(fixture: Fixture, directory: string): Promise<void> {
+  setClock(writtenAtMs + 3_600_000)
+  const createBucket = async (_: ChildProcess, ports: Ports) => {
+    assert.equal((await ask(ports, 'PUT', 'buckets/cart:', { kind: 'multi-master' }))[0], 200)
+    await sleep(4000)
+  }
+  await withNodes(fixture, directory, createBucket, 1)
+  setClock(writtenAtMs)
+  rmSync(join(directory, 'node-1/CLOCK'), { force: true })
+  await withNodes(fixture, directory, async (_, ports) => {
+    for (const key of fencedKeys)
+      await ask({ ...ports, http: ports.lastHttp! }, 'PUT', `kv/${key}?consistency=eventual`, { value: 'tea' })
+    await sleep(3000)
+    const reads = await Promise.all(fencedKeys.map((key) => ask(ports, 'GET', `kv/${key}?consistency=one`)))
+    assert(
+      reads.some(([status]) => status === 404),
+      'the first node ignores the writes',
+    )
+  })
 }
 
 async function perform(child: ChildProcess, step: FixtureStep): Promise<void> {
@@ -80,6 +140,7 @@ async function writeUsualContent(
   writeFileSync(join(directory, 'answers.ndjson'), `${(await readContent(fixture, ports)).join('\n')}\n`)
   if (fixture.hasBacklog) await fillBacklogs(child, ports)
   if (fixture.hasRepairs) await perform(child, 'begin repairs')
+  if (fixture.state !== undefined) return
   // The end comes while transactions are under way.
   let moved = 0
   for (const first of [0, 1, 2, 5]) transfer(ports, first, () => moved++).catch(() => {})
@@ -97,6 +158,7 @@ async function writeNestedBuckets(
   const firstCursor = await newestCursor(ports.http)
   await perform(child, 'reset the streams')
   await buckets.writeFirstRecords(ports)
+  if (hasProtocol11Features(fixture)) await buckets.writeIndexedRecords(ports)
   await perform(child, 'wait for a repair round')
   await buckets.untilPublished(ports)
   const keys = await backUp(fixture, directory, ports, () => buckets.writeLaterRecords(ports))
@@ -111,6 +173,9 @@ async function writeNestedBuckets(
   // A mark is spilled once all its stages have timed out.
   await sleep(12_000)
   await buckets.writeUnpublished(ports, 'recent')
+  if (!hasProtocol11Features(fixture)) return
+  await perform(child, 'reset the streams of a bucket')
+  await perform(child, 'distrust the records')
 }
 
 /** Writes both backup targets. Their bases have the present records, and their pieces those of `writeMore`. */

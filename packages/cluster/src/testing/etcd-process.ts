@@ -16,14 +16,17 @@ export const hasEtcd = (): boolean =>
  * is stopped.
  */
 export class EtcdProcess implements AsyncDisposable {
-  readonly host = `127.${randomInt(100, 255)}.${randomInt(255)}.${randomInt(1, 255)}`
+  readonly host: string
   readonly directory = mkdtempSync(join(tmpdir(), 'caskade-etcd-'))
   readonly url: string
   readonly #data = join(this.directory, 'data')
-  readonly #peerUrl = `http://${this.host}:12380`
+  readonly #peerUrl: string
   #child: ChildProcess | undefined
 
-  constructor(scheme = 'http') {
+  /** The `host` determines etcd's cluster id. */
+  constructor(scheme = 'http', host = `127.${randomInt(100, 255)}.${randomInt(255)}.${randomInt(1, 255)}`) {
+    this.host = host
+    this.#peerUrl = `http://${host}:12380`
     this.url = `${scheme}://${this.host}:12379`
   }
 
