@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
-import { claimPartitions } from '@caskade/cluster'
-import { createTopology, initialConfigs, type Topology } from '@caskade/cluster/testing'
+import { createTopology, type Topology } from '@caskade/cluster/testing'
 import type { Placement } from './loss-model.js'
 
 const partitions = 1024
@@ -11,15 +10,11 @@ export function placementsOf(machines: number): Record<string, Placement> {
     const id = createHash('sha256').update(`${i}`).digest('hex').slice(0, 16)
     return { number: i + 1, id, host: id, zone: '', address: '' }
   })
-  let grown: Placement = []
-  for (let count = 1; count <= machines; count++) grown = claimPartitions(nodes.slice(0, count), partitions, 3, grown)
   return {
     caskade: fromConfigs(createTopology({ nodes, partitions, strong: true }).rows),
     ...(machines % 2 === 0 && { '3 peers': withPeers(machines, [1, -1, machines / 2]) }),
     ...(machines > 4 && { '4 peers': withPeers(machines, [1, -1, 2, -2]) }),
     ...(machines > 6 && { '6 peers': withPeers(machines, [1, -1, 2, -2, 3, -3]) }),
-    '0.2.0, grown': fromConfigs(initialConfigs(grown)),
-    '0.2.0, founded': fromConfigs(initialConfigs(claimPartitions(nodes, partitions, 3))),
   }
 }
 

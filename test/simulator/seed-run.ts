@@ -109,7 +109,7 @@ function basePlan(seed: number, options: SeedRunOptions): Plan {
   if (isFree && cluster === 'caskade' && checksEventualWrites(seed)) return eventualPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 20 === 17) return oldCopyPlan(seed)
   if (isFree && cluster === 'caskade' && seed % 21 === 20) return nestingPlan(seed)
-  // A fifth run as a cluster does before protocol 8, where nothing corrects a clock.
+  // A fifth run without health checks, so that nothing corrects a clock.
   const plan = { ...withQuorums(swarmPlan(seed, options)), hasHealth: cluster === 'caskade' && seed % 5 !== 0 }
   return faults === undefined && cluster === 'caskade' ? withSituations(plan) : plan
 }

@@ -7,7 +7,6 @@ export type { ReplicaDifference, ReplicaScrubProgress } from './multi-master/con
 export { decodeContext, joinContexts } from './multi-master/record/context-format.js'
 export { BucketRecords, type KeyPage } from './multi-master/replication/bucket-records.js'
 export { clientKeyOf, storedKey } from './multi-master/replication/stored-key.js'
-export { claimPartitions } from './placement/claim-policy.js'
 export { partitionOfSlot } from './placement/partition.js'
 export { buildRing } from './placement/ring.js'
 export type { Level } from './port/client-request.js'

@@ -1,7 +1,5 @@
 // Internal exports for the server. This entry point has no stability guarantee: any release may change it.
 
-import { gates } from './port/protocol.js'
-
 export { bucketNames } from './coordination/bucket-replicas.js'
 export { originOf } from './coordination/bucket-settings.js'
 export { clockOffsetMaxMs, clockOffsetMs } from './health/clock-policy.js'
@@ -69,11 +67,6 @@ export { defaultWriteSizes } from './strong/transactions/large-writes.js'
 export const loadStoredBuckets = (): Promise<typeof import('./runtime/stored-buckets.js')> =>
   import('./runtime/stored-buckets.js')
 
-// Minimum protocol versions of features, under the names that version 0.2.0 exported. New code uses `gates`.
-export const evictionProtocol: number = gates.eviction.protocol
-export const handBackProtocol: number = gates.handBack.protocol
-export const largeCommandProtocol: number = gates.largeCommands.protocol
-export const redisCommandsProtocol: number = gates.redisCommands.protocol
 export { withMovesFinished } from './coordination/forced-claim.js'
 export { changesStore, wouldNest } from './coordination/prefix-changes.js'
 export { lowestMint } from './multi-master/record/rewrite.js'

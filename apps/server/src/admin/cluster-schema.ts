@@ -123,7 +123,6 @@ const Recopy = Type.Object(
     brake: Type.Optional(
       Type.Union(
         [
-          Type.Literal('upgrade'),
           Type.Literal('off'),
           Type.Literal('only-copy'),
           Type.Literal('majority'),

@@ -52,7 +52,7 @@ export const put: Command = withClient(async (context, client) => {
   const hasPassword = file !== undefined || /(^|\s)([>#]|nopass(\s|$))/i.test(rules)
   const needsPassword = !hasPassword && (await client.ask({ path, accept: [404] })).status === 404
   const generated = needsPassword ? randomBytes(24).toString('hex') : undefined
-  const body = JSON.stringify({ rules, password: file === undefined ? generated : readPasswordFile(file).password })
+  const body = JSON.stringify({ rules, password: file === undefined ? generated : readPasswordFile(file) })
   const response = await client.ask({ method: 'PUT', path, headers: { 'content-type': 'application/json' }, body })
   const user: UserResponse = JSON.parse(response.body.toString())
   const notice = generated === undefined ? '' : `Its password is shown only now: ${generated}\n`

@@ -1,8 +1,7 @@
 import type { PeerSecret } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
-import { isHashPrefixedWord, readSecretFile } from './secret-file.js'
+import { readSecretFile } from './secret-file.js'
 
 /** The shared secret with which the nodes of a cluster authenticate each other, instead of the client password. */
 export interface ClusterSecret {
@@ -11,12 +10,6 @@ export interface ClusterSecret {
    * connects. Use at least 32 random characters.
    */
   readonly secrets: readonly string[]
-  /**
-   * Comment lines of the secret file, which releases up to 0.1.0 (cluster protocol 6) treat as secrets. They are
-   * accepted only from nodes of those releases, during a rolling upgrade.
-   * @default []
-   */
-  readonly formerSecrets?: readonly string[]
   /**
    * Whether connections between nodes use TLS, with a key derived from the secret.
    * - `'required'`: always.
@@ -30,7 +23,6 @@ export interface ClusterSecret {
 
 interface Secrets {
   readonly password: string | undefined
-  readonly formerPassword?: string | undefined
   readonly clusterSecret?: ClusterSecret | undefined
 }
 
@@ -46,8 +38,7 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
   }
   const file = readSecretFile(path, 'the cluster secret file')
   const secrets = file.secrets.map(({ text }) => text)
-  const comments = file.comments.map(({ text }) => text)
-  if (secrets.length === 0 && comments.length > 0)
+  if (secrets.length === 0 && file.comments.length > 0)
     throw new ConfigError(
       `${path} has only comments: add a line with a secret from "openssl rand -hex 32", the same on all nodes`,
     )
@@ -58,10 +49,7 @@ export async function clusterSecretFrom(config: Config): Promise<ClusterSecret |
       `each cluster secret in ${path} must be text of at least ${secretLengthMin} characters: ` +
         'create one with "openssl rand -hex 32"',
     )
-  // Keep at most two comment lines for peers of releases up to 0.1.0, which treat comments as secrets. Those releases
-  // refuse to start with a file of more than two lines.
-  const formerSecrets = comments.filter(({ length }) => length >= secretLengthMin).slice(0, 2)
-  return { secrets, formerSecrets, tls }
+  return { secrets, tls }
 }
 
 /**
@@ -76,20 +64,13 @@ export function checkClusterSecret({ password, clusterSecret }: Secrets): void {
     throw new ConfigError('the cluster secret must differ from the client password: choose another one')
 }
 
-/** Returns warnings about lines of the cluster secret file that may be a comment read as a secret, or the reverse. */
+/** Warns of a line of the cluster secret file that may be a comment, but is read as a secret. */
 export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): string[] {
-  const warnings: string[] = []
-  if (clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret)))
-    warnings.push(
-      'a cluster secret contains a space or begins with #, and is used as it is. ' +
-        'If that text is meant as a comment, put it on its own line that begins with "# "',
-    )
-  if (clusterSecret?.formerSecrets?.some(isHashPrefixedWord))
-    warnings.push(
-      'the cluster secret file has a line such as "#word", which is now treated as a comment and no longer ' +
-        'as a secret. To remove this warning, put a space after the #',
-    )
-  return warnings
+  if (!clusterSecret?.secrets.some((secret) => /^#|\s/.test(secret))) return []
+  return [
+    'a cluster secret contains a space or begins with #, and is used as it is. ' +
+      'If that text is meant as a comment, put it on its own line that begins with "# "',
+  ]
 }
 
 /**
@@ -99,17 +80,10 @@ export function commentWarnings({ clusterSecret }: Pick<Secrets, 'clusterSecret'
 export const requiresClusterSecret = ({ clusterSecret }: Pick<Secrets, 'clusterSecret'>): boolean =>
   clusterSecret !== undefined && clusterSecret.tls !== 'optional'
 
-export function peerSecretOf({ password = '', formerPassword, clusterSecret }: Secrets): PeerSecret {
-  if (clusterSecret === undefined && formerPassword === undefined) return password
-  const { secrets = [], formerSecrets = [], tls = 'required' } = clusterSecret ?? { tls: 'optional' }
-  const credentials = (passwords: readonly string[], secrets: readonly string[]) => {
-    const overTls = tls === 'off' ? [] : secrets
-    const plain = { required: [], optional: [...passwords, ...secrets], off: secrets }[tls]
-    return [...overTls.map((secret) => ({ secret, isTls: true })), ...plain.map((secret) => ({ secret, isTls: false }))]
-  }
-  const former = credentials(formerPassword === undefined ? [] : [formerPassword], formerSecrets)
-  return [
-    ...credentials([password], secrets),
-    ...former.map((each) => ({ ...each, upToProtocol: gates.secretComments.protocol - 1 })),
-  ]
+export function peerSecretOf({ password = '', clusterSecret }: Secrets): PeerSecret {
+  if (clusterSecret === undefined) return password
+  const { secrets, tls = 'required' } = clusterSecret
+  const overTls = tls === 'off' ? [] : secrets
+  const plain = { required: [], optional: [password, ...secrets], off: secrets }[tls]
+  return [...overTls.map((secret) => ({ secret, isTls: true })), ...plain.map((secret) => ({ secret, isTls: false }))]
 }

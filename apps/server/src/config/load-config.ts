@@ -24,34 +24,25 @@ export async function loadConfig(
 
 export type PasswordName = (typeof passwordNames)[number] | 'from-password'
 
-interface GivenPassword {
-  readonly password: string | undefined
-  /**
-   * The password file's first line, if that is a comment. Releases up to 0.1.0 (cluster protocol 6) treat the comment
-   * as the password.
-   */
-  readonly formerPassword?: string | undefined
-}
-
 /**
  * Reads the password: the first line that is not a comment. A single word on the first line is the password even if it
  * begins with `#`, because later lines may be unmarked notes.
  */
-export function readPasswordFile(path: string, name = 'password'): GivenPassword {
+export function readPasswordFile(path: string, name = 'password'): string {
   const { secrets, comments } = readSecretFile(path, 'the password file')
   const first = [secrets[0], comments[0]].find((line) => line?.number === 1)?.text
   if (first === undefined) throw new ConfigError(`${path} has no password on its first line`)
   const password = isHashPrefixedWord(first) ? first : secrets[0]?.text
   if (password === undefined) throw new ConfigError(`${path} has only comments: add a line with the ${name}`)
   checkPassword(password, `the ${name} in ${path}`)
-  return { password, ...(password !== first && { formerPassword: first }) }
+  return password
 }
 
 export const passwordFrom = async (config: Config, name?: PasswordName): Promise<string | undefined> =>
-  givenPassword(config, name).password
+  givenPassword(config, name)
 
 /** Returns the password from the setting `name`, or from the file that the setting `name` + `-file` specifies. */
-export function givenPassword(config: Config, name: PasswordName = 'password'): GivenPassword {
+export function givenPassword(config: Config, name: PasswordName = 'password'): string | undefined {
   const given = config.optionalText(name)
   const path = config.optionalText(`${name}-file`)
   if (given !== undefined && path !== undefined)
@@ -59,7 +50,7 @@ export function givenPassword(config: Config, name: PasswordName = 'password'): 
   if (given?.trim() === '') throw new ConfigError(`the ${name} is empty: leave it out, or give a value`)
   if (path !== undefined) return readPasswordFile(path, name)
   if (given !== undefined) checkPassword(given, `the ${name}`)
-  return { password: given }
+  return given
 }
 
 function checkPassword(password: string, subject: string): void {

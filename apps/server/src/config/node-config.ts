@@ -291,12 +291,6 @@ export interface NodeConfig extends SentinelPortConfig {
    */
   password: string | undefined
   /**
-   * A second password that is accepted only from nodes of releases up to 0.1.0 (cluster protocol 6), which treat a
-   * comment on the password file's first line as the password. Clients cannot log in with it.
-   * @default undefined
-   */
-  formerPassword?: string | undefined
-  /**
    * Whether the node may listen on addresses other than loopback without a password. Anyone who can reach it can then
    * read and delete all data.
    * @default false
@@ -385,12 +379,6 @@ export interface NodeConfig extends SentinelPortConfig {
    * @default 'strong'
    */
   defaultBucket?: 'strong' | 'multi-master' | undefined
-  /**
-   * Whether to reject peers that support only version 5 of the cluster protocol. Such nodes assume 1,024 partitions, so
-   * set this option if `partitions` has another value.
-   * @default false
-   */
-  needsHighestProtocol?: boolean
   /**
    * Returns the node's wall clock time, in milliseconds since the epoch.
    * @default the system clock
@@ -522,14 +510,14 @@ export async function nodeConfigFrom(config: Config, logLevel: string): Promise<
     moveLatencyMs: config.number('move-latency-ms'),
     scriptTimeoutMs: config.number('script-timeout-ms'),
     maxClients: config.number('max-clients'),
-    ...givenPassword(config),
+    password: givenPassword(config),
     unlockDefaultUser: config.boolean('unlock-default-user'),
     insecure: config.boolean('insecure'),
     keyspaceEvents: keyspaceEventsFrom(config),
     ...evictionFrom(config),
     sentinelName: sentinelNameFrom(config),
     sentinelPort: config.optionalNumber('sentinel-port'),
-    sentinelPassword: givenPassword(config, 'sentinel-password').password,
+    sentinelPassword: givenPassword(config, 'sentinel-password'),
     advertiseSentinel: advertisedFrom(config, 'advertise-sentinel'),
     drainMs: config.number('drain-ms'),
     logLevel: config.optionalText('log-level') ?? logLevel,
@@ -600,7 +588,7 @@ function partitionsFrom(config: Config): Partial<NodeConfig> {
   const partitions = config.number('partitions')
   if (!Number.isInteger(Math.log2(partitions)))
     throw new ConfigError(`--partitions must be a power of two, got ${partitions}`)
-  if (partitions !== number('partitions')) return { partitions, needsHighestProtocol: true }
+  if (partitions !== number('partitions')) return { partitions }
   return { partitions: Number(process.env.CASKADE_TEST_PARTITIONS || partitions) }
 }
 

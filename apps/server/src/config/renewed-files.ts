@@ -23,7 +23,7 @@ export function renewedCredentials(
   pemPaths: PemPaths,
 ): () => Credentials {
   const path = config.optionalText(`${name}-file`)
-  const password = renewed(first.password, [path], () => readPasswordFile(path!).password)
+  const password = renewed(first.password, [path], () => readPasswordFile(path!))
   const tls = renewed(first.tls, first.tls === undefined ? [] : Object.values(pemPaths), (current) => {
     const next = readPems(pemPaths)
     checkRenewal(current!, next, pemPaths, Date.now())

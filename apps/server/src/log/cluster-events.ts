@@ -119,15 +119,6 @@ export const clusterEvents: readonly EventRow[] = [
   { event: 'copies-resumed', level: 'info', text: 'copies of partitions to this node have resumed' },
   { event: 'copies-cancelled', level: 'info', text: 'the paused copies of partitions are no longer needed' },
   {
-    event: 'record-not-copied',
-    level: 'warn',
-    text: 'a record is too large to replicate',
-    cause: 'reason',
-    advice: 'Delete the record, or split its value.',
-    page: 'reference/membership.md#the-first-join',
-    repeats: 'combined',
-  },
-  {
     event: 'partition-dropped',
     level: 'info',
     text: 'this node has deleted its multi-master records of {partitions}, which other nodes now hold',

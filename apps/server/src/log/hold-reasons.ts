@@ -2,7 +2,6 @@ import type { HoldReason } from '@caskade/cluster/internal'
 
 /** Why re-replication is on hold, for the log and `caskade status`. `node` is the one that holds it up. */
 export const holdReasons: Record<HoldReason, (node: number | undefined) => string> = {
-  upgrade: () => 'automatic re-replication needs "caskade upgrade finish"',
   off: () => '--recopy-after-seconds is 0',
   'only-copy': () => 'no other node has them. If their disk is lost, see "caskade node give-up"',
   majority: () => 'no majority of the voters agrees',

@@ -83,15 +83,6 @@ test('a cluster that has such a record already copies it', async () => {
   await expect.poll(() => second.store.getSync(Buffer.from('video'))?.length, pollOptions).toBe(33 * MiB)
 })
 
-test('with protocol 6 it names its key, and makes its copies once it is deleted', async () => {
-  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
-  onTestFinished(() => protocolSpy.mockRestore())
-  const { first, second, run, logFile } = await clusterWithLongRecord()
-  await vi.waitFor(() => expect(readFileSync(logFile, 'utf8')).toMatch(/video.*record-not-copied/), pollOptions)
-  expect(await run(first, 'DEL video')).toBe(':1')
-  await run(first, 'SET {video}later 1')
-  await vi.waitFor(() => expect(second.store.getEntry(Buffer.from('{video}later'))).toBeDefined(), pollOptions)
-})
 
 test('the longest key and the longest record reach all nodes, and each node reads, lists and changes them', async () => {
   const { start, peer, url, dataDir, run } = await fixedNodes({

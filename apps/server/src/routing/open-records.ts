@@ -223,7 +223,6 @@ async function openMember(
     partitions: config.partitions,
     replicas: config.replicas,
     defaultBucket: config.defaultBucket,
-    needsHighestProtocol: config.needsHighestProtocol,
     host: config.machine,
     zone: config.zone,
     isDurable: config.durability === 'sync',

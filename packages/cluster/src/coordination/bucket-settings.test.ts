@@ -41,31 +41,40 @@ const described = ({ buckets }: Topology): string =>
     })
     .join(', ')
 
+/** A change as releases before 0.5.0 have stored it. */
+function withoutOrigin(topology: Topology): Topology {
+  const [changing] = topology.buckets as [Bucket]
+  const { from: _, ...change } = changing.change!
+  return { ...topology, buckets: [{ ...changing, change }] }
+}
+
 describe('taking back a change of a bucket', () => {
-  test.each<[number, string, string, string]>([
-    [10, '322', '533', '544>533 32<322'],
-    [10, '322', '533 322', '322'],
-    [10, '533', '322 533', '533'],
-    [10, '111', '533 313 111', '111'],
-    [10, '332', '331 332', '332'],
-    [10, '322', '533 331', '554>331 32<322'],
-    [10, '542', '322 533 322', '544>322 32<542'],
-    [10, '311', '322', '322>322 31<311'],
-    [10, '311', '533 311', '311'],
-    [10, '322', '311', '322>311 32<322'],
-    [10, '511', '311', '533>311 31<511'],
-    [9, '322', '533', '544>533 32'],
-    [9, '322', '533 322', '544>322 32'],
-    [9, '322', '313 322', '322'],
-    [9, '313', '331 313', '313'],
-    [9, '322', '313 332', '333>332 32'],
-  ])('in protocol %i, the bucket %s after the requests %s is %s', (protocol, first, requests, expected) => {
-    const result = after(
-      five({ protocol, buckets: [bucket(first)] }),
-      ...requests.split(' ').map((each) => alter(each)),
-    )
+  test.each<[string, string, string]>([
+    ['322', '533', '544>533 32<322'],
+    ['322', '533 322', '322'],
+    ['533', '322 533', '533'],
+    ['111', '533 313 111', '111'],
+    ['332', '331 332', '332'],
+    ['322', '533 331', '554>331 32<322'],
+    ['542', '322 533 322', '544>322 32<542'],
+    ['311', '322', '322>322 31<311'],
+    ['311', '533 311', '311'],
+    ['322', '311', '322>311 32<322'],
+    ['511', '311', '533>311 31<511'],
+  ])('the bucket %s after the requests %s is %s', (first, requests, expected) => {
+    const result = after(five({ buckets: [bucket(first)] }), ...requests.split(' ').map((each) => alter(each)))
     expect([described(result), result.moves.length]).toEqual([expected, Number(expected.includes('>'))])
     expect(result.changedAt).toEqual([result.epoch])
+  })
+
+  test.each([
+    ['322', '533', '322', '544>322 32'],
+    ['322', '313', '322', '322'],
+    ['313', '331', '313', '313'],
+    ['322', '313', '332', '333>332 32'],
+  ])('a stored change from %s to %s without the earlier values, after the request %s, is %s', (first, second, third, expected) => {
+    const result = after(withoutOrigin(after(five({ buckets: [bucket(first)] }), alter(second))), alter(third))
+    expect([described(result), result.moves.length]).toEqual([expected, Number(expected.includes('>'))])
   })
 
   test('every interim quorum contains an earlier one, after any two requests', () => {
@@ -90,13 +99,6 @@ describe('taking back a change of a bucket', () => {
     expect(checked).toBe(35 ** 3)
   })
 
-  test('quorums that do not overlap need protocol 10', () => {
-    const options = { ...quorums('311'), resolution: { rule: 'lww' } } as const
-    for (const change of [alter('311'), { type: 'createBucket', name: 'c', options } as const])
-      expect(changeTopology(five({ protocol: 9, buckets: [bucket('322')] }), change, hexId(1))).toMatchObject({
-        code: 'CASKADE_UPGRADE_NEEDED',
-      })
-  })
 
   test('moves to other replicas go on, and so do all moves while another bucket changes', () => {
     const buckets = [bucket('322'), bucket('111', { name: 'c', number: 2 })]
@@ -107,7 +109,7 @@ describe('taking back a change of a bucket', () => {
   })
 
   test('an empty request restarts the moves of a change that has lost them', () => {
-    const changing = after(five({ protocol: 9, buckets: [bucket('322')] }), alter('533'))
+    const changing = withoutOrigin(after(five({ buckets: [bucket('322')] }), alter('533')))
     const restarted = after({ ...changing, moves: [] }, { type: 'alterBucket', name: 'b', options: {} })
     expect([described(restarted), restarted.moves]).toEqual(['544>533 32', changing.moves])
   })
@@ -121,7 +123,7 @@ describe('taking back a change of a bucket', () => {
 })
 
 describe('the replication factor and the buckets', () => {
-  const three = (...buckets: Bucket[]): Topology => sketch({ buckets, protocol: 10 })
+  const three = (...buckets: Bucket[]): Topology => sketch({ buckets })
   test.each([
     ['322', '533'],
     ['111', '533'],

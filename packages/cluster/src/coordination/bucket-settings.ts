@@ -1,5 +1,4 @@
 import { sameMembers } from '../port/identity.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
 import { areSmall, type Bucket, type Quorums, type Topology } from '../port/topology.js'
 import { bucketsInUse, quorumsOf, sameQuorums } from './bucket-replicas.js'
@@ -47,12 +46,11 @@ export function alterBucket(topology: Topology, name: string, change: Partial<Bu
   if (bucket === undefined)
     throw new ChangeRefusal('CASKADE_NO_SUCH_BUCKET', `there is no bucket ${JSON.stringify(name)}: create it first`)
   if (isChangeStranded(topology) && Object.keys(change).length === 0) return restartMoves(topology)
-  const from = protocolOf(topology) >= gates.bucketTakeBack.protocol ? quorumsOf(bucket) : undefined
   const before = bucket.change ?? {
     ...quorumsOf(bucket),
     ownersMin: bucket.n,
     copiesMin: bucket.w,
-    ...(from && { from }),
+    from: quorumsOf(bucket),
   }
   const { n = before.n, r = before.r, w = before.w, resolution = bucket.resolution } = change
   checkOptions(topology, { n, r, w, resolution })
@@ -165,11 +163,6 @@ export function checkOptions(topology: Topology, { n, r, w, resolution }: Bucket
     throw new ChangeRefusal(
       'CASKADE_BAD_REQUEST',
       `n=${n} r=${r} w=${w}: n must be from 1 to ${settings.replicas}, and r and w from 1 to n`,
-    )
-  if (areSmall({ n, r, w }) && protocolOf(topology) < gates.smallQuorums.protocol)
-    throw new ChangeRefusal(
-      'CASKADE_UPGRADE_NEEDED',
-      `n=${n} r=${r} w=${w}: r + w must be more than n until "caskade upgrade finish" has run`,
     )
   if (resolution.rule === 'lww') return
   if (!(Number.isInteger(resolution.siblingsMax) && resolution.siblingsMax >= 1 && resolution.siblingsMax <= 255))

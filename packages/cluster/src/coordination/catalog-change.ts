@@ -1,6 +1,5 @@
 import type { Catalog } from '@caskade/engine'
 import { hasLastingStore } from '../port/bucket-prefixes.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { topologyLimits } from './topology-limits.js'
@@ -16,12 +15,6 @@ export interface SetCatalog {
 }
 
 export function setCatalog(topology: Topology, { revision, value }: SetCatalog): Topology {
-  if (protocolOf(topology) < gates.catalog.protocol)
-    throw new ChangeRefusal(
-      'CASKADE_UPGRADE_NEEDED',
-      `history and indexes need cluster protocol ${gates.catalog.protocol}: upgrade all nodes, then run ` +
-        '"caskade upgrade finish". "caskade upgrade status" names the nodes that are not ready',
-    )
   if (revision !== (topology.catalog?.revision ?? 0))
     throw new ChangeRefusal(
       'CASKADE_MOVE_CONFLICT',

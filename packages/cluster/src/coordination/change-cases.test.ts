@@ -5,7 +5,7 @@ import { lww } from '../port/resolution.js'
 import { type Bucket, type BucketPrefix, isDeleted, type Topology } from '../port/topology.js'
 import { bucketOf, configsOf, digits, hexId, moveOf, type Sketch, sketch } from '../testing/topology-sketch.js'
 import { blockedPartitions, survivorsOf, votersWithout } from './give-up-changes.js'
-import { hasAddresses, newestIncarnation, removeDeparted, renewVoters, storableAddresses } from './member-changes.js'
+import { hasAddresses, newestIncarnation, removeDeparted, renewVoters } from './member-changes.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
 
 /** The fields that the change has changed, 'unchanged', or its refusal. */
@@ -281,20 +281,13 @@ describe('buckets', () => {
       const conflict = refused('MOVE_CONFLICT', `"${text}" is being created`)
       return [
         ['strong prefixes nest', { prefixes: [other] }, createStrong, { prefixes: [other, prefix({ since: 2 })] }],
-        ['but not before protocol 10', { prefixes: [other], protocol: 9 }, createStrong, refused('UPGRADE_NEEDED', '')],
         ['nor during a change of the other', { prefixes: [busy] }, createStrong, conflict],
         ['which holds up a deletion too', { prefixes: [busy, prefix()] }, step({ step: 'delete' }), conflict],
       ]
     }),
     [
-      'the empty prefix before protocol 10',
-      { protocol: 9 },
-      step({ step: 'create', prefix: '' }),
-      refused('UPGRADE_NEEDED', ''),
-    ],
-    [
-      'a prefix beside a changing one, before protocol 10',
-      { prefixes: [{ ...q, state: 'deleting' }], protocol: 9 },
+      'a prefix beside a changing one',
+      { prefixes: [{ ...q, state: 'deleting' }] },
       createStrong,
       { prefixes: [{ ...q, state: 'deleting' }, prefix({ since: 2 })] },
     ],
@@ -555,7 +548,7 @@ describe('members', () => {
     expect(renewVoters(sketch(before), isUrgent).voters.join('')).toBe(expected)
   })
 
-  test('addresses are compared field by field, and TLS addresses need protocol 6', () => {
+  test('addresses are compared field by field', () => {
     const wanted = { ...ports, tls: ports }
     const member = { ...sketch().members[0]!, clientAddresses: wanted }
     const changed = Object.keys(ports).flatMap((name) => [
@@ -566,8 +559,6 @@ describe('members', () => {
       hasAddresses(member, { address: '', clientAddresses }),
     )
     expect(same).toEqual([wanted])
-    expect([5, 6].map((protocol) => storableAddresses(sketch({ protocol }), wanted))).toEqual([ports, wanted])
-    expect(storableAddresses(sketch(), ports)).toStrictEqual(ports)
     const reborn = sketch({
       members: { 1: { id: node.id, incarnation: 3 }, 2: { id: node.id, incarnation: 2 }, 3: { incarnation: 9 } },
     })
@@ -618,12 +609,9 @@ describe('outages', () => {
     ['during maintenance', { members: { 3: { outages: outages(0, 0, 0, 21) } } }, markOut(20), 'unchanged'],
     ['a member that is out already', { members: { 3: { state: 'out' } } }, markOut(20), 'unchanged'],
     ['without another machine', {}, markOut(20, { full: [4] }), 'unchanged'],
-    ...[markOut(1), maintenance(1)].map(
-      (change): Case => ['before protocol 7', { protocol: 6 }, change, refused('UPGRADE_NEEDED', 'finish')],
-    ),
     [
       'a maintenance keeps the history',
-      { protocol: 7, members: { 3: { outages: outages(2, 5, 1) } } },
+      { members: { 3: { outages: outages(2, 5, 1) } } },
       maintenance(9),
       withMembers({ 3: { outages: outages(2, 5, 1, 9) }, 4: { outages: outages(0, 0, 0, 9) } }),
     ],
@@ -678,7 +666,6 @@ describe('giving up', () => {
       moves,
       buckets,
       target: Array(8).fill('145'),
-      protocol: 7,
     })
     const copies = [copy(1, 2), copy(4, 3)]
     const result = effect(before, { type: 'giveUp', members: [2, 3, 6], copies }) as Topology

@@ -1,11 +1,9 @@
 import type { Catalog } from '@caskade/engine'
 import { majority } from '../multi-master/replication/quorum.js'
-import { claimPartitions } from '../placement/claim-policy.js'
 import { firstPlacement } from '../placement/copyset-policy.js'
 import type { NodeId } from '../port/identity.js'
-import { gates, highestProtocol, implicitProtocol } from '../port/protocol.js'
+import { highestProtocol } from '../port/protocol.js'
 import { type Bucket, defaultSettings, type Member, type Settings, type Topology } from '../port/topology.js'
-import { legacyFirstVoters } from './legacy-voters.js'
 import { initialConfigs } from './partition-config-changes.js'
 import { desiredReplicas, pairOf } from './two-nodes.js'
 import { chooseVoters } from './voter-policy.js'
@@ -84,26 +82,20 @@ export function createTopology({
       state: 'up',
     }),
   )
-  const chainMax = protocol >= gates.longBalanceChains.protocol ? undefined : 2
-  const placement =
-    protocol >= gates.copysets.protocol ? firstPlacement(members, partitions, settings.replicas, chainMax) : undefined
-  const claim = placement?.target ?? claimPartitions(members, partitions, settings.replicas)
-  const voters =
-    protocol >= gates.fewerVoters.protocol
-      ? chooseVoters(members, [], { protocol, settings })
-      : legacyFirstVoters(members)
+  const { target: claim, circle } = firstPlacement(members, partitions, settings.replicas)
+  const voters = chooseVoters(members, [], { settings })
   const topology: Topology = {
     epoch: 1,
-    ...(protocol !== implicitProtocol && { protocol }),
+    protocol,
     members,
     nextMember: members.length + 1,
     partitions,
     claim,
     target: claim,
-    ...(placement && { circle: placement.circle }),
+    circle,
     moves: [],
     changedAt: new Array<number>(partitions).fill(1),
-    rows: strong ? initialConfigs(claim, placement?.circle) : [],
+    rows: strong ? initialConfigs(claim, circle) : [],
     buckets,
     ...(defaultBucket === 'multi-master' && withDefaultBucket(buckets, settings)),
     settings,

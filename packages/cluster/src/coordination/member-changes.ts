@@ -3,9 +3,7 @@ import { targetWithHeld } from '../placement/replacement-policy.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, type NodeId, sameMembers } from '../port/identity.js'
 import { isReplicaOfAny, majorityOf } from '../port/partition-config.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import {
-  type ClientAddresses,
   type ClientPorts,
   holdsAllRecords,
   isPlaced,
@@ -125,11 +123,6 @@ export function hasAddresses(member: Member, { address, clientAddresses: wanted 
 
 const samePorts = (a: ClientPorts | undefined, b: ClientPorts | undefined) =>
   a?.resp === b?.resp && a?.http === b?.http && a?.clusterClient === b?.clusterClient
-
-/** Returns the client addresses that the topology can store. Protocol 5 has no TLS addresses. */
-export function storableAddresses(topology: Topology, { tls, ...plain }: ClientAddresses): ClientAddresses {
-  return tls === undefined || protocolOf(topology) < gates.tlsAddresses.protocol ? plain : { ...plain, tls }
-}
 
 /** Records a member's addresses, when it first announces them or has restarted with different ones. */
 export function readdress(topology: Topology, number: MemberNumber, addresses: Addresses): Topology {

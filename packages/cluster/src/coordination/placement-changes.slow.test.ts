@@ -27,9 +27,9 @@ function nodeOf(shape: Shape, index: number): NewNode {
   return { id: hex(index + 1), host: `h${host}`, zone: `z${zone}`, address: '' }
 }
 
-function found(shape: Shape, count: number, { partitions = 1024, replicas = 3, protocol = 8 } = {}): Topology {
+function found(shape: Shape, count: number, { partitions = 1024, replicas = 3 } = {}): Topology {
   const nodes = range(0, count).map((i) => nodeOf(shape, i))
-  return createTopology({ nodes, partitions, protocol, settings: { ...defaultSettings, replicas }, strong: true })
+  return createTopology({ nodes, partitions, settings: { ...defaultSettings, replicas }, strong: true })
 }
 
 /** Applies the changes together, and completes their moves. */
@@ -185,7 +185,6 @@ test('random changes keep hosts, zones and loads within their limits', () => {
     const options = {
       replicas: 1 + random.below(5),
       partitions: random.pick([1, 16, 64, 256]),
-      protocol: highestProtocol,
     }
     let topology = found(shape, 3 + random.below(30), options)
     for (let step = 0; step < 10; step++) {
@@ -206,7 +205,7 @@ test('random changes keep hosts, zones and loads within their limits', () => {
   }
 })
 
-test('a bootstrap plan of protocol 10 gives the placement of 0.5.0, although a longer chain would be more even', () => {
+test('a bootstrap plan evens out the loads through a chain of three transfers', () => {
   const places = [
     [4, 2],
     [3, 0],
@@ -225,10 +224,8 @@ test('a bootstrap plan of protocol 10 gives the placement of 0.5.0, although a l
     [4, 0],
     [0, 1],
   ] as const
-  const loadsAt = (protocol: number) =>
-    loadsOf(found((i) => places[i]!, places.length, { partitions: 16, replicas: 4, protocol }).target)
   // Node 2 has a share of 4.
-  expect([loadsAt(10).get(2), loadsAt(11).get(2)]).toEqual([5, 4])
+  expect(loadsOf(found((i) => places[i]!, places.length, { partitions: 16, replicas: 4 }).target).get(2)).toBe(4)
 })
 
 describe.for([10, 40, 120])('one of %i nodes', (count) => {
@@ -258,21 +255,14 @@ describe.for([10, 40, 120])('one of %i nodes', (count) => {
   )
 })
 
-describe('a cluster of release 0.2.0', () => {
-  const released = found(flat, 10, { protocol: 7 })
-  const upgraded = changed(released, { type: 'raiseProtocol', protocol: 8, ready: range(1, 11) })
-  const digest = (topology: Topology) =>
-    createHash('sha256').update(encodeTopology(topology)).digest('hex').slice(0, 16)
+describe('a stored cluster without a copyset ring', () => {
+  const all = range(1, 11)
+  const triples = all.flatMap((a) => all.flatMap((b) => all.flatMap((c) => (a < b && b < c ? [[a, b, c]] : []))))
+  const { circle: _, ...founded } = found(flat, 10)
+  const target = founded.target.map((last, partition) => (partition < 8 * triples.length ? triples[partition % triples.length]! : last))
+  const upgraded: Topology = { ...founded, claim: target, target, rows: initialConfigs(target) }
 
-  // These digests were computed with the code of commit e2f16eff.
-  test('gets the same topologies from this program until its protocol is raised', () => {
-    expect(digest(released)).toBe('73d9707ae020ab3b')
-    expect(digest(changed(released, joinOf(flat, 10), { type: 'leave', member: 2 }))).toBe('973d1714f66ac2fc')
-  })
-
-  test('moves nothing for the upgrade, and nothing extra for a replacement', () => {
-    expect(upgraded.target).toBe(released.target)
-    expect(upgraded.circle).toBeUndefined()
+  test('moves nothing extra for a replacement', () => {
     const replaced = changed(upgraded, { type: 'replace', member: 5, node: nodeOf(flat, 10), life: hex(0) })
     expect(new Set(gains(upgraded, replaced))).toEqual(new Set([11]))
   })

@@ -1,10 +1,8 @@
-import { claimPartitions } from '../placement/claim-policy.js'
 import { nextPlacement } from '../placement/copyset-policy.js'
 import { balancedFromHeld, copysetsFromHeld } from '../placement/held-replicas.js'
 import { spreadFirst } from '../placement/ring.js'
 import type { Claim } from '../port/claim.js'
 import type { MemberNumber } from '../port/identity.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { holdersOf, isPlaced, type Topology } from '../port/topology.js'
 import { heldReplicas, neededCopies } from './needed-copies.js'
 
@@ -89,10 +87,8 @@ function placementFromTarget(
   returning: readonly MemberNumber[],
   replacement?: Replacement,
 ): Placement {
-  const { members, partitions, settings } = topology
+  const { members, settings } = topology
   const placed = members.filter(isPlaced)
-  if (protocolOf(topology) < gates.copysets.protocol)
-    return { target: claimPartitions(placed, partitions, settings.replicas, topology.target, returning) }
   const withReplacement = (numbers: readonly MemberNumber[]): readonly MemberNumber[] =>
     replacement !== undefined && numbers.includes(replacement.from)
       ? numbers.with(numbers.indexOf(replacement.from), replacement.to)

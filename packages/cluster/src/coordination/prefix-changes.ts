@@ -1,5 +1,4 @@
 import { parentOf, prefixesOverlap } from '../port/bucket-prefixes.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { BucketPrefix, Topology } from '../port/topology.js'
 import { type BucketOptions, checkOptions, createBucket } from './bucket-settings.js'
 import { ChangeRefusal } from './change-outcome.js'
@@ -66,11 +65,6 @@ function create(topology: Topology, prefix: string, ttlMs: number, options: Buck
   const { prefixes = [] } = topology
   if (prefixes.some((each) => each.prefix === prefix))
     throw new ChangeRefusal('CASKADE_BUCKET_EXISTS', `the bucket ${JSON.stringify(prefix)} already exists`)
-  if (wouldNest(prefixes, prefix) && protocolOf(topology) < gates.nestedBuckets.protocol)
-    throw new ChangeRefusal(
-      'CASKADE_UPGRADE_NEEDED',
-      'nested bucket prefixes are not available until "caskade upgrade finish" has run',
-    )
   refuseBesideChange(prefixes, prefix)
   if (prefixes.length >= topologyLimits.prefixes)
     throw new ChangeRefusal('CASKADE_TOO_MANY', `a cluster can have at most ${topologyLimits.prefixes} buckets`)

@@ -6,8 +6,8 @@ import { changeTopology, type TopologyChange } from './topology-change.js'
 
 const hex = (n: number) => `${n}`.padStart(16, '0')
 const node = (n: number) => ({ id: hex(n), host: `h${n}`, zone: 'z', address: `10.0.0.${n}:7381` })
-const old = createTopology({ nodes: [1, 2, 3].map(node), partitions: 4, strong: true, protocol: 5 })
-const raise = (ready: number[], protocol = 6): TopologyChange => ({ type: 'raiseProtocol', protocol, ready })
+const old = createTopology({ nodes: [1, 2, 3].map(node), partitions: 4, strong: true, protocol: 11 })
+const raise = (ready: number[], protocol = 12): TopologyChange => ({ type: 'raiseProtocol', protocol, ready })
 const attempt = (topology: Topology, change: TopologyChange) => changeTopology(topology, change, hex(topology.epoch))
 
 function changed(topology: Topology, change: TopologyChange): Topology {
@@ -22,10 +22,9 @@ test('a new cluster has protocol 12', () => {
 
 test('the protocol rises when all members are ready, stays through later changes, and never falls', () => {
   const raised = changed(old, raise([1, 2, 3]))
-  expect([old, raised].map(protocolOf)).toEqual([5, 6])
-  for (const protocol of [5, 6]) expect(attempt(raised, raise([], protocol))).toEqual({ status: 'unchanged' })
-  expect(protocolOf(changed(raised, { type: 'join', node: node(4), life: hex(9) }))).toBe(6)
-  for (const before of [old, raised]) expect(protocolOf(changed(before, raise([1, 2, 3], 7)))).toBe(7)
+  expect([old, raised].map(protocolOf)).toEqual([11, 12])
+  for (const protocol of [11, 12]) expect(attempt(raised, raise([], protocol))).toEqual({ status: 'unchanged' })
+  expect(protocolOf(changed(raised, { type: 'join', node: node(4), life: hex(9) }))).toBe(12)
   expect(attempt(raised, raise([1, 2, 3], 13))).toMatchObject({ status: 'refused', code: 'CASKADE_BAD_REQUEST' })
 })
 
@@ -35,7 +34,7 @@ test('a node that has joined since the members were asked makes the change fail,
     expect(attempt(joined, raise([1, 2, 3]))).toEqual({
       status: 'refused',
       code: 'CASKADE_UPGRADE_NEEDED',
-      message: 'node 4 has not confirmed that it supports protocol 6',
+      message: 'node 4 has not confirmed that it supports protocol 12',
     })
   }
 })
@@ -43,5 +42,5 @@ test('a node that has joined since the members were asked makes the change fail,
 test('a node that is being removed counts, but not the earlier life of a node', () => {
   expect(attempt(changed(old, { type: 'remove', member: 3 }), raise([1, 2])).status).toBe('refused')
   const reborn = changed(old, { type: 'join', node: node(3), life: hex(9) })
-  expect(protocolOf(changed(reborn, raise([1, 2, 4])))).toBe(6)
+  expect(protocolOf(changed(reborn, raise([1, 2, 4])))).toBe(12)
 })

@@ -1,7 +1,6 @@
 import { targetWithout } from '../placement/replacement-policy.js'
 import { inRingOrder } from '../placement/ring.js'
 import type { MemberNumber } from '../port/identity.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, isPlaced, type Member, type Outages, type Topology } from '../port/topology.js'
 import { ChangeRefusal } from './change-outcome.js'
 import { memberOf, restoreShares, withTarget } from './member-changes.js'
@@ -50,7 +49,6 @@ const noOutages: Outages = { times: 0, lastAtMs: 0, partitions: 0, maintenanceUn
  * qualify, because another change came first, are left unchanged.
  */
 export function markOut(topology: Topology, { members, dead, full = [], atMs }: MarkOut): Topology {
-  requireProtocol(topology)
   let next = topology
   for (const number of members) {
     const member = memberOf(topology, number)
@@ -90,21 +88,12 @@ export function takeBack(topology: Topology, { members }: TakeBack): Topology {
 }
 
 export function setMaintenance(topology: Topology, { members, untilMs }: Maintenance): Topology {
-  requireProtocol(topology)
   return members.reduce((next, number) => {
     const member = memberOf(next, number)
     if (untilMs > 0 && !isPlaced(member))
       throw new ChangeRefusal('CASKADE_BAD_REQUEST', `the partitions of member ${number} were already re-replicated`)
     return withMember(next, { ...member, outages: { ...(member.outages ?? noOutages), maintenanceUntilMs: untilMs } })
   }, topology)
-}
-
-function requireProtocol(topology: Topology): void {
-  if (protocolOf(topology) < gates.recopy.protocol)
-    throw new ChangeRefusal(
-      'CASKADE_UPGRADE_NEEDED',
-      'automatic re-replication is not available until "caskade upgrade finish" has run',
-    )
 }
 
 const withMember = (topology: Topology, member: Member): Topology => ({

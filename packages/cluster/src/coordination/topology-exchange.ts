@@ -6,7 +6,7 @@ import type { Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorCode } from '../store/store-error.js'
 import { coordinationType, decodeFetch, encodeFetch } from './coordination-format.js'
-import { decodeTopology, encodeTopology } from './topology-format.js'
+import { decodeTopology, encodeTopology, storedProtocolOf } from './topology-format.js'
 
 const metaName = 'topology'
 /**
@@ -26,6 +26,10 @@ export function storedTopology(store: Pick<ReplicaStore, 'getMeta'>): Topology |
   const bytes = store.getMeta(metaName)
   return bytes === undefined ? undefined : decodeTopology(bytes)
 }
+
+/** Returns the protocol of the stored topology as its release has written it, which `storedTopology` may lift. */
+export const storedProtocol = (store: Pick<ReplicaStore, 'getMeta'>): number =>
+  storedProtocolOf(store.getMeta(metaName)!)
 
 export function storeTopology(store: ReplicaStore, topology: Topology): void {
   store.putMeta(metaName, encodeTopology(topology))

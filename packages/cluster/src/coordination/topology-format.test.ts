@@ -1,18 +1,20 @@
 import { createHash } from 'node:crypto'
+import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
 import type { Topology } from '../port/topology.js'
 import { deliver } from '../testing/deliver.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { createTopology } from './create-topology.js'
 import { changeTopology, type TopologyChange } from './topology-change.js'
-import { decodeTopology, encodeTopology } from './topology-format.js'
+import { decodeTopology, encodeTopology, storedProtocolOf } from './topology-format.js'
 
+const { circle: _, ...founded } = createTopology({
+  nodes: [1, 2].map((n) => ({ id: `000000000000000${n}`, host: `h${n}`, zone: 'z', address: `10.0.0.${n}:7381` })),
+  partitions: 2,
+  protocol: 11,
+})
 const small: Topology = {
-  ...createTopology({
-    nodes: [1, 2].map((n) => ({ id: `000000000000000${n}`, host: `h${n}`, zone: 'z', address: `10.0.0.${n}:7381` })),
-    partitions: 2,
-    protocol: 5,
-  }),
+  ...founded,
   epoch: 2 ** 33 + 5,
   claim: [[1], [2]],
   target: [[1], [1, 2]],
@@ -112,12 +114,25 @@ test('a decoded topology needs nothing of its message afterwards', () => {
   expect(encodeTopology(decoded)).toEqual(bytes)
 })
 
-test('golden: a small topology', () => {
-  expect(Buffer.from(encodeTopology(small)).toString('hex')).toBe(golden)
-  expect(decodeTopology(Buffer.from(golden, 'hex'))).toEqual(small)
+/** Completes the bytes that follow the checksum. */
+function sealed(magic: string, rest: string): Buffer {
+  const bytes = Buffer.from(`${magic}00000000${rest}`, 'hex')
+  bytes.writeUInt32LE(crc32(bytes.subarray(8)), 4)
+  return bytes
+}
+
+test('golden: a topology of an earlier protocol gets the lowest one, and the bytes of that', () => {
+  const current = sealed('43505432', `${golden.slice(16)}000000000b`)
+  expect(Buffer.from(encodeTopology(small))).toEqual(current)
+  const earlier = [Buffer.from(golden, 'hex'), ...['06', '0a'].map((last) => sealed('43505432', `${golden.slice(16)}00000000${last}`))]
+  for (const bytes of earlier) {
+    const decoded = decodeTopology(bytes)
+    expect([decoded, Buffer.from(encodeTopology(decoded))]).toEqual([small, current])
+  }
+  expect([...earlier, current].map(storedProtocolOf)).toEqual([5, 6, 10, 11])
 })
 
-test('golden: the rows of strong partitions follow at the end', () => {
+test('golden: the rows of strong partitions follow at the end, in version 1 without a count', () => {
   const rows: Topology['rows'] = [
     [{ term: 7, leader: 1, owners: [1], settled: true }],
     [
@@ -126,48 +141,43 @@ test('golden: the rows of strong partitions follow at the end', () => {
     ],
   ]
   const strong = { ...small, rows }
+  const hex = [
+    '01 0700000000000000 01 00 00', // number of configurations; then term, committed (`settled`), replicas (empty: same as `claim`), leader index
+    '02 0200000000000000 01 00 00  0400000000000000 00 02 01000000 02000000 01',
+  ]
+    .join('')
+    .replaceAll(' ', '')
   const bytes = encodeTopology(strong)
-  expect(Buffer.from(bytes).toString('hex').slice(golden.length)).toBe(
-    [
-      '01 0700000000000000 01 00 00', // number of configurations; then term, committed (`settled`), replicas (empty: same as `claim`), leader index
-      '02 0200000000000000 01 00 00  0400000000000000 00 02 01000000 02000000 01',
-    ]
-      .join('')
-      .replaceAll(' ', ''),
-  )
-  expect(decodeTopology(bytes)).toEqual(strong)
+  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${golden.slice(16)}0200${hex}00000b`)
+  for (const each of [bytes, sealed('43505431', golden.slice(16) + hex)]) expect(decodeTopology(each)).toEqual(strong)
 })
 
-test('golden: from protocol 6 on, the version is 2, rows and prefixes have counts, and the protocol follows', () => {
-  const raised = { ...small, protocol: 6 }
-  const hex = Buffer.from(encodeTopology(raised)).toString('hex')
-  expect(hex.slice(0, 8)).toBe('43505432')
-  expect(hex.slice(16)).toBe(`${golden.slice(16)}0000000006`)
+test('rows and prefixes are optional', () => {
   const rows = [1, 2].map((leader) => [{ term: 7, leader, owners: [leader], settled: true }])
   const prefixes = [{ prefix: 'a:', multiMaster: 'a', ttlMs: 0, state: 'active' as const, since: 1 }]
-  for (const topology of [raised, { ...raised, rows }, { ...raised, prefixes }, { ...raised, rows, prefixes }])
+  for (const topology of [small, { ...small, rows }, { ...small, prefixes }, { ...small, rows, prefixes }])
     expect(decodeTopology(encodeTopology(topology))).toEqual(topology)
 })
 
-test('golden: from protocol 7 on, a member may be out, and has its outages', () => {
+test('golden: a member may be out, and has its outages', () => {
   const outages = { times: 2, lastAtMs: 2 ** 40, partitions: 258, maintenanceUntilMs: 7 }
-  const out = { ...small, protocol: 7, members: small.members.with(1, { ...small.members[1]!, state: 'out', outages }) }
+  const out = { ...small, members: small.members.with(1, { ...small.members[1]!, state: 'out', outages }) }
   const labels = '0200683201007a0d0031302e302e302e323a37333831'
   const member = `25 ${labels} 02 0000000000010000 0201 0700000000000000`.replaceAll(' ', '')
   const bytes = encodeTopology(out)
-  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${golden.slice(16).replace(`01${labels}`, member)}0000000007`)
+  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${golden.slice(16).replace(`01${labels}`, member)}000000000b`)
   expect(decodeTopology(bytes)).toEqual(out)
 })
 
-test('golden: from protocol 8 on, the circle may follow the members', () => {
-  const topology = { ...small, protocol: 8, circle: [2, 1] }
+test('golden: the circle may follow the members', () => {
+  const topology = { ...small, circle: [2, 1] }
   const lastAddress = '2e323a37333831'
   const expected = golden
     .slice(16)
     .replace('0300000003', '0300000043')
     .replace(lastAddress, `${lastAddress}02000200000001000000`)
   const bytes = encodeTopology(topology)
-  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${expected}0000000008`)
+  expect(Buffer.from(bytes).toString('hex', 8)).toBe(`${expected}000000000b`)
   expect(decodeTopology(bytes)).toEqual(topology)
   for (const circle of [[1, 1], [9]])
     expect(() => decodeTopology(encodeTopology({ ...topology, circle }))).toThrow('the hash ring')
@@ -180,13 +190,9 @@ test('golden: the first topology of ten nodes is the same on every node and in e
     zone: `zone${i % 3}`,
     address: `host${i}:7381`,
   }))
-  const bytes = encodeTopology(createTopology({ nodes, partitions: 1024, protocol: 5 }))
-  expect(createHash('sha256').update(bytes).digest('hex')).toBe(
-    'e0fac39d9dcfe43722762bb5c9431adcda89a2848d970044f65fd2cdf3de15d1',
-  )
-  const withCopysets = encodeTopology(createTopology({ nodes, partitions: 1024, protocol: 8, strong: true }))
+  const withCopysets = encodeTopology(createTopology({ nodes, partitions: 1024, protocol: 11, strong: true }))
   expect(createHash('sha256').update(withCopysets).digest('hex')).toBe(
-    '7b665e2d5c7e24a30ca40c4e642c25c68471887dd0f93e25184188c1c802df61',
+    'a06127890c208fb271e2e452dff7d5de295573612a30446f80a8cfa1de4a8b55',
   )
 })
 

@@ -4,7 +4,7 @@ import { memberNumberMax } from '../multi-master/causality/actor.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { PartitionConfig, PartitionConfigs } from '../port/partition-config.js'
-import { gates, highestProtocol, implicitProtocol, protocolOf } from '../port/protocol.js'
+import { highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, TopologyCatalog } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
@@ -14,20 +14,20 @@ import { ascending } from './partition-config-changes.js'
 import { topologyLimits } from './topology-limits.js'
 
 /*
- * Binary encoding of the topology. See docs/internals/cluster/peer-formats.md#topology-format. Version 1, for protocol
- * 5:
+ * Binary encoding of the topology. See docs/internals/cluster/peer-formats.md#topology-format. Version 1, which is only
+ * read:
  *
  *    u32 magic "CPT1" | u32 CRC-32 of the rest | u53 epoch | u32 next member | u8 replicas | u32 movesMax | members |
  *    claim | target, where it differs | moves | changedAt | buckets | previous voters | voters | recent changes |
  *    rows | prefixes
  *
- * `rows` are the partition configurations. In version 1, rows and prefixes may be absent. Version 2, "CPT2", is for all
- * later protocols:
+ * `rows` are the partition configurations. In version 1, rows and prefixes may be absent. Version 2, "CPT2":
  *
  *    … | recent changes | u16 partitions with rows | rows | prefixes | u8 protocol | the catalog, if there is one
  */
 export const topologyMagic = 0x31545043
 const topologyMagic2 = 0x32545043
+const version1Protocol = 5
 export const topologyBytesMax = 4 << 20
 /** Flag in the replication factor byte: the name of an etcd follows. */
 const withEtcd = 128
@@ -85,21 +85,19 @@ function write(topology: Topology, last: EncodedTopology | undefined): EncodedTo
   const before = last !== undefined && hasSamePlacement(last.topology, topology) ? last : undefined
   const configStarts = new Uint32Array(topology.rows.length + 1)
   let [placementStart, placementEnd] = [0, 0]
-  const isVersion1 = protocolOf(topology) === implicitProtocol
   const bytes = written((writer) => {
-    writer.u32(isVersion1 ? topologyMagic : topologyMagic2)
+    writer.u32(topologyMagic2)
     writer.u32(0)
     writer.u53(topology.epoch)
     writer.u32(topology.nextMember)
-    // Omit the copyset ring before protocol 8, whose readers would reject it.
-    const copysetRing = protocolOf(topology) >= gates.copysets.protocol ? topology.circle : undefined
+    const copysetRing = topology.circle
     writer.u8(
       topology.settings.replicas + (topology.etcd === undefined ? 0 : withEtcd) + (copysetRing ? withCopysetRing : 0),
     )
     if (topology.etcd !== undefined) writeText(writer, topology.etcd)
     writer.u32(topology.settings.movesMax)
     writer.u16(topology.members.length)
-    for (const member of topology.members) writeMember(writer, member, !isVersion1)
+    for (const member of topology.members) writeMember(writer, member)
     if (copysetRing) writer.u16(copysetRing.length)
     for (const number of copysetRing ?? []) writer.u32(number)
     placementStart = writer.length
@@ -112,12 +110,10 @@ function write(topology: Topology, last: EncodedTopology | undefined): EncodedTo
     writeNumbers(writer, topology.voters)
     writer.u8(topology.recentChanges.length)
     writeHex(writer, topology.recentChanges.join(''))
-    if (!isVersion1) writer.u16(topology.rows.length)
+    writer.u16(topology.rows.length)
     writeAllConfigs(writer, topology, configStarts, before)
-    if (isVersion1 && topology.prefixes === undefined) return
     writer.u16(topology.prefixes?.length ?? 0)
     for (const prefix of topology.prefixes ?? []) writePrefix(writer, prefix)
-    if (isVersion1) return
     writer.u8(protocolOf(topology))
     if (topology.catalog === undefined) return
     writer.u53(topology.catalog.revision)
@@ -168,7 +164,8 @@ function writeAllConfigs(
 }
 
 /**
- * Decodes and validates a topology.
+ * Decodes and validates a topology. One of an earlier release gets `lowestProtocol`, so all nodes derive the same
+ * topology from the old values in their stores, in the register and in etcd.
  *
  * @throws MalformedFrameError if the format is unknown, the bytes are damaged, or `topologyLimits` are exceeded
  */
@@ -178,12 +175,17 @@ export function decodeTopology(bytes: Uint8Array): Topology {
       0,
       `the topology has ${bytes.length} bytes, but at most ${topologyBytesMax} are allowed`,
     )
-  if (decoded === undefined || Buffer.compare(decoded.bytes, bytes) !== 0)
-    decoded = read(new Uint8Array(bytes), decoded)
+  if (decoded === undefined || Buffer.compare(decoded.bytes, bytes) !== 0) {
+    const result = read(new Uint8Array(bytes), decoded)
+    decoded = result.storedProtocol < lowestProtocol ? write(result.topology, undefined) : result
+  }
   return decoded.topology
 }
 
-function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopology {
+/** Returns the protocol that an encoded topology names, which `decodeTopology` may lift. */
+export const storedProtocolOf = (bytes: Uint8Array): number => read(bytes, undefined).storedProtocol
+
+function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopology & { storedProtocol: number } {
   const reader = new ByteReader()
   reader.reset(bytes)
   const magic = reader.u32()
@@ -236,12 +238,12 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   const rows = hasConfigs ? readAllConfigs(reader, claim, knownMembers, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
-  const named = !isVersion1 && { protocol: readProtocol(reader) }
+  const storedProtocol = isVersion1 ? version1Protocol : readProtocol(reader)
   const catalog = !isVersion1 && reader.remaining > 0 && { catalog: readCatalog(reader) }
   reader.expectEnd()
   const topology = {
     epoch,
-    ...named,
+    protocol: Math.max(storedProtocol, lowestProtocol),
     members,
     nextMember,
     partitions,
@@ -260,7 +262,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
     previousVoters,
     recentChanges,
   }
-  return { topology, bytes, placement, configStarts }
+  return { topology, bytes, placement, configStarts, storedProtocol }
 }
 
 function readHasConfigs(reader: ByteReader, partitions: number): boolean {
@@ -287,7 +289,7 @@ function readCatalog(reader: ByteReader): TopologyCatalog {
 }
 
 const readProtocol = (reader: ByteReader): number =>
-  atMost(reader, atLeast(reader, reader.u8(), implicitProtocol + 1, 'protocol'), highestProtocol, 'protocol')
+  atMost(reader, atLeast(reader, reader.u8(), version1Protocol + 1, 'protocol'), highestProtocol, 'protocol')
 
 type Members = ReadonlySet<MemberNumber>
 
@@ -354,13 +356,13 @@ function readAllConfigs(
   return all
 }
 
-function writeMember(writer: ByteWriter, member: Member, supportsTls: boolean): void {
+function writeMember(writer: ByteWriter, member: Member): void {
   writer.u32(member.number)
   writeHex(writer, member.id)
   writer.u32(member.incarnation)
   writeHex(writer, member.life)
   const clients = member.clientAddresses
-  const tls = supportsTls ? clients?.tls : undefined
+  const tls = clients?.tls
   const { outages } = member
   const flags = (clients ? withClientAddresses : 0) + (tls ? withTlsAddresses : 0) + (outages ? withOutages : 0)
   writer.u8(states.indexOf(member.state) + flags)

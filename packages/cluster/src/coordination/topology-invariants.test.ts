@@ -19,7 +19,7 @@ function brokenRule(before: Sketch, after: Sketch & { dropped?: number }, isForc
 }
 
 test.each<[string, Sketch, Sketch & { dropped?: number }]>([
-  ['a higher protocol', { protocol: 8 }, { protocol: 9 }],
+  ['a higher protocol', { protocol: 11 }, { protocol: 12 }],
   ['a new member and a new bucket', { buckets }, { nodes: 6, buckets: [...buckets, bucketOf(1, 1, 1, { number: 2 })] }],
   ['a removal of a member that holds nothing', {}, { members: removed }],
   [
@@ -43,7 +43,7 @@ test.each<[string, Sketch, Sketch & { dropped?: number }, isExcusedByForce?: tru
     { buckets },
     { buckets: [bucketOf(3, 1, 3)] },
   ],
-  ['the protocol must not fall from 9 to 8', { protocol: 9 }, { protocol: 8 }],
+  ['the protocol must not fall from 12 to 11', { protocol: 12 }, { protocol: 11 }],
   ['the number of partitions must stay 1', {}, { claim: ['123', '123'] }],
   ['the number of partitions must stay 1', {}, { rows: [] }],
   ['bucket 1 must keep its number', { buckets }, {}],

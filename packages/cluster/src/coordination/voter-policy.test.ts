@@ -1,19 +1,18 @@
 import { expect, test } from 'vitest'
 import type { Member } from '../port/topology.js'
-import { legacyFirstVoters } from './legacy-voters.js'
 import { chooseVoters } from './voter-policy.js'
 
 /** Builds members from a string, with one letter per member naming its host or zone. */
 const onHosts = (hosts: string) => [...hosts].map((host, i) => ({ number: i + 1, host, zone: '' }) as Member)
 const inZones = (zones: string) => [...zones].map((zone, i) => ({ number: i + 1, host: `${i}`, zone }) as Member)
 
-const cluster = (replicas = 3, protocol = 9) => ({ protocol, settings: { replicas, movesMax: 1 } })
+const cluster = (replicas = 3) => ({ settings: { replicas, movesMax: 1 } })
 
-function afterJoins(members: Member[], replicas = 3, protocol = 9) {
+function afterJoins(members: Member[], replicas = 3) {
   let voters: number[] = []
   for (let count = 1; count <= members.length; count++)
-    voters = chooseVoters(members.slice(0, count), voters, cluster(replicas, protocol))
-  expect(chooseVoters(members, voters, cluster(replicas, protocol))).toEqual(voters)
+    voters = chooseVoters(members.slice(0, count), voters, cluster(replicas))
+  expect(chooseVoters(members, voters, cluster(replicas))).toEqual(voters)
   return voters.map((number) => members[number - 1]!.zone || members[number - 1]!.host).join('')
 }
 
@@ -26,16 +25,9 @@ test.for([onHosts, inZones])('after joins in any order, no machine or zone has a
 test.for([onHosts, inZones])('there are three voters where five would have a majority in one place', (located) => {
   expect(afterJoins(located('aaaaaabc'))).toBe('abc')
   expect(afterJoins(located('aaaaaabc'), 5)).toBe('aaabc')
-  expect(afterJoins(located('aaaaaabc'), 3, 8)).toBe('aaabc')
 })
 
 test('when one of five voters leaves, three of the four stay, in different zones', () => {
   expect(chooseVoters(inZones('aabc'), [1, 2, 3, 4], cluster())).toEqual([1, 3, 4])
 })
 
-test('founders with an older protocol choose the voters of release 0.3.0', () => {
-  expect(legacyFirstVoters(inZones('aaaaaabc'))).toEqual([1, 2, 3, 7, 8])
-  // Release 0.3.0 treats hosts with the same name in two zones as one host.
-  const sameNames = onHosts('1100').map((member, i) => ({ ...member, zone: 'ab'[i % 2]! }))
-  expect(legacyFirstVoters(sameNames)).toEqual([1, 2, 4])
-})

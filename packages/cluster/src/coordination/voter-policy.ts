@@ -1,7 +1,6 @@
 import { hostOf, type SpreadLimits, spreadLimitsOf } from '../placement/quota-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { isReplicaOfAny } from '../port/partition-config.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { Member, Topology } from '../port/topology.js'
 
 /* Chooses which members vote in the consensus register. See docs/internals/cluster/topology.md#voters. */
@@ -12,7 +11,7 @@ const votersMax = 5
  * The number of voters for a cluster of this size. It is odd, because an even number tolerates no more failures than
  * the next lower odd one. More than five would only slow down the agreement.
  */
-export const votersWanted = (members: number): number =>
+const votersWanted = (members: number): number =>
   members >= votersMax ? votersMax : members >= 3 ? 3 : Math.min(members, 1)
 
 /**
@@ -34,16 +33,11 @@ export function voterCandidates({ members, rows }: Pick<Topology, 'members' | 'r
 export function chooseVoters(
   eligible: readonly Member[],
   voters: readonly MemberNumber[],
-  topology: Pick<Topology, 'protocol' | 'settings'>,
+  topology: Pick<Topology, 'settings'>,
 ): MemberNumber[] {
   const present = voters.flatMap((voter) => eligible.filter(({ number }) => number === voter))
-  // The number of voters is never reduced in two cases. If there are more than five, an administrator has chosen that.
-  // And if the cluster's protocol version is below 9, nodes of earlier releases would undo the reduction with their
-  // next topology change.
-  const mayReduce = present.length <= votersMax && protocolOf(topology) >= gates.fewerVoters.protocol
-  const count = mayReduce
-    ? voterCount(eligible, topology.settings.replicas)
-    : Math.max(present.length, votersWanted(eligible.length))
+  // More than five voters are an administrator's choice.
+  const count = present.length > votersMax ? present.length : voterCount(eligible, topology.settings.replicas)
   return pick([present, eligible], count, spreadLimitsOf(eligible, count))
 }
 

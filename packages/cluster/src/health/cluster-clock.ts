@@ -1,5 +1,4 @@
 import type { MemberNumber } from '../port/identity.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { clockOffsetMaxMs } from './clock-policy.js'
 
@@ -24,8 +23,7 @@ const driftShare = 0.125
  * first node's.
  */
 export const canBeOutvoted = (topology: Topology, member: MemberNumber): boolean =>
-  protocolOf(topology) >= gates.health.protocol &&
-  (presentMembers(topology).size >= 3 || !topology.voters.includes(member))
+  presentMembers(topology).size >= 3 || !topology.voters.includes(member)
 
 /**
  * The wall clock for all timestamps and expiry on a node: the system clock plus a correction, which is 0 while the

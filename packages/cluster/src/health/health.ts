@@ -3,7 +3,6 @@ import type { Fitness } from '../port/fitness.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { isPlaced, presentMembers, type Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorOf } from '../store/store-error.js'
@@ -206,10 +205,6 @@ export class Health implements ColdReceiver, Fitness {
     return this.#round - round <= reportRounds
   }
 
-  get #isEnabled(): boolean {
-    return protocolOf(this.#deps.topology()) >= gates.health.protocol
-  }
-
   // Periodic measurements and pings
 
   get wakeAtMs(): number {
@@ -230,7 +225,7 @@ export class Health implements ColdReceiver, Fitness {
     if (!isDue) return true
     if (nowMs >= this.#roundAtMs + roundMs) this.#evaluate(nowMs)
     this.#pingsAtMs = nowMs < this.#unconfirmedSinceMs + fastPingMs ? nowMs + retryMs : this.#roundAtMs + roundMs
-    for (const [id, { number }] of this.#isEnabled ? presentMembers(this.#deps.topology()) : [])
+    for (const [id, { number }] of presentMembers(this.#deps.topology()))
       if (number !== this.#deps.self) this.#ping(id, nowMs)
     return true
   }
@@ -292,7 +287,7 @@ export class Health implements ColdReceiver, Fitness {
   }
 
   #storeCrashes(): void {
-    if (this.#isEnabled) this.#deps.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
+    this.#deps.store.putMeta(crashesName, encodeCrashes(this.#crashes + 1))
   }
 
   // Exchanging pings and pongs with the other members

@@ -2,7 +2,7 @@ import { wallMsOf } from '@caskade/engine'
 import { Coordination } from '../coordination/coordination.js'
 import { coordinationType } from '../coordination/coordination-format.js'
 import type { EtcdKey } from '../coordination/etcd-key.js'
-import { hasAddresses, storableAddresses } from '../coordination/member-changes.js'
+import { hasAddresses } from '../coordination/member-changes.js'
 import { defaultProposerConfig, type ProposerConfig } from '../coordination/proposer.js'
 import type { ChangeResult, TopologyChangeRequest } from '../coordination/topology-change-request.js'
 import { storedTopology, storeTopology } from '../coordination/topology-exchange.js'
@@ -830,7 +830,7 @@ export class CoordinatedNode {
     const { member } = this.#identity
     const { address } = this.#options
     const { topology } = this.#node!
-    const clientAddresses = this.#clientAddresses && storableAddresses(topology, this.#clientAddresses)
+    const clientAddresses = this.#clientAddresses
     const change = { type: 'readdress', member, address, clientAddresses } as const
     const { members } = topology
     this.#readdressProtocol = protocolOf(topology)

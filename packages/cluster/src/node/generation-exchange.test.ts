@@ -107,12 +107,6 @@ test.each<[string, Partial<GenerationDeps>, (rig: Rig) => unknown, boolean]>([
   ['the sender is no member', {}, (rig) => rig.hear(0), true],
   ['the node starts for the first time', { hasRestarted: false }, () => {}, false],
   [
-    'peers may be too old to reply',
-    {},
-    (rig) => Object.assign(rig, { topology: { ...rig.topology, protocol: 9 } }),
-    false,
-  ],
-  [
     'half of the members have replied',
     {},
     (rig) => Object.assign(rig, { topology: createTopology({ nodes, partitions: 1 }) }).hear(2),
@@ -259,13 +253,6 @@ test.each([
   },
 )
 
-test('under protocol 9, a repaired time proves nothing until its peer has replied', () => {
-  const rig = new Rig()
-  expect(rig.exchange.provenMs(2, 90)).toBe(90)
-  rig.topology = { ...rig.topology, protocol: 9 }
-  rig.hear(3)
-  expect([2, 3].map((member) => rig.exchange.provenMs(member, 90))).toEqual([undefined, 90])
-})
 
 test('a power loss counts together with that of a peer, unless the peer has fsynced in between', () => {
   const rig = new Rig(undefined, { hadPowerLoss: true })
@@ -303,10 +290,8 @@ test('the topology counts as the latest once a peer has replied, and none knows 
   expect(rig.exchange.hasLatestTopology).toBe(true)
 })
 
-test.each([
-  ['has no peers', createTopology({ nodes: nodes.slice(0, 1), partitions: 1 })],
-  ['has peers that may not reply', { ...createTopology({ nodes, partitions: 1 }), protocol: 5 }],
-])('the topology counts as the latest if the node %s', (_, topology) => {
+test('the topology counts as the latest if the node has no peers', () => {
+  const topology = createTopology({ nodes: nodes.slice(0, 1), partitions: 1 })
   const rig = new Rig(undefined, { topology: () => topology })
   expect(rig.exchange.hasLatestTopology).toBe(true)
 })

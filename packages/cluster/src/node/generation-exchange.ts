@@ -4,7 +4,6 @@ import type { Handshake } from '../multi-master/replication/multi-master-deps.js
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { storeErrorOf } from '../store/store-error.js'
@@ -135,7 +134,7 @@ export class GenerationExchange implements ColdReceiver, Handshake {
 
   get hasLatestTopology(): boolean {
     const others = this.#others
-    const hasReply = others.length === 0 || !this.#isUniversal || others.some(([, each]) => this.isConfirmedBy(each))
+    const hasReply = others.length === 0 || others.some(([, each]) => this.isConfirmedBy(each))
     return hasReply && this.#peerEpoch <= this.#deps.topology().epoch
   }
 
@@ -146,18 +145,13 @@ export class GenerationExchange implements ColdReceiver, Handshake {
 
   provenMs(member: MemberNumber, repairedMs: number): number | undefined {
     if (this.isConfirmedBy(member)) return repairedMs
-    if (!this.#isUniversal) return undefined
     return Math.min(repairedMs, earliestMs(this.#unfenced.unacknowledgedBy(this.#peerOf(member))) - 1)
   }
 
   /** Whether requests should still wait, because too few members have confirmed that the disk is no old copy. */
   isChecking({ monotonicMs }: Now): boolean {
     if (this.#isDisputed) return true
-    return (
-      this.#isAwaitingMajority &&
-      monotonicMs < (this.#startedAtMs ?? monotonicMs) + confirmWaitMsMax &&
-      this.#isUniversal
-    )
+    return this.#isAwaitingMajority && monotonicMs < (this.#startedAtMs ?? monotonicMs) + confirmWaitMsMax
   }
 
   /** Whether no peer has confirmed the disk yet, but one may well be starting too. */
@@ -165,7 +159,6 @@ export class GenerationExchange implements ColdReceiver, Handshake {
     return (
       this.#isAwaitingMajority &&
       monotonicMs < (this.#startedAtMs ?? monotonicMs) + firstReplyWaitMsMax &&
-      this.#isUniversal &&
       !this.#others.some(([, member]) => this.isConfirmedBy(member))
     )
   }
@@ -174,8 +167,7 @@ export class GenerationExchange implements ColdReceiver, Handshake {
     if (!this.#isConfirmedByAll) {
       const unconfirmed = this.#others.map(([, member]) => this.#peerOf(member)).filter((peer) => !peer.hasConfirmed)
       this.#unfenced.add({ run: this.#run, stampMs }, unconfirmed)
-      if (this.#isAwaitingMajority && this.#isUniversal)
-        this.isolatedFromMs = Math.min(this.isolatedFromMs ?? never, stampMs)
+      if (this.#isAwaitingMajority) this.isolatedFromMs = Math.min(this.isolatedFromMs ?? never, stampMs)
       this.#persist()
     }
     this.unreportedBelowMs = this.#isConfirmedByAll ? 0 : stampMs
@@ -341,11 +333,6 @@ export class GenerationExchange implements ColdReceiver, Handshake {
     return [...presentMembers(this.#deps.topology())]
       .map(([id, { number }]): [NodeId, MemberNumber] => [id, number])
       .filter(([, member]) => member !== this.#deps.self)
-  }
-
-  /** Whether every member runs a release that replies. */
-  get #isUniversal(): boolean {
-    return protocolOf(this.#deps.topology()) >= gates.generations.protocol
   }
 
   /** Whether all members have confirmed the disk, and none knows a newer topology, which could have more members. */

@@ -123,7 +123,6 @@ export class MultiMasterNode {
       epoch: topology.epoch,
     }
     this.outbox = new Outbox(this.#header, config.peerBytesMax)
-    this.outbox.protocol = protocolOf(topology)
     const peers = new Peers(liveness)
     const routes = new RoutingTable(topology)
     peers.adopt(routes)
@@ -208,7 +207,6 @@ export class MultiMasterNode {
     const before = this.#deps.routes
     this.#deps.routes = new RoutingTable(topology)
     this.#header.epoch = topology.epoch
-    this.outbox.protocol = protocolOf(topology)
     this.#deps.peers.adopt(this.#deps.routes)
     this.local.indexes.adopt(topology)
     this.changes.adopt(before)

@@ -26,7 +26,6 @@ import type {
   RestoredRecord,
 } from '../port/client-request.js'
 import { type Now, requestTimeOf } from '../port/now.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { KeyResult } from '../port/result.js'
 import type { Bucket } from '../port/topology.js'
 import { recordBytesMax } from '../wire/frame-format.js'
@@ -122,16 +121,6 @@ export class RequestIntake {
         throw new BadRequest(`there is no bucket ${JSON.stringify(request.bucket)}: create it first`)
       if (request.type === 'getMany') this.#getMany(request, bucket, now)
       else if (request.type !== 'get') {
-        if (
-          request.type === 'put' &&
-          request.restoredRecord &&
-          protocolOf(routes.topology) < gates.recordCopies.protocol
-        )
-          throw new BadRequest(`a copy of a record needs protocol ${gates.recordCopies.protocol}`)
-        if (request.conditional !== undefined && protocolOf(routes.topology) < gates.bucketConditions.protocol)
-          throw new BadRequest(`a conditional write needs protocol ${gates.bucketConditions.protocol}`)
-        if (request.replacesAll && protocolOf(routes.topology) < gates.packedRequests.protocol)
-          throw new BadRequest(`replacesAll needs protocol ${gates.packedRequests.protocol}`)
         const key = keyOf(bucket, request.key)
         this.#write(id, bucket, key, writeOf(request, bucket, key, now), request.deadlineMs, now)
       } else if (this.#admitsReads(id, 1))

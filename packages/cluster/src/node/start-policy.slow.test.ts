@@ -47,7 +47,7 @@ function fresh(name: string, join = ['a', 'b', 'c'], entry = name): ReachedNode 
     entry,
     address: name,
     id: self.id,
-    nodeInfo: { state: 'new', self, terms: { join, partitions: 16, protocol: 6 } },
+    nodeInfo: { state: 'new', self, terms: { join, partitions: 16, protocol: 11 } },
   }
 }
 

@@ -30,16 +30,8 @@ const excess = ({ node }: Candidate): number => (node.load - node.share) / (node
  * Turns a draft placement into a valid one (a `Claim`: the table of each partition's replicas), moving one replica at a
  * time. Each partition gets `n` replicas within the per-host and per-zone limits, and each member's load ends within
  * its bounds. Members that already share partitions are preferred, which keeps the number of copysets small.
- *
- * `chainMax` limits the number of transfers through which load passes from one member to another. With a limit, a load
- * may stay outside its bounds.
  */
-export function balanceClaim(
-  members: readonly PlacementMember[],
-  n: number,
-  draft: Claim,
-  chainMax: number = Number.POSITIVE_INFINITY,
-): Claim {
+export function balanceClaim(members: readonly PlacementMember[], n: number, draft: Claim): Claim {
   const builder = new ClaimBuilder(members, draft.length, n, draft)
   const { candidates } = builder
   const claim = builder.finish().slice()
@@ -123,7 +115,7 @@ export function balanceClaim(
   const transferIndirectly = (donors: readonly Candidate[], recipients: readonly Candidate[]): boolean => {
     /** The transfers from each member that has been reached to a recipient, last one first. */
     const chains = new Map<Candidate, Transfer[]>(recipients.map((each) => [each, []]))
-    for (let length = 2, ends = recipients; length <= chainMax && ends.length > 0; length++) {
+    for (let ends = recipients; ends.length > 0;) {
       const reached: Candidate[] = []
       for (const middle of candidates) {
         const outgoing = chains.has(middle) ? undefined : cheapest([middle], ends)

@@ -30,17 +30,12 @@ const movementBound = 2
 
 /**
  * Computes the placement of a new cluster. Each bootstrap member computes it independently, so changing the result
- * requires a new protocol version. `chainMax` is that of `balanceClaim`.
+ * requires a new protocol version.
  */
-export function firstPlacement(
-  members: readonly PlacementMember[],
-  partitions: number,
-  n: number,
-  chainMax?: number,
-): Placement {
+export function firstPlacement(members: readonly PlacementMember[], partitions: number, n: number): Placement {
   checkPartitions(partitions)
   checkReplicas(n)
-  return nextPlacement(members, n, { circle: [], target: Array.from({ length: partitions }, () => []) }, chainMax)
+  return nextPlacement(members, n, { circle: [], target: Array.from({ length: partitions }, () => []) })
 }
 
 export interface PlacementHistory extends Placement {
@@ -61,17 +56,12 @@ export interface PlacementHistory extends Placement {
  * than `movementBound` allows, only some partitions move, and later changes converge on it. The host, zone and load
  * limits hold in either case.
  */
-export function nextPlacement(
-  members: readonly PlacementMember[],
-  n: number,
-  before: PlacementHistory,
-  chainMax?: number,
-): Placement {
+export function nextPlacement(members: readonly PlacementMember[], n: number, before: PlacementHistory): Placement {
   if (members.length === 0) return { circle: [], target: before.target.map(() => []) }
   const copysetRing = nextCopysetRing(members, n, before)
   return {
     circle: copysetRing.map(({ number }) => number),
-    target: inRingOrder(members, nextTarget(members, n, copysetRing, before, chainMax)),
+    target: inRingOrder(members, nextTarget(members, n, copysetRing, before)),
   }
 }
 
@@ -95,7 +85,6 @@ function nextTarget(
   n: number,
   copysetRing: readonly PlacementMember[],
   { target, held = target, joining = [], retired = 0 }: PlacementHistory,
-  chainMax: number | undefined,
 ): Claim {
   const shares = fairShares(members, target.length, n)
   const copysets = copysetsOf(copysetRing, tracksOf(members, n))
@@ -106,7 +95,7 @@ function nextTarget(
       .filter(({ member }) => joining.includes(member.number))
       .reduce((sum, { node }) => sum + Math.max(0, Math.floor(node.share + 1e-6) - node.load), 0)
     const vacated = (retired * from.length * valid.replicaCount) / (members.length + retired)
-    const ideal = balanceClaim(members, n, assignPartitions(copysets, shares, from), chainMax)
+    const ideal = balanceClaim(members, n, assignPartitions(copysets, shares, from))
     return { kept: valid.finish(), ideal, allowed: movementBound * Math.max(missing, owed, vacated) }
   }
   const { kept, ideal, allowed } = plan(target)
@@ -122,7 +111,7 @@ function nextTarget(
   for (let dropped = 0; ; dropped = 2 * dropped + Math.ceil(steps.length / 16)) {
     const chosen = new Set(steps.slice(0, Math.max(0, steps.length - dropped)))
     const draft = kept.map((replicas, partition) => (chosen.has(partition) ? ideal[partition]! : replicas))
-    const claim = balanceClaim(members, n, draft, chainMax)
+    const claim = balanceClaim(members, n, draft)
     if (chosen.size === 0 || (movesBetween(target, claim) <= allowed && fitsCombined(claim))) return claim
   }
 }

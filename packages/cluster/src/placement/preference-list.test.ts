@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { claimPartitions } from './claim-policy.js'
+import { firstPlacement } from './copyset-policy.js'
 import { preferenceList } from './preference-list.js'
 import { buildRing, membersFrom, type PlacementMember } from './ring.js'
 
@@ -35,7 +35,7 @@ test('when a member leaves, the order of the others does not change', () => {
 
 test('owners come first, then the others, with those on the host of an owner last', () => {
   const all = [1, 2, 3, 4, 5, 6].map((number) => member(number, `h${number % 4}`))
-  const claim = claimPartitions(all, 64, 3)
+  const claim = firstPlacement(all, 64, 3).target
   const ring = buildRing(all)
   for (let partition = 0; partition < 64; partition++) {
     const list = preferenceList(claim, ring, partition)

@@ -91,7 +91,6 @@ interface Write extends Request {
   readonly w?: number
   readonly requestId?: RequestId
   readonly condition?: Condition
-  /** Not allowed if the cluster's protocol version is below that of `gates.bucketConditions`. */
   readonly conditional?: ConditionalMint | undefined
   /**
    * Makes a write without a context replace every sibling that an acknowledged quorum write has left, as if a quorum
@@ -117,8 +116,7 @@ export interface PutRequest extends Write {
   /** Expiry time, in milliseconds since 1970. */
   readonly expiresAt?: number
   /**
-   * Siblings to write instead of `value`. Not allowed if the bucket uses last-writer-wins (`lww`), or if the cluster's
-   * protocol version is below that of `gates.recordCopies`.
+   * Siblings to write instead of `value`. Not allowed if the bucket uses last-writer-wins (`lww`).
    */
   readonly restoredRecord?: RestoredRecord | undefined
 }

@@ -7,13 +7,12 @@ import type { Topology } from './topology.js'
  */
 
 /** The range of protocols that this release supports. It includes those of the previous release. */
-export const lowestProtocol = 5
+export const lowestProtocol = 11
 export const highestProtocol = 12
+/** The release that has introduced `lowestProtocol`. */
+export const lowestProtocolRelease = '0.6.0'
 
-/** The protocol of a topology without a `protocol` field. */
-export const implicitProtocol = 5
-
-export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? implicitProtocol
+export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? lowestProtocol
 
 interface ProtocolGate {
   /** The first protocol version that has the feature. It must not change once the feature has been released. */

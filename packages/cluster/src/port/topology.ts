@@ -12,8 +12,7 @@ export interface Topology {
   /** Version number of the topology, starting at 1. */
   readonly epoch: number
   /**
-   * The cluster protocol, which determines the formats that nodes may send and store. Absent in protocol 5, so read it
-   * with `protocolOf`.
+   * The cluster protocol, which determines the formats that nodes may send and store. Read it with `protocolOf`.
    */
   readonly protocol?: number
   /** The members in ascending order of number, including the most recently removed ones. */

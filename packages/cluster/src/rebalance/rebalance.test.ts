@@ -395,10 +395,9 @@ test('a move takes its next step only when a crash cannot undo what the nodes ha
 })
 
 /** Cuts member 1 off, and starts re-replicating its partitions (state `out`). The returned function reconnects it. */
-function markFirstOut({ of, propose }: ReturnType<typeof cluster>, protocol = 7) {
+function markFirstOut({ of, propose }: ReturnType<typeof cluster>) {
   of.link = (from, to) => from !== 1 && to !== 1
   of.verdicts.set(1, 'dead')
-  of.topology = { ...of.topology, protocol }
   propose({ type: 'markOut', members: [1], dead: [1], atMs: 1 })
   return () => {
     of.link = () => true
@@ -433,10 +432,10 @@ test('hints for a member that is out go to a present owner', () => {
   expect(hintBytes()).toBe(0)
 })
 
-test.for([7, 9].flatMap((protocol) => [false, true].map((isDiscarded) => ({ protocol, isDiscarded }))))(
-  'if another owner has damage, a move waits for a member that is out only before protocol 9: %j',
-  ({ protocol, isDiscarded }) => {
-    const all = cluster({ config: { hintBytesMax: protocol === 7 ? 0 : 8000 } })
+test.for([false, true])(
+  'if another owner has damage, a move does not wait for a member that is out. Discarded: %s',
+  (isDiscarded) => {
+    const all = cluster({ config: { hintBytesMax: 8000 } })
     const { of, run, steps } = all
     of.link = (from, to) => from !== 3 && to !== 3
     of.put(1, 'key', 'value')
@@ -448,9 +447,9 @@ test.for([7, 9].flatMap((protocol) => [false, true].map((isDiscarded) => ({ prot
       repair.findDamage()
       of.run(1000)
     }
-    const bringBack = markFirstOut(all, protocol)
+    const bringBack = markFirstOut(all)
     run(15_000, [2, 3, 4])
-    const expected = protocol === 7 ? ['start', true, 0] : ['finish', false, 1]
+    const expected = ['finish', false, 1]
     expect([steps.at(-1), repair.isDamaged(0), repair.partitionsWithLosses]).toEqual(expected)
     bringBack()
     run(15_000)
@@ -460,7 +459,6 @@ test.for([7, 9].flatMap((protocol) => [false, true].map((isDiscarded) => ({ prot
 
 test('the time of a maintenance does not count for the removal', () => {
   const { of, run, propose } = cluster({ config: { awayMaxMs: 4000 } })
-  of.topology = { ...of.topology, protocol: 7 }
   propose({ type: 'maintenance', members: [3], untilMs: of.now().wallMs + 6000 })
   of.verdicts.set(3, 'dead')
   run(8000)

@@ -87,7 +87,6 @@ const copiesBetween = (from: Topology, to: Topology) =>
 
 describe('brakes', () => {
   test.for<[string, Topology, number[], ReportOverrides?]>([
-    ['upgrade', { ...five, protocol: 6 }, [5]],
     ['off', five, [5], { wait: () => undefined }],
     ['majority', ten, [1, 2, 3]],
     ['majority', five, [5], { wait: (reporter) => (reporter <= 2 ? 0 : undefined) }],

@@ -63,8 +63,7 @@ describe('a dead member', () => {
     ['shows its own timer before that', { reports: { 1: ['dead 3 70'], 2: ['back 3 0', 'dead 4 0'] } }, waiting(70)],
     ['which does not suffice', { reports: { 1: ['dead 3 0'] } }, held('majority')],
     ['without a timer, re-replication is off', { reports: { 1: undefined } }, held('off')],
-    ['needs protocol 7', { reports: due, protocol: 6 }, held('upgrade')],
-    ['and no more', { reports: due, protocol: 7 }, waiting(0), markOut([3])],
+    ['is due', { reports: due }, waiting(0), markOut([3])],
     ['needs a living majority of the voters', { reports: due, voters: '13' }, held('majority')],
     ['keeps an only copy', { reports: due, rows: ['3:3'] }, held('only-copy')],
     [

@@ -4,7 +4,6 @@ import { fairShares, hostOf } from '../placement/quota-policy.js'
 import { type PlacementFailure, targetWithout } from '../placement/replacement-policy.js'
 import type { MemberNumber } from '../port/identity.js'
 import { isReplicaIn, isReplicaOfAny, keepsMajority, majorityOf } from '../port/partition-config.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, heldOnlyBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import { gainsOf, membersWithoutSpace, partitionCountsOf } from './disk-space.js'
 import { awaitsOutReplica } from './move-policy.js'
@@ -28,7 +27,6 @@ export interface RecopyView {
 
 /** Why re-replication is on hold. docs/reference/membership.md#brakes explains each reason. */
 export type HoldReason =
-  | 'upgrade'
   | 'off'
   | 'only-copy'
   | 'majority'
@@ -190,7 +188,6 @@ function clusterHoldReason(
   { dead }: RecopyView,
   out: readonly RecopyStatus[],
 ): HoldReason | undefined {
-  if (protocolOf(topology) < gates.recopy.protocol) return 'upgrade'
   if (!keepsMajority(topology.voters, dead)) return 'majority'
   const loads = partitionCountsOf(topology)
   // A dead member may hold nothing but multi-master partitions whose moves to new replicas are blocked. Do not count

@@ -78,8 +78,7 @@ test.each<[string, Sketch, number, string[]]>([
     ['>2 dead 3 20000'],
   ],
   ['re-replication switched off', {}, never, []],
-  ['protocol 6', { protocol: 6 }, 10_000, []],
-  ['protocol 7', { protocol: 7 }, 10_000, ['>2 dead 3 10000']],
+  ['the defaults', {}, 10_000, ['>2 dead 3 10000']],
   ['a leaving member', { members: { 3: { state: 'leaving' } } }, 10_000, []],
   ['an out member that holds nothing', { rows: ['1:124'], members: { 3: { state: 'out', outages } } }, 10_000, []],
 ])('the report about a dead member with %s', (_, topology, afterMs, expected) => {

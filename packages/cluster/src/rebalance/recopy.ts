@@ -4,7 +4,6 @@ import type { NodeConfig } from '../port/node-config.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
 import { keepsMajority } from '../port/partition-config.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { heldBy, isPlaced, type Member, type Topology } from '../port/topology.js'
 import type { Propose } from './rebalance.js'
 import {
@@ -111,7 +110,7 @@ export class Recopy implements ColdReceiver {
     const dead = [...unreachable, ...living.map(({ number }) => number).filter(this.#deps.cannotStore)]
     for (const [member, { atMs }] of this.#reports)
       if (member === self || nowMs - atMs > reportTtlMs || dead.includes(member)) this.#reports.delete(member)
-    if (protocolOf(topology) >= gates.recopy.protocol) this.#report(this.#findings(topology, dead, now), living, nowMs)
+    this.#report(this.#findings(topology, dead, now), living, nowMs)
     const wallMs = Math.floor(now.wallMs)
     const view = { self, dead, reports: this.#reports, wallMs, diskShareMax: config.recopyDiskShareMax }
     const { statuses, change } = planRecopy(topology, view)

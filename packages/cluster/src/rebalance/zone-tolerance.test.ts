@@ -129,7 +129,7 @@ test.for(Array.from({ length: rounds(30, 6) }, (_, i) => i + 1))(
 test('a cluster whose voters crowd one zone spreads them with its next change, also while a member is out', () => {
   const nodes = [0, 0, 0, 0, 1, 1, 2, 2].map((zone, i) => nodeOf(i, zone, i))
   const crowded = {
-    ...settled(createTopology({ nodes, partitions: 16, strong: true, protocol: 8 })),
+    ...settled(createTopology({ nodes, partitions: 16, strong: true })),
     voters: [1, 2, 3, 5, 7],
   }
   expect(overviewOf(crowded).spareZones).toBe(0)

@@ -11,12 +11,11 @@ const dataType = 2
  * Creates nodes 1 to `count`, which ping each other once a second. A frame consists of a type and a body, and takes 10
  * ms to arrive.
  */
-function cluster(count: number, protocol = 9) {
+function cluster(count: number) {
   const numbers = Array.from({ length: count }, (_, i) => i + 1)
   const topology = createTopology({
     nodes: numbers.map((n) => ({ id: `${n}`, host: `${n}`, zone: '', address: '' })),
     partitions: 4,
-    protocol,
   })
   const [cut, slow, paused, refused] = [
     new Set<string>(),
@@ -220,14 +219,12 @@ test('a failed direct connection does not make relayed commands run twice', () =
   expect([0, 1].map(() => node(1).disconnected('2', false))).toEqual([true, false])
 })
 
-test('nothing is relayed from a node that was given up, nor before protocol 9', () => {
-  const [current, old] = [cluster(3), cluster(3, 8)]
-  for (const each of [current, old]) {
-    each.sever('12')
-    each.run(3000)
-  }
-  current.refused.add('21')
-  expect([current.isDelivering(), old.isDelivering()]).toEqual([false, false])
+test('nothing is relayed from a node that was given up', () => {
+  const of = cluster(3)
+  of.sever('12')
+  of.run(3000)
+  of.refused.add('21')
+  expect(of.isDelivering()).toBe(false)
 })
 
 test('the bytes of an envelope', () => {

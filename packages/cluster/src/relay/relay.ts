@@ -2,9 +2,8 @@ import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
 import type { Now } from '../port/now.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
-import { frameBytesMaxOf } from '../wire/frame-format.js'
+import { frameBytesMax } from '../wire/frame-format.js'
 import { LinkState, type Route } from './link-state.js'
 import { decodeEnvelope, type Envelope, type EnvelopeKind, encodeEnvelope, relayType } from './relay-format.js'
 
@@ -57,7 +56,6 @@ export class Relay implements ColdReceiver {
   readonly #deps: RelayDeps
   /** Link state by peer. Empty while the cluster's protocol does not support relaying. */
   #links = new Map<NodeId, LinkState>()
-  #frameBytesMax = 0
   /**
    * Frames that arrived wrapped in a relay's frame. They wait here until the rest of the relay's frame has been
    * handled.
@@ -71,8 +69,6 @@ export class Relay implements ColdReceiver {
   }
 
   adopt(topology: Topology): void {
-    if (protocolOf(topology) < gates.relay.protocol) return
-    this.#frameBytesMax = frameBytesMaxOf(protocolOf(topology))
     const before = this.#links
     this.#links = new Map()
     for (const [id, { number }] of presentMembers(topology)) {
@@ -295,7 +291,7 @@ export class Relay implements ColdReceiver {
   #transmit({ id }: LinkState, type: number, envelope: Envelope): void {
     const { sink, frameOf } = this.#deps
     const frame = frameOf(type, encodeEnvelope(envelope))
-    if (frame.length > this.#frameBytesMax) return
+    if (frame.length > frameBytesMax) return
     if (envelope.kind === 'bulk' && sink.sendBulk !== undefined) sink.sendBulk(id, frame)
     else sink.send(id, frame)
   }

@@ -1,7 +1,6 @@
 import { CaskadeError, type Catalog, newCatalog } from '@caskade/engine'
 import { type CatalogEdit, until } from '@caskade/engine/internal'
 import type { MemberNumber } from '../port/identity.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import type { NodeRequests } from './node-requests.js'
 
 const revisionRequest = Buffer.from('{"about":"catalog-revision"}')
@@ -81,10 +80,7 @@ export class ClusterCatalog {
     const responders = members.filter(
       ({ number }) => number === node.member || responses[peers.indexOf(number)] !== undefined,
     )
-    // Require responses from a majority only if the cluster's protocol version supports a catalog (cluster-wide
-    // metadata). Nodes of earlier versions do not understand the request for their catalog revision.
-    const needsMajority = protocolOf(topology ?? {}) >= gates.catalog.protocol
-    if (!hasNewest || (needsMajority && 2 * responders.length <= members.length))
+    if (!hasNewest || 2 * responders.length <= members.length)
       throw unavailable(
         'this node cannot confirm with the cluster which indexes exist and whether history is on: try again',
       )

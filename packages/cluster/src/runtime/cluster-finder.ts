@@ -68,7 +68,7 @@ export class ClusterFinder {
   }
 
   /** The callbacks to pass to `PeerTransport`. */
-  readonly sink: Pick<PeerTransportSink, 'visited' | 'calledWithoutCard' | 'metStranger'> = {
+  readonly sink: Pick<PeerTransportSink, 'visited' | 'metStranger'> = {
     visited: (nodeInfo) => {
       const listener = this.#bootstrap ?? this.#watch
       listener.onNodeInfo(nodeInfo)
@@ -81,7 +81,6 @@ export class ClusterFinder {
         ...(own.members.length <= 1 && this.#node.joinObstacle()),
       }
     },
-    calledWithoutCard: (...call) => this.#watch.onLegacyCall(...call),
     metStranger: (id, address) => this.#search?.metStranger(id, address),
   }
 

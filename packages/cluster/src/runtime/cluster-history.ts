@@ -30,7 +30,6 @@ import {
   withSwitch,
 } from '@caskade/engine/internal'
 import { publishesChanges } from '../multi-master/changes/change-feed.js'
-import { gates } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 import { historyPageOf, historyRange } from '../strong/listing/history-pages.js'
 import type { ListedPage } from '../strong/listing/listing.js'
@@ -167,7 +166,6 @@ export class ClusterHistory implements StoreHistory {
 
   async set(settings: Partial<HistorySettings> | false, isForBackup = false): Promise<void> {
     checkHistorySettings(settings)
-    if (settings === false && (this.#node.topology?.protocol ?? 0) < gates.catalog.protocol) return
     // Always propose a change, even if the local catalog already matches: another node may just have changed it.
     await this.changeCatalog((catalog) => withSwitch(catalog, settings, isForBackup))
     await this.#finishSwitch()
@@ -194,9 +192,7 @@ export class ClusterHistory implements StoreHistory {
       const since = Math.max(latest, historyEnd ?? 0)
       return {
         ...catalog,
-        history: this.#times.hasTimelines
-          ? emptyHistoryAt(history, since, newTimelineId(this.#node.runtime))
-          : { ...history, since },
+        history: emptyHistoryAt(history, since, newTimelineId(this.#node.runtime)),
       }
     })
     // Check again, because the history may have been switched again meanwhile.

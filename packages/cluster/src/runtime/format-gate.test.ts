@@ -20,29 +20,25 @@ function gateOf(failures: Record<string, number> = {}) {
   return { gate, versions, raised, reasons }
 }
 
-test('protocol 5 leaves the stores alone, and protocol 6 raises them once, in the order of opening', async () => {
-  const old = gateOf()
-  old.gate.onTopology({})
-  await old.gate.close()
-  expect(old.raised).toEqual([])
+test('a protocol raises the stores once, in the order of opening', async () => {
   const { gate, raised } = gateOf()
-  gate.onTopology({ protocol: 6 })
-  gate.onTopology({ protocol: 6 })
+  gate.onTopology({ protocol: 11 })
+  gate.onTopology({ protocol: 11 })
   await gate.close()
   expect(raised).toEqual(['state', 'journal', 'records'])
 })
 
-test('protocol 7 raises the stores again, after the raise for protocol 6', async () => {
+test('the next protocol raises the stores again', async () => {
   const { gate, versions } = gateOf()
-  for (const protocol of [6, 7, 7]) gate.onTopology({ protocol })
+  for (const protocol of [11, 12, 12]) gate.onTopology({ protocol })
   await gate.close()
-  expect(versions).toEqual([2, 2, 2, 3, 3, 3])
+  expect(versions).toEqual([7, 7, 7, 8, 8, 8])
 })
 
 test('each protocol has its own format version, so the previous release refuses the stores', async () => {
   const { gate, versions } = gateOf()
-  for (let protocol = lowestProtocol + 1; protocol <= highestProtocol; protocol++) {
-    const before = versions.at(-1) ?? 1
+  for (let protocol = lowestProtocol; protocol <= highestProtocol; protocol++) {
+    const before = versions.at(-1) ?? 6
     await gate.raise(protocol)
     expect(versions.at(-1), `protocol ${protocol}`).toBe(before + 1)
   }
@@ -50,7 +46,7 @@ test('each protocol has its own format version, so the previous release refuses 
 
 test('a failure is reported, and tried again without a new topology', async () => {
   const { gate, raised, reasons } = gateOf({ journal: 1 })
-  gate.onTopology({ protocol: 6 })
+  gate.onTopology({ protocol: 11 })
   await runtime.advance(60_000)
   expect(reasons).toEqual(['Error: the disk is full'])
   expect(raised).toEqual(['state', 'state', 'journal', 'records'])

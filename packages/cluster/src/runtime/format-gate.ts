@@ -1,21 +1,14 @@
 import { type Cancel, type Runtime, realRuntime } from '@caskade/engine/internal'
-import { gates, highestProtocol, implicitProtocol, protocolOf } from '../port/protocol.js'
+import { gates, highestProtocol, protocolOf } from '../port/protocol.js'
 import type { Topology } from '../port/topology.js'
 
-type FormatVersion = 2 | 3 | 4 | 5 | 6 | 7 | 8
+type FormatVersion = 7 | 8
 
 /**
  * Returns the manifest version for the stores of a cluster with this protocol version. It is just high enough that
  * releases too old for the protocol refuse to open the stores.
  */
-function formatFor(protocol: number): FormatVersion {
-  if (protocol >= gates.manifestV8.protocol) return 8
-  if (protocol >= gates.manifestV7.protocol) return 7
-  if (protocol >= gates.manifestV6.protocol) return 6
-  if (protocol >= gates.manifestV5.protocol) return 5
-  if (protocol >= gates.manifestV4.protocol) return 4
-  return protocol >= gates.manifestV3.protocol ? 3 : 2
-}
+export const formatFor = (protocol: number): FormatVersion => (protocol >= gates.manifestV8.protocol ? 8 : 7)
 
 /** A store or a record log whose on-disk format version can be raised. */
 interface Raisable {
@@ -56,7 +49,7 @@ export class FormatGate {
    */
   onTopology(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
-    if (protocol === implicitProtocol || (this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
+    if ((this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
     this.#cancelRetry?.()
     this.raise(protocol).catch((error: unknown) => {
       this.#onFailure(String(error))

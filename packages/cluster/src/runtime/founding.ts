@@ -6,6 +6,7 @@ import {
   type NewNode,
 } from '../coordination/create-topology.js'
 import type { FoundingPlan } from '../node/node-info.js'
+import { lowestProtocol } from '../port/protocol.js'
 import { type ClientAddresses, firstSettings, type Topology } from '../port/topology.js'
 
 /** An empty node that waits for `foundTogether` to give it its first topology. */
@@ -56,6 +57,12 @@ export async function foundTogether(founders: readonly Founder[], partitions: nu
  */
 export function foundedTopology({ founders, terms }: FoundingPlan): Topology {
   const { partitions, etcd, protocol, replicas, defaultBucket } = terms
+  // An earlier release has placed the partitions differently.
+  if (protocol < lowestProtocol)
+    throw new RangeError(
+      'an earlier release has begun to bootstrap a cluster with this node, which has no records yet: ' +
+        'start it with an empty data directory',
+    )
   return firstTopology({
     nodes: founders,
     partitions,

@@ -1,5 +1,4 @@
-import { lowestProtocol } from '../port/protocol.js'
-import { frameBytesMaxOf } from '../wire/frame-format.js'
+import { frameBytesMax } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
 export const lengthBytes = 4
@@ -14,7 +13,6 @@ export function frameLength(frame: Uint8Array): Uint8Array {
 /** Splits the byte stream of a peer connection into length-prefixed frames. */
 export class FrameStream {
   readonly #receive: (frame: Uint8Array) => void
-  readonly #protocol: () => number
   readonly #length = Buffer.alloc(lengthBytes)
   #lengthFilled = 0
   /** Buffer for a frame that spans several chunks. */
@@ -22,9 +20,8 @@ export class FrameStream {
   #filled = 0
 
   /** The frame passed to `receive` is valid only until `receive` returns. */
-  constructor(receive: (frame: Uint8Array) => void, protocol: () => number = () => lowestProtocol) {
+  constructor(receive: (frame: Uint8Array) => void) {
     this.#receive = receive
-    this.#protocol = protocol
   }
 
   /**
@@ -55,7 +52,6 @@ export class FrameStream {
    */
   #begin(chunk: Buffer, at: number, chunkEnd: number, length: number): number {
     this.#lengthFilled = 0
-    const frameBytesMax = frameBytesMaxOf(this.#protocol())
     if (length === 0 || length > frameBytesMax)
       throw new MalformedFrameError(0, `a frame must have 1 to ${frameBytesMax} bytes, got ${length}`)
     const end = at + length

@@ -1,5 +1,4 @@
 import type { Store } from '@caskade/engine'
-import { gates, protocolOf } from '../port/protocol.js'
 import { blocksWrites } from '../strong/listing/history-space-policy.js'
 import type { NodeRequests } from './node-requests.js'
 
@@ -29,7 +28,6 @@ export class FullDisks {
   async canOthersWrite(): Promise<boolean> {
     const { topology, strong, member: self } = this.#node
     if (topology === undefined || strong === undefined) return true
-    if (protocolOf(topology) < gates.fullDisks.protocol) return false
     const members = strong.overview().members.filter(({ number }) => number !== self)
     const others = members.map(async ({ number, deadForMs }) => {
       const response =

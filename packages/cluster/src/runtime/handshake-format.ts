@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto'
 import type { NodeInfo } from '../node/node-info.js'
 import type { NodeId } from '../port/identity.js'
-import { gates, highestProtocol, lowestProtocol } from '../port/protocol.js'
+import { highestProtocol, lowestProtocol } from '../port/protocol.js'
 
 /*
  * Encoding of the peer handshake. See docs/internals/cluster/peer-formats.md#handshake-format.
@@ -83,9 +83,12 @@ export function decodeHello(bytes: Buffer): Hello | undefined {
   }
 }
 
-/** Whether the peer and this release have a common protocol that is at least `ownLowest`. */
+/**
+ * Whether the peer and this release have a common protocol that is at least `ownLowest`. A peer that offers less than
+ * `lowestProtocol` may use that in its own topology, whatever else it supports.
+ */
 export const hasCommonVersion = ({ lowest, highest }: Hello, ownLowest: number): boolean =>
-  Math.min(highest, highestProtocol) >= Math.max(lowest, ownLowest)
+  lowest >= lowestProtocol && Math.min(highest, highestProtocol) >= Math.max(lowest, ownLowest)
 
 /**
  * Computes the HMAC that proves knowledge of the secret. `transcript` includes both hello messages, which prevents
@@ -99,12 +102,6 @@ export function proofOf(
 ): Uint8Array {
   return createHmac('sha256', secret).update(by).update(Buffer.concat(transcript)).digest()
 }
-
-/**
- * Whether the peer can exchange `NodeInfo` for discovery. A protocol 5 node cannot, and treats such a request as a mere
- * identity check.
- */
-export const supportsNodeInfo = ({ highest }: Hello): boolean => highest >= gates.cards.protocol
 
 export const nodeInfoLengthBytes = 4
 export const nodeInfoBytesMax = 1 << 20

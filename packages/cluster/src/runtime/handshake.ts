@@ -2,6 +2,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { NodeInfo } from '../node/node-info.js'
 import type { NodeId } from '../port/identity.js'
+import { lowestProtocol } from '../port/protocol.js'
 import {
   decodeHello,
   decodeNodeInfo,
@@ -16,7 +17,6 @@ import {
   type Purpose,
   proofBytes,
   proofOf,
-  supportsNodeInfo,
   verdicts,
 } from './handshake-format.js'
 
@@ -45,6 +45,8 @@ const reasons: Record<HandshakeVerdict, string> = {
   'given up': 'the cluster has given up the connecting node',
 }
 
+const oldReleaseAdvice = 'start that node with this release. Its data directory is then migrated, and cannot go back'
+
 /** The handshake failed, so there is no connection. */
 export class HandshakeError extends Error {
   /** The callee's reason for rejecting the connection, if the handshake got that far. */
@@ -60,9 +62,18 @@ export class HandshakeError extends Error {
 }
 
 function rejectionError(verdict: HandshakeVerdict, own: Pick<OwnHello, 'lowest'>, other: Hello): HandshakeError {
-  const isOutdated = verdict === 'no common version' && other.highest < own.lowest
-  const outdated = `the cluster has protocol ${own.lowest}, and the other node speaks at most ${other.highest}: run a newer release there`
-  return new HandshakeError(isOutdated ? outdated : reasons[verdict], verdict, other)
+  return new HandshakeError(
+    verdict === 'no common version' ? versionReason(own, other) : reasons[verdict],
+    verdict,
+    other,
+  )
+}
+
+function versionReason(own: Pick<OwnHello, 'lowest'>, other: Hello): string {
+  if (other.lowest < lowestProtocol)
+    return `the other node runs an older release, with protocol ${other.lowest}: ${oldReleaseAdvice}`
+  if (other.highest >= own.lowest) return reasons['no common version']
+  return `the cluster has protocol ${own.lowest}, and the other node speaks at most ${other.highest}: run a newer release there`
 }
 
 /** Reads exactly `count` bytes from the socket, leaving any further bytes unread. */
@@ -106,7 +117,8 @@ async function authenticate(socket: Socket, own: OwnHello, purpose: Purpose, exp
   const end = await readBytes(socket, 1 + proofBytes)
   const verdict = verdicts[end[0]!]
   // Check the version before the proof, because another version may compute the proof differently.
-  if (verdict === undefined || verdict === 'no common version') throw rejectionError('no common version', own, hello)
+  if (verdict === undefined || verdict === 'no common version' || hello.lowest < lowestProtocol)
+    throw rejectionError('no common version', own, hello)
   const proof = proofOf(own.secret, 'called', sent, received, end.subarray(0, 1))
   if (!timingSafeEqual(end.subarray(1), proof)) throw rejectionError('other secret', own, hello)
   return { hello, verdict, hellos: Buffer.concat([sent, received]) }
@@ -131,12 +143,7 @@ export interface PeerInfo extends Hello {
 /** Exchanges node info with any node that knows the secret, regardless of its cluster. */
 export async function exchangeNodeInfo(socket: Socket, own: OwnHello, nodeInfo: NodeInfo): Promise<PeerInfo> {
   const { hello, verdict, hellos } = await authenticate(socket, own, 'visit', undefined)
-  if (verdict === 'given up' || (!supportsNodeInfo(hello) && verdict !== 'welcome'))
-    throw rejectionError(verdict, own, hello)
-  if (!supportsNodeInfo(hello)) {
-    const unknown = { address: '', epoch: 0, members: [], hasMajority: true }
-    return { ...hello, nodeInfo: { state: 'member', clusterId: hello.clusterId!, ...unknown } }
-  }
+  if (verdict === 'given up') throw rejectionError(verdict, own, hello)
   sendNodeInfo(socket, nodeInfo, (json) => proofOf(own.secret, 'card of caller', hellos, json))
   return {
     ...hello,
@@ -176,7 +183,7 @@ export interface HandshakeAcceptor {
 export async function acceptHandshake(
   socket: Socket,
   own: Omit<OwnHello, 'secret'>,
-  secretsFor: (caller: Hello) => readonly string[],
+  secrets: readonly string[],
   acceptor: HandshakeAcceptor,
 ): Promise<Hello> {
   const { received, hello } = await readHello(socket)
@@ -185,7 +192,7 @@ export async function acceptHandshake(
   const callerProof = await readBytes(socket, proofBytes).catch(({ message }: Error) => {
     throw new HandshakeError(message, undefined, hello)
   })
-  const secret = secretsFor(hello).find((each) => timingSafeEqual(callerProof, proofOf(each, 'caller', received, sent)))
+  const secret = secrets.find((each) => timingSafeEqual(callerProof, proofOf(each, 'caller', received, sent)))
   if (secret === undefined) {
     socket.write(Buffer.concat([Buffer.of(verdicts.indexOf('other secret')), Buffer.alloc(proofBytes)]))
     throw rejectionError('other secret', own, hello)

@@ -8,7 +8,6 @@ import {
   withAheadSpan,
   withTimeline,
 } from '@caskade/engine/internal'
-import { gates, protocolOf } from '../port/protocol.js'
 import { missingAhead, type TimeReport, timelineStep } from '../strong/listing/history-time-policy.js'
 import type { ClusterCatalog } from './cluster-catalog.js'
 import type { NodeRequests } from './node-requests.js'
@@ -48,17 +47,10 @@ export class HistoryTimes {
     this.#records = records
   }
 
-  get hasTimelines(): boolean {
-    return protocolOf(this.#node.topology ?? {}) >= gates.timelines.protocol
-  }
-
-  /**
-   * The change history's settings, or `undefined` if the history is not active or the cluster's protocol does not
-   * record timelines (periods between restarts).
-   */
+  /** The change history's settings, or `undefined` if the history is not active. */
   get #history(): CatalogHistory | undefined {
     const history = this.#catalog.value?.history
-    return history?.since && this.hasTimelines ? history : undefined
+    return history?.since ? history : undefined
   }
 
   /**

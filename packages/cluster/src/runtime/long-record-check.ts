@@ -56,16 +56,6 @@ export class LongRecordCheck {
     return this.#refusal
   }
 
-  /**
-   * Finds the record that has made a snapshot too long to send, and passes a description of it to `onRefusal`. A
-   * cluster can have such a record if it was formed under an earlier release, which did not prevent joins in that case.
-   */
-  report(onRefusal: (refusal: string) => void): void {
-    if (this.#search !== undefined) return
-    this.#cleanSequence = undefined
-    void this.check().then((refusal) => refusal === undefined || onRefusal(refusal))
-  }
-
   get #refusal(): string | undefined {
     const key = this.#found
     const record = key && this.#store.borrow(key, 0, key.length)

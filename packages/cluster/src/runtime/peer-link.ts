@@ -5,8 +5,6 @@ import type { Hello } from './handshake-format.js'
 import { receiveBytes, receiveInto, sendNow } from './socket-io.js'
 
 export interface PeerLinkSink {
-  /** Returns the cluster's protocol, which determines the maximum frame length. */
-  protocol(): number
   received(frame: Uint8Array): void
   /** Called when the socket's write buffer has drained. */
   writable(): void
@@ -45,7 +43,7 @@ export class PeerLink {
     this.run = run
     this.highest = highest
     this.#socket = socket
-    const stream = new FrameStream(sink.received, sink.protocol)
+    const stream = new FrameStream(sink.received)
     let reason: string | undefined
     const receive = (chunk: Buffer, length = chunk.length) => {
       this.receivedAtMs = performance.now()

@@ -14,12 +14,6 @@ import { HandshakeError, readBytes } from './handshake.js'
 export interface PeerCredential {
   readonly secret: string
   readonly isTls: boolean
-  /**
-   * Limits the credential to the duration of a rolling upgrade. It is valid only between members of the same cluster.
-   * It stops being valid once the cluster's protocol version exceeds this number, and is never valid for a caller that
-   * supports a higher version.
-   */
-  readonly upToProtocol?: number
 }
 
 /**

@@ -198,31 +198,40 @@ test('a node of the next release is let in if it still speaks this version', asy
   for (const { socket } of [next, later]) socket.destroy()
 })
 
-test('a node that speaks only protocol 5 is let in until the cluster has protocol 6', async () => {
+test('a node that speaks only protocol 11 is let in until the cluster has protocol 12', async () => {
   const [a, b] = [await TestNode.start(1), await TestNode.start(2)]
   b.say(a, 'before')
-  const before = await callWithVersions(a, 5, 5)
+  const before = await callWithVersions(a, 11, 11)
   expect(before.verdict).toBe('welcome')
   await vi.waitFor(() => expect(a.received).toEqual(['2: before']))
   const ended = new Promise((resolve) => before.socket.on('close', resolve).resume())
-  a.transport.protocol = 6
+  a.transport.protocol = 12
   await ended
-  expect((await callWithVersions(a, 5, 5)).verdict).toBe('no common version')
-  const reason = 'the cluster has protocol 6, and the other node speaks at most 5: run a newer release there'
+  expect((await callWithVersions(a, 11, 11)).verdict).toBe('no common version')
+  const reason = 'the cluster has protocol 12, and the other node speaks at most 11: run a newer release there'
   await vi.waitFor(() => expect(a.events).toContainEqual(['peer-refused', { address: '127.0.0.1', reason }]))
   expect(b.lost).toEqual([])
-  const restarted = await TestNode.start(3, { protocol: 6 })
-  expect((await callWithVersions(restarted, 5, 5)).verdict).toBe('no common version')
+  const restarted = await TestNode.start(3, { protocol: 12 })
+  expect((await callWithVersions(restarted, 11, 11)).verdict).toBe('no common version')
   // Node `b` has not learned of the new protocol yet.
   b.say(restarted, 'after')
   await vi.waitFor(() => expect(restarted.received).toEqual(['2: after']))
+})
+
+test('a node whose cluster uses an earlier protocol is refused as a caller and as a callee, with the remedy', async () => {
+  const a = await TestNode.start(1)
+  expect((await callWithVersions(a, 10, 11)).verdict).toBe('no common version')
+  const reason = expect.stringMatching(/older release, with protocol 10: start that node with this release/)
+  await vi.waitFor(() => expect(a.events).toContainEqual(['peer-refused', { address: '127.0.0.1', reason }]))
+  const old = await TestNode.start(2, { protocol: 10 })
+  await expect(a.transport.identify(old.address)).rejects.toMatchObject({ message: reason, hello: { lowest: 10 } })
 })
 
 test('a frame that is announced too long ends the connection before it takes memory', async () => {
   const a = await TestNode.start(1)
   const { socket } = await callWithVersions(a, highestProtocol, highestProtocol)
   const ended = new Promise((resolve) => socket.on('close', resolve).resume())
-  socket.write(Buffer.from([1, 0, 0, 2]))
+  socket.write(Buffer.from([1, 0, 0, 32]))
   await ended
   const reason = expect.stringContaining('a frame must have 1 to 33554432 bytes, got 33554433')
   expect(a.events).toEqual([['peer-refused', { address: '0000000000000009', reason }]])

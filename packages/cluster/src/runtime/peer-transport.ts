@@ -13,7 +13,7 @@ import {
   type OwnHello,
   type PeerInfo,
 } from './handshake.js'
-import { type HandshakeVerdict, type Hello, supportsNodeInfo } from './handshake-format.js'
+import type { HandshakeVerdict, Hello } from './handshake-format.js'
 import { PeerLink } from './peer-link.js'
 import {
   acceptWithTls,
@@ -45,11 +45,6 @@ export interface PeerTransportSink {
    * `PeerTransportOptions.card`.
    */
   visited?(nodeInfo: NodeInfo): NodeInfo | undefined
-  /**
-   * A node of another cluster has connected from `host`, and runs protocol 5, which cannot exchange node info.
-   * `isProven` is whether that node proved that it knows the shared secret.
-   */
-  calledWithoutCard?(hello: Hello, host: string, isProven: boolean): void
   /** The process at the address of node `id` claims to belong to another cluster, or to none. */
   metStranger?(id: NodeId, address: Address): void
   /** The send buffer for the node has drained, so `isFull` may be false again. */
@@ -199,11 +194,6 @@ export class PeerTransport {
       if (link !== undefined && link.highest < protocol) link.close()
   }
 
-  /** Returns the highest protocol that a peer supports, or `undefined` if it is not connected. */
-  highestProtocolOf(id: NodeId): number | undefined {
-    return this.#peers.get(id)?.link?.highest
-  }
-
   get runtime(): Runtime {
     return this.#options.runtime ?? realRuntime
   }
@@ -334,8 +324,7 @@ export class PeerTransport {
       isPeerDialing = error instanceof HandshakeError && error.verdict === 'connected'
       if (!isPeerDialing) this.#onDialFailed(peer, error as NodeJS.ErrnoException)
       const other = error instanceof HandshakeError && error.verdict === undefined ? error.hello : undefined
-      if (other !== undefined && other.clusterId !== this.clusterId && supportsNodeInfo(other))
-        this.#options.sink.metStranger?.(id, address!)
+      if (other !== undefined && other.clusterId !== this.clusterId) this.#options.sink.metStranger?.(id, address!)
     }
     peer.isDialing = false
     if (peer.seenAt !== undefined && peer.link === undefined && !this.#isClosed) return this.#dial(peer)
@@ -361,23 +350,10 @@ export class PeerTransport {
     if (code === 'ECONNREFUSED' && peer.link === undefined && !peer.isBulk) sink.absent(peer.id)
   }
 
-  /**
-   * Returns the credentials that are currently valid for an incoming connection from `caller`, or for an outgoing
-   * connection if `caller` is not given.
-   */
-  #credentials(caller?: Hello): PeerCredential[] {
-    const wasMember = this.#options.clusterId !== undefined && this.#options.protocol !== undefined
-    const isAmongMembers = wasMember && (caller === undefined || caller.clusterId === this.clusterId)
-    const protocol = Math.max(this.#protocol, caller?.highest ?? 0)
-    return credentialsOf(this.#options.secret).filter(
-      ({ upToProtocol }) => upToProtocol === undefined || (isAmongMembers && protocol <= upToProtocol),
-    )
-  }
-
   /** Connects and shakes hands, trying each credential in turn until the peer accepts one. */
   async #handshake<T>(address: Address, handshake: Handshake<T>): Promise<[Socket, T]> {
     let refusal: unknown
-    for (const credential of this.#credentials())
+    for (const credential of credentialsOf(this.#options.secret))
       try {
         return await this.#handshakeWith(credential, address, handshake)
       } catch (error) {
@@ -437,15 +413,15 @@ export class PeerTransport {
       oldest!.destroy()
     this.#unauthenticated.add(socket)
     let isTls = false
-    const secrets = (caller?: Hello): string[] =>
-      this.#credentials(caller).flatMap((each) => (each.isTls === isTls ? each.secret : []))
+    const secrets = (): string[] =>
+      credentialsOf(this.#options.secret).flatMap((each) => (each.isTls === isTls ? each.secret : []))
     const open = async () => {
       isTls = await beginsWithTls(socket)
       return isTls ? acceptWithTls(socket, secrets()) : socket
     }
     try {
       const [opened, hello] = await this.#withTimeout(socket, open(), (each) =>
-        acceptHandshake(each, this.#ownHello, secrets, {
+        acceptHandshake(each, this.#ownHello, secrets(), {
           evaluate: (hello) => this.#evaluate(hello),
           onNodeInfo: (nodeInfo) => this.#options.sink.visited?.(nodeInfo) ?? this.#nodeInfo,
         }),
@@ -454,14 +430,7 @@ export class PeerTransport {
       else this.#onConnected(opened, hello)
     } catch (error) {
       if (!(error instanceof HandshakeError)) throw error
-      const { hello, verdict } = error
-      if (
-        hello?.clusterId !== undefined &&
-        hello.clusterId !== this.clusterId &&
-        !supportsNodeInfo(hello) &&
-        verdict !== 'other secret'
-      )
-        this.#options.sink.calledWithoutCard?.(hello, address, verdict !== undefined)
+      const { verdict } = error
       const isTlsMissing = verdict === 'other secret' && secrets().length === 0
       const reason = isTlsMissing ? 'the connecting node does not use TLS, but this node requires it' : error.message
       const isOfTls = isTlsMissing || error instanceof PeerTlsError
@@ -525,7 +494,6 @@ export class PeerTransport {
     const { sink } = this.#options
     const before = peer.link
     const link = new PeerLink(hello, socket, {
-      protocol: () => this.#protocol,
       received: (frame) => sink.received(id, frame),
       writable: () => sink.writable(id),
       ended: (reason) => {

@@ -28,7 +28,6 @@ test.each<[string, [number, number][], Partial<Topology>, Partial<Topology>, num
   ['of a deleted bucket counts for none', [[3, 20]], {}, {}, [10, 10, 0, 0]],
   ['of a reset or a scan counts for all', [[allBuckets, 5]], {}, {}, [10, 10, 5, 5]],
   ['counts for all if the peer has a newer topology', [[3, 5]], {}, { epoch: 2 }, [10, 10, 10, 10]],
-  ['of a peer counts for all before protocol 11', [[2, 20]], { protocol: 10 }, {}, [20, 20, 20, 20]],
 ])('the lag %s', async (_, peerAges, own, ofPeer, expected) => {
   const lag = lagOf([[1, 10]], own, lagOf(peerAges, ofPeer))
   const statuses = await Promise.all(['', 'a', 'b', 'c'].map((prefix) => lag.status(Buffer.from(prefix))))
@@ -53,8 +52,7 @@ test('the responses have the text of docs/internals/cluster/strong-formats.md', 
     [2, 7],
   ])
   const answer = (about: string) => lag.handleRequest(Buffer.from(JSON.stringify({ about })))?.toString()
-  expect(['unpublished', 'unpublished-buckets', 'other'].map(answer)).toEqual([
-    '10',
+  expect(['unpublished-buckets', 'other'].map(answer)).toEqual([
     '{"epoch":1,"ages":[[1,10],[2,7]]}',
     undefined,
   ])

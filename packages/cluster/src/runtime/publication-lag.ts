@@ -2,16 +2,14 @@ import type { PublicationStatus } from '@caskade/engine'
 import { coversBucket } from '../multi-master/changes/bucket-scope.js'
 import { publishesChanges } from '../multi-master/changes/change-feed.js'
 import { allBuckets } from '../multi-master/changes/mark-format.js'
-import { gates, protocolOf } from '../port/protocol.js'
 import { presentMembers } from '../port/topology.js'
 import type { NodeRequests } from './node-requests.js'
 
-const lagRequest = Buffer.from('{"about":"unpublished"}')
-const bucketLagRequest = Buffer.from('{"about":"unpublished-buckets"}')
+const lagRequest = Buffer.from('{"about":"unpublished-buckets"}')
 const requestTimeoutMs = 1000
 const noBytes = new Uint8Array(0)
 
-/** The response to `bucketLagRequest`. */
+/** The response to `lagRequest`. */
 interface NodeLag {
   /** The epoch of the node's topology. */
   readonly epoch: number
@@ -45,12 +43,13 @@ export class PublicationLag {
     if (topology === undefined || !publishesChanges(topology)) return undefined
     if (topology.buckets.length === 0) return { unpublishedMs: 0, unreachableNodes: 0 }
     const own = this.#own
-    const request = protocolOf(topology) >= gates.bucketScopes.protocol ? bucketLagRequest : lagRequest
     const others = [...presentMembers(topology).values()].filter(({ number }) => number !== self)
     const responses = await Promise.all(
-      others.map(({ number }) => this.#node.tryAsk(number, request, requestTimeoutMs)),
+      others.map(({ number }) => this.#node.tryAsk(number, lagRequest, requestTimeoutMs)),
     )
-    const lags = responses.flatMap((response) => (response?.length ? decodeLag(response) : []))
+    const lags = responses.flatMap((response) =>
+      response?.length ? (JSON.parse(Buffer.from(response).toString()) as NodeLag) : [],
+    )
     // A newer topology may have given the prefix to any bucket.
     const isOutdated = lags.some(({ epoch }) => epoch > topology.epoch)
     let unpublishedMs = 0
@@ -62,13 +61,6 @@ export class PublicationLag {
 
   /** Answers a peer's request. Returns `undefined` for any other request. */
   handleRequest(request: Uint8Array): Uint8Array | undefined {
-    if (bucketLagRequest.equals(request)) return Buffer.from(JSON.stringify(this.#own))
-    return lagRequest.equals(request) ? Buffer.from(String(this.ownMs)) : undefined
+    return lagRequest.equals(request) ? Buffer.from(JSON.stringify(this.#own)) : undefined
   }
-}
-
-/** Decodes the response to either request. */
-function decodeLag(response: Uint8Array): NodeLag {
-  const lag = JSON.parse(Buffer.from(response).toString()) as NodeLag | number
-  return typeof lag === 'number' ? { epoch: 0, ages: [[allBuckets, lag]] } : lag
 }

@@ -127,13 +127,6 @@ export interface RunningNodeOptions {
    * @default 'strong'
    */
   readonly defaultBucket?: 'strong' | 'multi-master' | undefined
-  /**
-   * Whether to reject nodes that support only protocol 5. Such nodes assume 1,024 partitions, so set this option if
-   * `partitions` has another value.
-   *
-   * @default false
-   */
-  readonly needsHighestProtocol?: boolean | undefined
   /** Name of the node's machine. The replicas of a partition are placed on different hosts where possible. */
   readonly host: string
   /**

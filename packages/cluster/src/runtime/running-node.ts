@@ -30,9 +30,9 @@ import { clusterIdOf } from '../node/start-policy.js'
 import type { DiskSpace } from '../placement/space-policy.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import { defaultNodeConfig } from '../port/node-config.js'
-import { gates, highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
+import { protocolOf } from '../port/protocol.js'
 import { replicationFactorRefusal } from '../port/replication-factor.js'
-import { type ClientAddresses, defaultSettings, firstSettings, type Settings, type Topology } from '../port/topology.js'
+import { type ClientAddresses, firstSettings, type Settings, type Topology } from '../port/topology.js'
 import type { ClusterOverview } from '../rebalance/cluster-overview.js'
 import type { SpaceReport } from '../rebalance/space-plan.js'
 import type { BrokenLink } from '../relay/relay.js'
@@ -40,7 +40,6 @@ import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
 import { defaultStrongConfig, journalSizesFor } from '../strong/journal/strong-deps.js'
 import { waking } from '../strong/transactions/large-run.js'
-import { frameBytesMaxOf } from '../wire/frame-format.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { bucketRecordListener } from './bucket-record-listener.js'
 import { ClusterFinder } from './cluster-finder.js'
@@ -56,7 +55,6 @@ import { type Founder, foundedTopology } from './founding.js'
 import { GivenUpNodes } from './given-up-nodes.js'
 import { healthSources } from './health-sources.js'
 import { findSeed } from './join-list.js'
-import { handleClockRequest, pollPeerClocks } from './legacy-clock-request.js'
 import { LongRecordCheck } from './long-record-check.js'
 import type { MemberFiles } from './member-files.js'
 import { type MemberMarker, readMemberMarker } from './member-marker.js'
@@ -72,6 +70,7 @@ import { StallTracker } from './stall-tracker.js'
 
 const loadCoordinatedNode = lazyImport(() => import('../node/coordinated-node.js'))
 const loadTopologyExchange = lazyImport(() => import('../coordination/topology-exchange.js'))
+const loadMigration = lazyImport(() => import('./member-migration.js'))
 const loadCreateTopology = lazyImport(() => import('../coordination/create-topology.js'))
 
 const earlyFramesMax = 16
@@ -144,7 +143,6 @@ export class RunningNode extends NodeRequests {
   /** The members to contact while this node is joining. */
   #seeds = new Map<NodeId, Address>()
   #replaces: MemberNumber | undefined
-  #stopClockPolling: (() => void) | undefined
   readonly #stalls = new StallTracker()
   /** Whether an invariant has broken in this process. The node then sends, receives and logs nothing more. */
   #isBroken = false
@@ -392,8 +390,7 @@ export class RunningNode extends NodeRequests {
     if (mismatch !== undefined) throw new RangeError(mismatch)
     if (this.#isBootstrapping || (this.#stored !== undefined && canBeOutvoted(this.#stored, identity!.member)))
       this.clusterClock.distrust()
-    const lowest = this.#options.needsHighestProtocol === true ? gates.catalog.protocol : undefined
-    await this.#listen(identity?.clusterId, this.#stored ? protocolOf(this.#stored) : lowest)
+    await this.#listen(identity?.clusterId, this.#stored && protocolOf(this.#stored))
     if (identity === undefined && isFounder === true) {
       this.#isBootstrapping = false
       await this.#openState()
@@ -409,7 +406,8 @@ export class RunningNode extends NodeRequests {
         transport,
         givenUp: this.givenUp!,
       })
-      await this.#openDisk()
+      const [stores, openDisk] = [this.#stores, () => this.#openDisk()]
+      await (await loadMigration()).openMigrated({ id: this.#id, transport, stores, formats: this.formats, openDisk })
       await this.#startMember()
     } else {
       this.#transport.clusterId = randomId()
@@ -587,28 +585,8 @@ export class RunningNode extends NodeRequests {
     const transport = this.#transport
     const { storage, store } = this.#stores.disk!
     const labels = this.#self
-    // The first node that joins this standalone node may run the previous release. So the new cluster starts with a
-    // protocol version that the joining node supports.
-    const peerProtocols = this.#earlyFrames.map(([from]) => transport.highestProtocolOf(from) ?? highestProtocol)
-    // The new cluster needs a minimum protocol version if the store already uses certain features (collections, change
-    // history, eviction), or if the replication factor or the default bucket is not the default. A joining node that
-    // does not support that version is rejected.
     const { settings } = this
     const catalog = store.records.catalog?.value
-    const isPlain = catalog === undefined && store.records.isFormatRaised !== true
-    const needed = isPlain
-      ? lowestProtocol
-      : catalog?.history?.timelines
-        ? gates.timelines.protocol
-        : gates.catalog.protocol
-    const protocol = Math.max(
-      needed,
-      catalog?.eviction ? gates.eviction.protocol : 0,
-      catalog?.loading || catalog?.awaitsLogin ? gates.closedRestore.protocol : 0,
-      settings.replicas === defaultSettings.replicas ? 0 : gates.replicationFactor.protocol,
-      defaultBucket === 'multi-master' ? gates.nestedBuckets.protocol : 0,
-      Math.min(highestProtocol, ...peerProtocols),
-    )
     const history = new ClusterHistory(this, store, envOf(store.records).tasks, ({ message: reason }) =>
       sink.event('history-not-trimmed', { reason }),
     )
@@ -644,7 +622,6 @@ export class RunningNode extends NodeRequests {
             defaultBucket,
             strong: true,
             etcd: this.#etcd?.name,
-            protocol,
             catalog,
           }),
       }),
@@ -658,8 +635,7 @@ export class RunningNode extends NodeRequests {
         sendBulk: (to, frame) => {
           if (this.#isBroken) return
           this.bytesSent += frame.length
-          if (frame.length <= frameBytesMaxOf(protocolOf(this.topology ?? {}))) transport.sendBulk(to, frame)
-          else this.#longRecordCheck.report((reason) => sink.event('record-not-copied', { reason }))
+          transport.sendBulk(to, frame)
         },
         isFull: (to) => transport.isFull(to),
         disconnect: (peer) => transport.disconnect(peer),
@@ -691,11 +667,7 @@ export class RunningNode extends NodeRequests {
         prefetch: this.#options.prefetch,
         compilePattern: this.#options.compilePattern,
         largeRunner: this.#options.largeRunner && waking(this.#options.largeRunner, () => this.wake()),
-        tell: (request, from, id) =>
-          history.answer(request) ??
-          handleClockRequest(request, this.clusterClock) ??
-          tell?.(request, from, id) ??
-          new Uint8Array(),
+        tell: (request, from, id) => history.answer(request) ?? tell?.(request, from, id) ?? new Uint8Array(),
         told: this.progress.onResponse,
       },
     })
@@ -704,7 +676,6 @@ export class RunningNode extends NodeRequests {
     if (this.#clientAddresses !== undefined) this.core.clientAddresses = this.#clientAddresses
     for (const [from, frame] of this.#earlyFrames.splice(0)) this.#receive(from, frame)
     if (!this.isClosed) this.#finder.search()
-    if (!this.isClosed) this.#stopClockPolling = pollPeerClocks(this, () => this.core?.health)
     this.wake()
   }
 
@@ -921,7 +892,6 @@ export class RunningNode extends NodeRequests {
     }
     this.progress.closed()
     this.#turns.close()
-    this.#stopClockPolling?.()
     this.#finder.close()
     this.files?.close()
     this.history?.close()

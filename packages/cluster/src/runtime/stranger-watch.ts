@@ -2,8 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { type Runtime, realRuntime, sleepUnless } from '@caskade/engine/internal'
 import { type ClusterAffiliation, isStranger, type NodeInfo } from '../node/node-info.js'
 import type { Address } from './address.js'
-import type { Hello } from './handshake-format.js'
-import { credentialsOf, type PeerSecret } from './peer-tls.js'
+import type { PeerSecret } from './peer-tls.js'
 import { noopSink, PeerTransport } from './peer-transport.js'
 
 /** A persistent flag that this node runs at the address of another cluster's member, and therefore must not serve. */
@@ -26,7 +25,6 @@ export interface StrangerWatchOptions {
   readonly sink: { event(name: string, details: Readonly<Record<string, string | number>>): void }
 }
 
-const rememberedMax = 256
 const listenAgainMs = 1000
 
 /**
@@ -36,11 +34,6 @@ const listenAgainMs = 1000
 export class StrangerWatch {
   readonly #options: StrangerWatchOptions
   readonly #own: () => ClusterAffiliation | undefined
-  /**
-   * Remembers the incoming connections from nodes that run protocol 5. Each entry consists of the caller's node id, its
-   * process id, and whether the connection was authenticated.
-   */
-  readonly #calls = new Set<string>()
 
   /** `own` returns this node's cluster, or `undefined` while the node is joining one. */
   constructor(options: StrangerWatchOptions, own: () => ClusterAffiliation | undefined) {
@@ -55,27 +48,6 @@ export class StrangerWatch {
       this.#mark(`the node at ${caller.address} expects node ${caller.misses} of its cluster at this address`)
     else if (own.clusterId !== caller.clusterId)
       this.#options.sink.event('called-by-other-cluster', { caller: caller.address, member: caller.misses })
-  }
-
-  /**
-   * Handles an incoming connection from a member of another cluster that runs protocol 5. The connection may show that
-   * this node has the address of one of that cluster's members.
-   *
-   * A protocol 5 caller that reaches an unexpected node disconnects before it authenticates. The connection is
-   * therefore trusted only if no secret is configured, or if the same process has authenticated on another connection.
-   * Each such process makes an authenticated connection at startup, when it checks which node is at each member's
-   * address.
-   */
-  onLegacyCall({ id, run, purpose }: Hello, host: string, isProven: boolean): void {
-    const own = this.#own()
-    if (own === undefined || own.members.length > 1 || (purpose === 'question') !== isProven) return
-    if (this.#calls.size >= rememberedMax) this.#calls.clear()
-    this.#calls.add(`${id} ${run} ${isProven}`)
-    const needsNoSecret = credentialsOf(this.#options.secret).some(({ secret }) => secret === '')
-    if (this.#calls.has(`${id} ${run} ${!isProven}`) || (!isProven && needsNoSecret))
-      this.#mark(`a node on ${host} expects a node of its cluster at this address`)
-    else if (!isProven && this.#options.stranger?.isSet !== true)
-      this.#options.sink.event('called-by-other-cluster', { caller: host })
   }
 
   #mark(caller: string): void {
@@ -111,7 +83,6 @@ export async function watchPeerPort(options: StrangerWatchOptions, signal: Abort
       sink: {
         ...noopSink,
         visited: (nodeInfo) => void watch.onNodeInfo(nodeInfo),
-        calledWithoutCard: (...call) => watch.onLegacyCall(...call),
       },
     }).catch(() => undefined)
   }

@@ -127,7 +127,7 @@ export class FoundingWorld {
 
   #start({ name, address, disk }: Machine): Process {
     const id = disk.id ?? this.#hex()
-    const terms = { join: this.#machines.map((each) => each.name), partitions: 16, protocol: 6 }
+    const terms = { join: this.#machines.map((each) => each.name), partitions: 16, protocol: 11 }
     const self = { id, host: name, zone: '', address }
     return { id, nodeInfo: { state: 'new', self, terms, promise: disk.promise }, ...this.#newRound() }
   }

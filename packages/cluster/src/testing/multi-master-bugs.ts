@@ -50,7 +50,10 @@ export const multiMasterBugs = {
   'repair-never-removes': removalPolicy('if (confirmations === 0)', 'if (true)'),
   'absence-confirmed-without-repair': removalPolicy('value.stampMs <= response.repairedMs &&', ''),
   'unconfirmed-value-served': inFile('deleted-value-remover.js')('job.hides ?', 'false ?'),
-  'refetch-waits-for-dead-owner': inFile('refetch.js')('>= gates.refetchWithoutDead.protocol', '< 0'),
+  'refetch-waits-for-dead-owner': inFile('refetch.js')(
+    'const dead = this.#awaitedReplica(partition, liveSources, new Set())',
+    'const dead = this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member',
+  ),
   'fences-of-peers-ignored': inFile('fence-clock.js')(
     'if (fenceMs > stampMsMax / 2)',
     'if (fenceMs > this.#clock.ms + 60_000 && monotonicMs)',

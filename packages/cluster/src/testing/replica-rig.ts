@@ -154,7 +154,6 @@ export class ReplicaRig {
 
   /** Makes all partitions unverified, as a start after a power cut does. */
   losePower(): this {
-    this.deps.outbox.protocol = highestProtocol
     this.deps.unverified.addAll()
     return this
   }

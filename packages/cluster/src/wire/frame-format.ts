@@ -1,6 +1,5 @@
 import { crc32 } from 'node:zlib'
 import type { MemberNumber } from '../port/identity.js'
-import { gates } from '../port/protocol.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import { MalformedFrameError } from './malformed-frame-error.js'
@@ -15,10 +14,7 @@ export const frameMagic = 0x32465043
 export const frameHeaderBytes = 32
 export const messageHeaderBytes = 5
 /** The largest frame that is sent or accepted. Any record of a store fits. */
-const frameBytesMax = 512 << 20
-/** Returns the maximum frame size in a cluster with this protocol. */
-export const frameBytesMaxOf = (protocol: number): number =>
-  protocol >= gates.longFrames.protocol ? frameBytesMax : 32 << 20
+export const frameBytesMax: number = 512 << 20
 /** Maximum size of a multi-master record. Two such records fit into a frame. */
 export const recordBytesMax = 15 << 20
 

@@ -109,7 +109,7 @@ test('a frame with any damaged or missing byte is refused', () => {
     expect(() => readFrameHeader(frame.subarray(0, end), new ByteReader(), { ...header })).toThrow(MalformedFrameError)
 })
 
-test('one message that is longer than the room waits besides the others, if the protocol has such frames', () => {
+test('one message that is longer than the room waits besides the others, if it fits into a frame', () => {
   const outbox = new Outbox({ ...header }, 10_000)
   const queue = new PeerQueue('00')
   const push = (bytes: number) => {
@@ -120,8 +120,6 @@ test('one message that is longer than the room waits besides the others, if the 
   }
   expect([4000, 20_000, 20_000, 4000, 4000].map(push)).toEqual([true, true, false, true, false])
   outbox.flush(0, { send: () => {} })
-  outbox.protocol = 6
-  expect(push(32 << 20)).toBe(false)
-  outbox.protocol = 7
+  expect(push(512 << 20)).toBe(false)
   expect(push(32 << 20)).toBe(true)
 })

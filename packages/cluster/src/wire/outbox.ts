@@ -1,13 +1,12 @@
 import { OwnedMemory } from '@caskade/engine'
 import type { NodeId } from '../port/identity.js'
 import type { NodeSink } from '../port/node-sink.js'
-import { lowestProtocol } from '../port/protocol.js'
 import { ByteWriter } from './byte-writer.js'
 import {
   beginMessage,
   endMessage,
   type FrameHeader,
-  frameBytesMaxOf,
+  frameBytesMax,
   frameHeaderBytes,
   messageHeaderBytes,
   sealFrame,
@@ -61,8 +60,6 @@ export class PeerQueue {
 export class Outbox {
   /** Number of messages dropped because a peer's queue was full. */
   dropped = 0
-  /** The cluster's protocol, which determines the maximum frame size. */
-  protocol: number = lowestProtocol
   readonly #header: FrameHeader
   readonly #bytesMax: number
   /** Queues that are not empty. */
@@ -86,7 +83,7 @@ export class Outbox {
     if (canWait && waiting > this.#bytesMax / waitingShare) return undefined
     const frameBytes = waiting + frameHeaderBytes + messageHeaderBytes + bytesMax
     const isLong = 2 * bytesMax > this.#bytesMax && queue.longBytes === 0 && !afterSync
-    if (frameBytes > frameBytesMaxOf(this.protocol) || (!isLong && frameBytes - queue.longBytes > this.#bytesMax)) {
+    if (frameBytes > frameBytesMax || (!isLong && frameBytes - queue.longBytes > this.#bytesMax)) {
       this.dropped++
       return undefined
     }

@@ -70,7 +70,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
   const print = (text: string) => config.text('output') === 'table' && out.write(text)
   const options = { ...(await nodeAccess(config)), timeoutMs: config.number('timeout-ms') }
   const file = config.optionalText('new-node-password-file')
-  const newNodePassword = file === undefined ? undefined : readPasswordFile(file).password
+  const newNodePassword = file === undefined ? undefined : readPasswordFile(file)
   const cluster = new NodeClient(options)
   const clients = [cluster]
   const connect: Connect = (address) =>

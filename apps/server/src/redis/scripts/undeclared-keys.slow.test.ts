@@ -50,35 +50,7 @@ test('a script that reaches for an undeclared key keeps its place in the pipelin
   await Promise.all([1, 2, 3, 4, 5, 6].map((seed) => expectOrder(cluster.node(1 + (seed % 3)).server, seed)))
 })
 
-test('so it does with protocol 6', async () => {
-  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(6)
-  onTestFinished(() => protocolSpy.mockRestore())
-  const { start, peer } = await fixedNodes()
-  const nodes = [await start(0), await start(1, { join: [peer(0)] })]
-  await untilHealthy(nodes[1]!, [1, 2])
-  expect(nodes[1]!.partitions!.node.topology!.protocol).toBe(6)
-  await Promise.all(nodes.map((node, i) => expectOrder(node, i + 1)))
-})
 
-test('so it does if the upgrade from protocol 5 is finished while the script is on its way', async () => {
-  const protocolSpy = vi.spyOn(PeerTransport.prototype, 'highestProtocolOf').mockReturnValue(5)
-  onTestFinished(() => protocolSpy.mockRestore())
-  const { start, peer, url } = await fixedNodes()
-  const nodes = [await start(0), await start(1, { join: [peer(0)] })]
-  await untilHealthy(nodes[1]!, [1, 2])
-  protocolSpy.mockRestore()
-  const redis = await redisClient(nodes[0]!)
-  const commands = ["EVAL return{redis.call('incr',KEYS[1]),redis.call('incr',ARGV[1])} 1 a b", 'INCR a', 'INCR b']
-  expect(await redis.all(...commands)).toEqual([expect.stringContaining('non local key'), ':1', ':1'])
-
-  const member = nodes[0]!.partitions!.node
-  const submit = vi.spyOn(member, 'submit').mockImplementationOnce(() => {})
-  const replies = redis.all(...commands)
-  await vi.waitFor(() => expect(submit).toHaveBeenCalled())
-  expect((await fetch(`${url(0)}/api/v1/cluster/upgrade/finish`, { method: 'POST' })).status).toBe(200)
-  member.submit(...submit.mock.calls[0]!)
-  expect(await replies).toEqual(['*2 :2 :2', ':3', ':3'])
-})
 
 test('an earlier script whose leader is lost does not wait for those that wait for it', async () => {
   const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })

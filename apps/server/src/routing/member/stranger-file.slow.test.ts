@@ -107,14 +107,3 @@ async function callWithProtocol5(port: number, purpose: 'commands' | 'question',
   await once(socket.end(purpose === 'question' ? proof : '').resume(), 'close')
 }
 
-test('a member of the release before stops a node once it has proven the password, or if there is none', async () => {
-  const { start, peerPort, run } = await fixedNodes()
-  const [guarded, open] = [await start(0, { password }), await start(1)]
-  await callWithProtocol5(peerPort(0), 'commands')
-  await callWithProtocol5(peerPort(0), 'question', 'a guess')
-  await callWithProtocol5(peerPort(1), 'question')
-  expect([await run(guarded, 'SET a 1'), await run(open, 'SET a 1')]).toEqual(['+OK', '+OK'])
-  await callWithProtocol5(peerPort(0), 'question', password)
-  await callWithProtocol5(peerPort(1), 'commands')
-  await Promise.all([guarded, open].map(untilStopped))
-})

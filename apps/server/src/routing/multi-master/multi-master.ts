@@ -105,7 +105,7 @@ export class MultiMaster {
 
   /** Whether a put at the bucket's own quorum can replace the key's record without reading it. */
   canReplaceAll({ replication }: MultiMasterBucket): boolean {
-    return replication.resolution.rule === 'lww' || canReplaceAll(this.#localMember.node.topology!, replication)
+    return replication.resolution.rule === 'lww' || canReplaceAll(replication)
   }
 
   /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
@@ -150,7 +150,7 @@ export class MultiMaster {
     const { requests } = node
     const name = bucket.multiMaster
     const { value, context, level, w, condition, conditional } = write
-    // Under `lww` every write replaces the record, also in a cluster whose protocol lacks `replacesAll`.
+    // Under `lww` every write replaces the record anyway.
     const replacesAll = write.replacesAll === true && bucket.replication.resolution.rule !== 'lww'
     const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)
     const restoredRecord = write.restoredRecord && {

@@ -10,7 +10,6 @@ const storedMarks = ({ store }: ChangeRig) => store.scan(marksPartition, undefin
 
 test.each<[string, Partial<Topology>]>([
   ['the history is off', off],
-  ['the cluster has protocol 9', { protocol: 9 }],
   ['there is no bucket', { buckets: [] }],
 ])('while %s, the feed does nothing', (_, fields) => {
   const rig = new ChangeRig(fields)
@@ -26,13 +25,6 @@ describe('publication begins', () => {
     ['with a scan from the fence if that is earlier', off, { catalog: historySince(99_000) }, [], 90_000],
     ['with a scan of all if the history is older than the skew', off, { catalog: historySince(1000) }, [], 1],
     ['with the first bucket', { buckets: [] }, { buckets }, [], undefined],
-    [
-      'with a reset at an upgrade',
-      { protocol: 9, catalog: historySince(80_000) },
-      { protocol: 11 },
-      ['to 2: request reset'],
-      undefined,
-    ],
   ])('%s', (_, before, after, lines, scanAfterMs) => {
     const rig = new ChangeRig(before)
     rig.watermarks.raiseFence(90_000)

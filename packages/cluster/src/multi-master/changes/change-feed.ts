@@ -4,7 +4,6 @@ import type { HistoryJournal } from '../../port/history-journal.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import { inWholeMs, type Now } from '../../port/now.js'
 import { keepsMajority } from '../../port/partition-config.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
 import { marksPartition } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
@@ -15,8 +14,7 @@ import { stateKey } from './mark-format.js'
 import { Publication } from './publication.js'
 
 /** Whether the history of this cluster gets the changes of multi-master buckets, if it has any. */
-export const publishesChanges = (topology: Topology): boolean =>
-  topology.catalog?.value.history !== undefined && protocolOf(topology) >= gates.publication.protocol
+export const publishesChanges = (topology: Topology): boolean => topology.catalog?.value.history !== undefined
 
 /**
  * Feeds the changes of multi-master buckets into the history (docs/internals/cluster/publication.md). It has a
@@ -37,9 +35,8 @@ export class ChangeFeed implements ColdReceiver {
     this.#reads = reads
     this.#send = send
     const { catalog } = deps.routes.topology
-    if (this.#isNeeded) this.#begin(false)
-    else if (catalog !== undefined && protocolOf(deps.routes.topology) >= gates.publication.protocol)
-      storeErrorOf(() => deps.store.get(marksPartition, stateKey) && this.#end())
+    if (this.#isNeeded) this.#begin()
+    else if (catalog !== undefined) storeErrorOf(() => deps.store.get(marksPartition, stateKey) && this.#end())
   }
 
   /** Returns the age of this node's oldest unpublished change for each bucket that may have one, or for `allBuckets`. */
@@ -79,10 +76,8 @@ export class ChangeFeed implements ColdReceiver {
   adopt(before: RoutingTable): void {
     if (!this.#isNeeded) {
       if (this.#publication !== undefined) storeErrorOf(() => this.#end())
-    } else if (this.#publication === undefined) {
-      const { buckets, catalog } = before.topology
-      this.#begin(buckets.length > 0 && catalog?.value.history !== undefined)
-    } else {
+    } else if (this.#publication === undefined) this.#begin()
+    else {
       this.#publication.adopt(before)
       this.#publication.reset(bucketsWithLostMajority(before.topology, this.#deps.routes.topology))
     }
@@ -93,8 +88,7 @@ export class ChangeFeed implements ColdReceiver {
     return topology.buckets.length > 0 && publishesChanges(topology)
   }
 
-  /** `isUpgrade` means that the history was on before, without the changes of the buckets. */
-  #begin(isUpgrade: boolean): void {
+  #begin(): void {
     const { local, routes, config } = this.#deps
     const { since } = routes.topology.catalog!.value.history!
     // The history has begun without this node if `since` is set. Trimming raises `since`, but an isolated node's fence
@@ -104,10 +98,9 @@ export class ChangeFeed implements ColdReceiver {
       this.#deps,
       this.#reads,
       this.#send,
-      since === 0 || isUpgrade ? undefined : scanAfterMs,
+      since === 0 ? undefined : scanAfterMs,
     )
     local.marks = this.#publication
-    if (isUpgrade) this.#publication.reset()
   }
 
   #end(): void {

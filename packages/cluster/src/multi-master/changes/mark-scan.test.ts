@@ -6,7 +6,7 @@ import { Marks } from './marks.js'
 const records = ['a1=1@10', 'a2=1@11', 'a3=1@30', "a4'=1@30"]
 
 function scanOf(texts: string[]) {
-  const rig = new ChangeRig({ protocol: 9, config: { pageRecordsMax: 2 } })
+  const rig = new ChangeRig({ catalog: { revision: 2, value: { id: '' } }, config: { pageRecordsMax: 2 } })
   rig.receiveRecords(texts)
   const marks = new Marks(rig.store, 8)
   const corruptions: true[] = []

@@ -134,15 +134,13 @@ describe('a reset', () => {
   }
 
   test.each([
-    [undefined, 11, ['append p0 t1 reset']],
-    [[2], 11, ['append p0 t1 reset(b)']],
-    [[1, 2], 11, ['append p0 t1 reset(a) reset(b)']],
-    [[1, 2], 10, ['append p0 t1 reset']],
-    [[], 11, []],
-  ])('of the buckets %j under protocol %i needs no majority of them', (buckets, protocol, lines) => {
+    [undefined, ['append p0 t1 reset']],
+    [[2], ['append p0 t1 reset(b)']],
+    [[1, 2], ['append p0 t1 reset(a) reset(b)']],
+    [[], []],
+  ])('of the buckets %j needs no majority of them', (buckets, lines) => {
     const rig = started({
       ...ledBy(1),
-      protocol,
       prefixes: [prefixOf('a', '1'), prefixOf('an', ''), prefixOf('b', '2')],
     })
     for (const member of [2, 3]) rig.verdicts.set(member, 'dead')

@@ -3,7 +3,6 @@ import type { ColdReceiver, SendCold } from '../../port/cold-messages.js'
 import type { HistoryJournal } from '../../port/history-journal.js'
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import { marksPartition } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { hashRecord } from '../convergence/hash-tree.js'
@@ -279,12 +278,12 @@ export class Publication implements ChangeMarks, ColdReceiver {
 
   /** Discards the stored marks if some are unreadable, and stores those in memory again. */
   #repairMarks(): void {
-    const { store, routes } = this.#deps
+    const { store } = this.#deps
     // There may be too many spilled marks to read them at once, so their damage is found by the sweeps.
     if (storeErrorOf(() => new Marks(store, 1).load()) !== undefined || this.#marks.spilled.isDamaged) {
       this.#onLostMarks()
       // A crash before the marks are stored again would lose the resets among them.
-      if (protocolOf(routes.topology) >= gates.bucketScopes.protocol) store.putMeta(owedResetName, new Uint8Array(0))
+      store.putMeta(owedResetName, new Uint8Array(0))
       store.dropPartition(marksPartition)
       this.#marks.spilled.forget()
     }

@@ -1,6 +1,5 @@
 import { asMultiMaster, asMultiMasterReset, encodeMultiMasterState } from '@caskade/engine/internal'
 import type { HistoryWrite } from '../../port/history-journal.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import { isDeleted, type Topology } from '../../port/topology.js'
 import { contextOf } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
@@ -8,17 +7,15 @@ import { hasVisibleSibling, recordVersion, visibleSiblings } from '../record/rea
 import { decodeRecord } from '../record/record-format.js'
 import { bucketOfKey, clientKeyHasPrefix, clientKeyOf } from '../replication/stored-key.js'
 import { scopeOfBucket } from './bucket-scope.js'
-import { bucketResetKey, decodeBucketReset, resetKey } from './mark-format.js'
+import { bucketResetKey, decodeBucketReset } from './mark-format.js'
 
 const noBytes = new Uint8Array(0)
 /** A journal entry must fit into a frame. Only many concurrent writes of huge values reach this size. */
 const recordBytesMax = 128 << 20
 
-/** Returns the key whose mark stands for a reset of this bucket. Before the gate, that is a reset of all buckets. */
+/** Returns the key whose mark stands for a reset of this bucket. */
 export const resetKeyOf = (topology: Topology, bucket: number): Uint8Array =>
-  protocolOf(topology) >= gates.bucketScopes.protocol
-    ? bucketResetKey(bucket, scopeOfBucket(topology, bucket))
-    : resetKey
+  bucketResetKey(bucket, scopeOfBucket(topology, bucket))
 
 /**
  * Returns the write for the key of a reset, or `undefined` if its bucket has had no keys since the cause. It has the

@@ -2,7 +2,6 @@ import { dropsBucket } from '../../placement/space-policy.js'
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import type { Bucket } from '../../port/topology.js'
 import type { KeyedRecord } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
@@ -390,7 +389,7 @@ export class PullScheduler {
       pass.deletionCheck = undefined
       this.#advance(pass, response)
     } else if (page.value.length > 0) {
-      const hides = purpose === 'refetch' && protocolOf(this.#deps.routes.topology) >= gates.refetchWithoutDead.protocol
+      const hides = purpose === 'refetch'
       pass.wakeAtMs = Number.POSITIVE_INFINITY
       this.#remover.check({ partition, bucket, source, hides, findings }, page.value, now, (isComplete) => {
         this.wakeAtMs = pass.wakeAtMs = 0

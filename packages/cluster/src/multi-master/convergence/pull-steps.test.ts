@@ -492,13 +492,13 @@ describe('the pull scheduler', () => {
     ['scrub', false],
   ])('waits for a check without a timeout, and after a failed one a %s is complete: %s', (purpose, isComplete) => {
     for (const isChecked of [true, false]) {
-      const rig = new Rig({ protocol: 8 })
+      const rig = new Rig()
         .put({ [a]: x })
         .pull(purpose)
         .descend(a)
       rig.watermarks.fencedMs = 10
       rig.respond()
-      expect([rig.run(9000), rig.outcomes.length, rig.checks[0]!.job.hides]).toEqual([[], 0, false])
+      expect([rig.run(9000), rig.outcomes.length, rig.checks[0]!.job.hides]).toEqual([[], 0, purpose === 'refetch'])
       rig.checks[0]!.done(isChecked)
       expect([rig.run(), rig.outcomes]).toEqual([[], [isChecked || isComplete]])
     }

@@ -113,7 +113,6 @@ test('a discard that the store refuses starts again', () => {
 
 test.each<[RigOptions, number[], number]>([
   [{}, [2, 3], 2],
-  [{ protocol: 8 }, [3], 3],
   [{ buckets: [{ ...defaultBucket, n: 2 }, siblingsBucket] }, [2], 2],
 ])('with %j and the dead replicas %j, nothing is discarded until %i returns', (options, dead, awaited) => {
   const rig = new Rig(options, dead).damage()
@@ -122,8 +121,8 @@ test.each<[RigOptions, number[], number]>([
   expect([rig.refetch.blockedReason, rig.run().length]).toEqual([undefined, 1])
 })
 
-test.each([8, 9])('in protocol %i a dead replica that is leaving is not awaited', (protocol) => {
-  const rig = new Rig({ protocol }, [3]).damage()
+test('a dead replica that is leaving is not awaited', () => {
+  const rig = new Rig({}, [3]).damage()
   rig.changeMember(3, { state: 'leaving' })
   expect(rig.run()).toEqual(['refetch 0 from 2'])
   rig.pulls.end(true, ({ incomplete }) => incomplete.add(2))

@@ -79,17 +79,6 @@ test('an owner keeps the readable records that only it has, and reports what it 
   expect(of.events).toContain('1 records-discarded {"partition":0,"ranges":1}')
 })
 
-test('before protocol 9, a refetch waits for a dead owner, and only the damaged keys are unavailable', () => {
-  const of = cluster()
-  of.adopt({ ...of.topology, epoch: 2, protocol: 8 })
-  for (const key of ['damaged', 'readable']) of.put(1, key, 'value', { level: 'all' })
-  of.link = (from, to) => from !== 3 && to !== 3
-  of.verdicts.set(3, 'dead')
-  damage(of, 2, 'damaged')
-  expect(of.get(1, 'damaged').status).toBe('error')
-  expect(valuesOf(of.get(1, 'readable'))).toEqual(['value'])
-  expect(of.nodes[2]!.repair.blockedReason).toContain('only node 3 can have an intact copy')
-})
 
 test.each(['before', 'during'])('an intact replica is enough if the third one dies %s the refetch', (when) => {
   const of = cluster()

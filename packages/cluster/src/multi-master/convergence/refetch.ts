@@ -1,6 +1,5 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import { type Bucket, isDeparting } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { MintingEpoch } from '../replication/minting-epoch.js'
@@ -145,16 +144,11 @@ export class Refetch {
   }
 
   #begin(partition: number): void {
-    const { local, routes } = this.#deps
+    const { local } = this.#deps
     const { trees, pulls, epoch } = this.#repair
     if (!local.watermarks.incomplete.has(partition) && !this.#mayDiscard(partition)) return
     const liveSources = pulls.sourcesOf(partition).filter(({ member }) => this.#isAlive(member))
-    // Before cluster protocol version 9, replicas do not report whether their own records are intact. Recovery from
-    // corruption must then wait for every dead replica.
-    const dead =
-      protocolOf(routes.topology) >= gates.refetchWithoutDead.protocol
-        ? this.#awaitedReplica(partition, liveSources, new Set())
-        : this.#viableSourcesOf(partition).find(({ member }) => !this.#isAlive(member))?.member
+    const dead = this.#awaitedReplica(partition, liveSources, new Set())
     // If recovery from corruption needs a dead replica, do not start it yet. Starting would make the entire partition
     // unavailable on this node, instead of only the corrupt keys.
     if (dead !== undefined) this.#awaited.set(partition, dead)

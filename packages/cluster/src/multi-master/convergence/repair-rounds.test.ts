@@ -68,7 +68,6 @@ describe('repair rounds', () => {
       0,
     ],
     ['a member has a fence in the future', (rig) => rig.hear({ fencedMs: 5000 }, [2]), 5000],
-    ['such a fence is heard under protocol 9', (rig) => rig.hear({ fencedMs: 5000 }).adopt({ protocol: 9 }), 900],
     ['the disk is full', (rig) => Object.assign(rig.hear().store, { full: true }), 0],
   ])('if %s, set the right fence', (_, prepare, fencedMs) => {
     const rig = new Rig()
@@ -174,16 +173,13 @@ describe('with a fence in the future', () => {
     expect([11_051, 11_052].map((ms) => rig.deps.clock.observe(ms, 0, 1000))).toEqual([true, false])
   })
 
-  test.each([
-    [10, 5000],
-    [9, 900],
-  ])('the repaired time under protocol %i is %i', (protocol, repairedMs) => {
-    const rig = new Rig({ protocol })
+  test('the repaired time follows a fence into the future', () => {
+    const rig = new Rig()
     rig.watermarks.raiseFence(5000)
     rig.hear({ fencedMs: 5000, pulledMs: new Map([[0, 5000]]) }).wake(1000)
     rig.pulls.end(true)
     rig.wake(1200)
-    expect(rig.watermarks.repairedMs[0]).toBe(repairedMs)
+    expect(rig.watermarks.repairedMs[0]).toBe(5000)
   })
 
   test('values count as expired by the slowest clock, which the own earlier report does not hold back', () => {

@@ -1,7 +1,6 @@
 import type { SendCold } from '../../port/cold-messages.js'
 import type { MemberNumber } from '../../port/identity.js'
 import type { Now } from '../../port/now.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import type { Member } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { messageType } from '../../wire/message-type.js'
@@ -110,21 +109,13 @@ export class RepairRounds {
     this.fenceClock.at(monotonicMs)
   }
 
-  /** Whether every member mints above all fences. A new member with release 0.4.0 knows only its wall clock. */
-  get #followsFences(): boolean {
-    return protocolOf(this.#deps.routes.topology) >= gates.fenceClock.protocol
-  }
-
   #report(now: Now): void {
     const { routes, config, local, self } = this.#deps
     this.#nextReportAtMs = now.monotonicMs + config.repairIntervalMs / reportsPerInterval
     const wallMs = Math.floor(now.wallMs)
     const others = this.#members.filter(({ number }) => number !== self)
     const slowestMs = Math.min(wallMs, ...others.map(({ number }) => this.#reports.get(number)?.wallMs ?? 0))
-    const fenceMs = Math.max(
-      slowestMs - config.tombstoneGraceMs,
-      this.#followsFences ? this.fenceClock.at(now.monotonicMs) : 0,
-    )
+    const fenceMs = Math.max(slowestMs - config.tombstoneGraceMs, this.fenceClock.at(now.monotonicMs))
     // Persist `fencedMs` before sending the report, because that write also makes the records fetched so far durable.
     // The report says that this node has those records, and other members rely on it, so a power loss must not undo
     // them.
@@ -161,9 +152,7 @@ export class RepairRounds {
 
   #advanceRepaired(partition: number, replicas: readonly MemberNumber[]): void {
     const { watermarks } = this.#deps.local
-    const pulledMs = this.#lowest(replicas, partition, (report) => report.pulledMs.get(partition) ?? 0)
-    const isAhead = !this.#followsFences && pulledMs > watermarks.wallMs
-    const ms = isAhead ? watermarks.wallMs - this.#deps.config.tombstoneGraceMs : pulledMs
+    const ms = this.#lowest(replicas, partition, (report) => report.pulledMs.get(partition) ?? 0)
     if (ms <= watermarks.repairedMs[partition]!) return
     if (storeErrorOf(() => watermarks.markRepaired(partition, ms)) === undefined) this.#round.onRepaired(partition)
   }

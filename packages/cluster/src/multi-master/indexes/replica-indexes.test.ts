@@ -186,7 +186,7 @@ describe('writes', () => {
 })
 
 describe('the set of indexes', () => {
-  test('has none that is strong, spans two stores, or lacks the protocol', () => {
+  test('has none that is strong, or spans two stores', () => {
     const numbersOf = (options: RigOptions) => new IndexRig(options).local.all.map(({ bucket }) => bucket)
     const nested = inBucket(defaultBucket, 'k:')
     expect(numbersOf({})).toEqual([siblingsBucket.number])
@@ -194,7 +194,7 @@ describe('the set of indexes', () => {
       defaultBucket.number,
     ])
     expect(numbersOf({ prefixes: [inBucket(siblingsBucket), { ...nested, state: 'creating' }] })).toHaveLength(1)
-    for (const options of [{ prefixes: [] }, { prefixes: [inBucket(siblingsBucket), nested] }, { protocol: 10 }])
+    for (const options of [{ prefixes: [] }, { prefixes: [inBucket(siblingsBucket), nested] }])
       expect(numbersOf(options)).toEqual([])
   })
 

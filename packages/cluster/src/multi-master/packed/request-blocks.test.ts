@@ -175,16 +175,6 @@ describe.each(['get', 'put'] as const)('the reply to a %s', (type) => {
   })
 })
 
-test('before protocol 10, no block is sent and replacesAll is refused', () => {
-  const rig = new BlockRig()
-  const adopt = (epoch: number, protocol: number) => rig.cluster.adopt({ ...rig.cluster.topology, epoch, protocol })
-  adopt(2, 9)
-  rig.start('put', 'a').start('get', 'b').start('put', 'c', { replacesAll: true })
-  expect(rig.turn().sort()).toEqual(['2 get b', ...both('replicate a')])
-  expect(rig.answers()).toEqual(['3 CASKADE_BAD_REQUEST'])
-  adopt(3, 10)
-  expect(rig.start('put', 'd').turn()).toEqual(both('write d'))
-})
 
 test('records that do not fit into one reply are all read', () => {
   const cluster = new SmallCluster({ nodes: 4 })

@@ -53,14 +53,9 @@ const restoreOf = (values: readonly string[], replaces = true) => ({
   restoredRecord: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
 })
 
-function upgradedCluster(): SmallCluster {
-  const cluster = new SmallCluster()
-  cluster.adopt({ ...cluster.topology, epoch: cluster.topology.epoch + 1, protocol: gates.recordCopies.protocol })
-  return cluster
-}
 
 test('a copy has any number of siblings in their order, also equal ones, and clients stay limited', () => {
-  const cluster = upgradedCluster()
+  const cluster = new SmallCluster()
   const values = Array.from({ length: 48 }, (_, i) => `${i >> 1}`)
   succeeded(cluster.put(1, 'k', 'old', siblings))
   for (const member of [3, 1]) {
@@ -75,21 +70,21 @@ test('a copy has any number of siblings in their order, also equal ones, and cli
 })
 
 test('a copy that two owners have minted independently shows each value once', () => {
-  const cluster = upgradedCluster()
+  const cluster = new SmallCluster()
   for (const member of [1, 2]) succeeded(putIsolated(cluster, member, '', restoreOf(['b', 'a', 'a'])))
   cluster.isolate()
   expect(valuesOf(cluster.get(3, 'k', { ...siblings, level: 'all' }))).toEqual(['b', 'a', 'a'])
 })
 
 test('a copy may be as large as the merged record of five owners', () => {
-  const cluster = upgradedCluster()
+  const cluster = new SmallCluster()
   const values = Array.from({ length: 5 }, (_, i) => ({ value: new Uint8Array(4 << 20).fill(i), expiresAt: 0 }))
   const written = succeeded(cluster.put(3, 'k', '', { ...siblings, restoredRecord: { values, replaces: true } }))
   expect(written.values.map(({ value }) => [value.length, value[0]])).toEqual(values.map((_, i) => [4 << 20, i]))
 })
 
 test('a copy raises the counter floor past all its dots', () => {
-  const cluster = upgradedCluster()
+  const cluster = new SmallCluster()
   succeeded(cluster.put(1, 'k', '', restoreOf(['c', 'b', 'a'])))
   succeeded(cluster.put(1, 'next', 'x', siblings))
   const counters = ['k', 'next'].flatMap((key) =>
@@ -98,11 +93,6 @@ test('a copy raises the counter floor past all its dots', () => {
   expect(new Set(counters).size).toBe(4)
 })
 
-test('a copy is refused until the upgrade is finished', () => {
-  const cluster = new SmallCluster()
-  cluster.adopt({ ...cluster.topology, epoch: cluster.topology.epoch + 1, protocol: gates.recordCopies.protocol - 1 })
-  expect(cluster.put(2, 'k', '', restoreOf(['a']))).toMatchObject({ code: 'CASKADE_BAD_REQUEST' })
-})
 
 test('a session that has written at two owners which know nothing of each other reads both writes', () => {
   const cluster = new SmallCluster({ config: { hintBytesMax: 0 } })

@@ -399,11 +399,9 @@ describe('with an unverified replica', () => {
     },
   )
 
-  test('the own replica is asked beside both others, unless the cluster has an older protocol', () => {
-    const [rig, old] = [new Rig().losePower(), new Rig().losePower()]
-    old.deps.outbox.protocol = 10
-    expect([rig.start(), old.start()]).toEqual([gets(2, 3), gets(2)])
-    expect([rig.replied(2), rig.answers, old.replied(2), old.answers]).toEqual([[], [], [], ['7 notFound']])
+  test('the own replica is asked beside both others', () => {
+    const rig = new Rig().losePower()
+    expect([rig.start(), rig.replied(2), rig.answers]).toEqual([gets(2, 3), [], []])
   })
 
   test('a read of one replica waits for a verified one only while that is responsive, and for one resend interval', () => {

@@ -483,9 +483,8 @@ describe('a rewrite', () => {
   const [base, rewritten] = ['B1 | B1=v@5', 'A2 B1 | A2=v@1000']
   const seen = (bucket: Bucket = siblingsBucket) => contextOf(keyOf('k', bucket), recordOf(base))
 
-  function rewriting(value = 'v', bucket = siblingsBucket, protocol = 11): Rig {
+  function rewriting(value = 'v', bucket = siblingsBucket): Rig {
     const rig = new Rig({ config: { packsRequests: false } }).put({ k: base }, bucket)
-    rig.deps.outbox.protocol = protocol
     rig.start(
       { value: text(value), conditional: { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen(bucket) } },
       bucket,
@@ -493,9 +492,9 @@ describe('a rewrite', () => {
     return rig
   }
 
-  test('is marked only if it keeps the value, in a bucket with siblings, and with protocol 11', () => {
-    const rigs = [rewriting(), rewriting('w'), rewriting('v', defaultBucket), rewriting('v', siblingsBucket, 10)]
-    expect(rigs.map((rig) => rig.turn()[0]!.split(' ')[1])).toEqual(['rewrite', 'replicate', 'replicate', 'replicate'])
+  test('is marked only if it keeps the value, in a bucket with siblings', () => {
+    const rigs = [rewriting(), rewriting('w'), rewriting('v', defaultBucket)]
+    expect(rigs.map((rig) => rig.turn()[0]!.split(' ')[1])).toEqual(['rewrite', 'replicate', 'replicate'])
   })
 
   test('is no deletion, and no write without a condition', () => {

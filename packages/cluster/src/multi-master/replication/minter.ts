@@ -1,7 +1,6 @@
 import { ownedCopy } from '@caskade/engine'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
-import { gates } from '../../port/protocol.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import {
@@ -219,10 +218,7 @@ export class Minter {
       base === undefined || write.conditional !== undefined ? write : this.#withLowestStamp(key, write, base)
     if (stamped.conditional !== undefined && !this.#acceptsStamp(stamped.conditional.stampMs))
       return replyStatus.condition
-    const isRewrite =
-      base !== undefined &&
-      bucket.resolution.rule !== 'lww' &&
-      this.#deps.outbox.protocol >= gates.checkedRewrites.protocol
+    const isRewrite = base !== undefined && bucket.resolution.rule !== 'lww'
     const packs = packsRequests(this.#deps)
     const leaves = packs ? this.#leavesFor(route, bucket) : undefined
     const { head } = this.packed

@@ -1,7 +1,6 @@
 import type { MemberNumber } from '../../port/identity.js'
 import type { NodeConfig } from '../../port/node-config.js'
 import type { NodeSink } from '../../port/node-sink.js'
-import { gates } from '../../port/protocol.js'
 import type { Bucket } from '../../port/topology.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
 import type { Outbox } from '../../wire/outbox.js'
@@ -64,7 +63,7 @@ export interface MultiMasterDeps {
 
 /** Whether this node's answers about the bucket's records of the partition get the status `unverified`. */
 export const isUnverified = (deps: MultiMasterDeps, partition: number, bucket: Pick<Bucket, 'number'>): boolean =>
-  deps.unverified.has(partition, bucket) && deps.outbox.protocol >= gates.unverifiedReplicas.protocol
+  deps.unverified.has(partition, bucket)
 
 /** Whether a member may still answer, however slowly. */
 export const isReachable = (deps: MultiMasterDeps, member: MemberNumber): boolean =>

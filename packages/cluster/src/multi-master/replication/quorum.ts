@@ -6,8 +6,7 @@
  */
 
 import type { RestoredRecord } from '../../port/client-request.js'
-import { gates, protocolOf } from '../../port/protocol.js'
-import { areSmall, type Bucket, type Quorums, type Topology } from '../../port/topology.js'
+import { areSmall, type Bucket, type Quorums } from '../../port/topology.js'
 
 /** Maximum number of replicas in one request, counting both sets during a move. */
 export const membersMax = 30
@@ -94,8 +93,7 @@ export const mayMissWrites = (bucket: Bucket): boolean => overlappingQuorum(buck
  * Whether a write at the bucket's `w` may use `replacesAll` instead of reading first. Its replicas must include one
  * with each acknowledged write.
  */
-export const canReplaceAll = (topology: Pick<Topology, 'protocol'>, bucket: Bucket): boolean =>
-  protocolOf(topology) >= gates.packedRequests.protocol && overlappingQuorum(bucket) <= bucket.w
+export const canReplaceAll = (bucket: Bucket): boolean => overlappingQuorum(bucket) <= bucket.w
 
 /** Whether `replacesAll` may be combined with this restored record. Replicas report any record with several siblings. */
 export const mayReplaceAllWith = (restored: RestoredRecord | undefined): boolean =>

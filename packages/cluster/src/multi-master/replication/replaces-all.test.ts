@@ -182,12 +182,11 @@ test.each([
 })
 
 test.each([
-  [10, { n: 3, w: 2 }, true],
-  [10, { n: 1, w: 1 }, true],
-  [10, { n: 4, w: 3 }, true],
-  [10, { n: 4, w: 2 }, false],
-  [10, { n: 3, w: 1 }, false],
-  [9, { n: 3, w: 2 }, false],
-])('canReplaceAll at protocol %i with %o is %s', (protocol, quorums, expected) => {
-  expect(canReplaceAll({ protocol }, { ...siblingsBucket, ...quorums })).toBe(expected)
+  [{ n: 3, w: 2 }, true],
+  [{ n: 1, w: 1 }, true],
+  [{ n: 4, w: 3 }, true],
+  [{ n: 4, w: 2 }, false],
+  [{ n: 3, w: 1 }, false],
+])('canReplaceAll with %o is %s', (quorums, expected) => {
+  expect(canReplaceAll({ ...siblingsBucket, ...quorums })).toBe(expected)
 })

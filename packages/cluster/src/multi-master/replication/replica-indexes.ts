@@ -1,7 +1,6 @@
 import { bytesOf, IndexShape, indexPrefix } from '@caskade/engine/internal'
 import { storesOfIndex } from '../../port/bucket-prefixes.js'
 import type { NodeSink } from '../../port/node-sink.js'
-import { gates, protocolOf } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
 import { entriesPartition, newSkipBudget, type ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
@@ -71,9 +70,8 @@ export class ReplicaIndexes {
 
   /** Starts to maintain the topology's indexes of multi-master buckets, and deletes the entries of all others. */
   adopt(topology: Topology, before: readonly BuildState[] = this.all): void {
-    const isOn = protocolOf(topology) >= gates.bucketIndexes.protocol
-    this.#mayHaveEntries = isOn && topology.catalog?.value.indexCount !== undefined
-    this.all = (isOn ? (topology.catalog?.value.indexes ?? []) : []).flatMap((index) => {
+    this.#mayHaveEntries = topology.catalog?.value.indexCount !== undefined
+    this.all = (topology.catalog?.value.indexes ?? []).flatMap((index) => {
       const [name, other] = storesOfIndex(topology, index.prefix)
       const bucket = topology.buckets.find((each) => each.name === name)?.number
       if (bucket === undefined || other !== undefined) return []

@@ -1,6 +1,5 @@
 import { IdMap, idMask } from '../../port/id-map.js'
 import type { MemberNumber } from '../../port/identity.js'
-import { gates } from '../../port/protocol.js'
 import {
   type BlockException,
   type BlockReply,
@@ -39,8 +38,7 @@ export interface Block<Owner extends Run> {
 }
 
 /** Whether this node may send blocks. */
-export const packsRequests = ({ config, outbox }: MultiMasterDeps): boolean =>
-  config.packsRequests && outbox.protocol >= gates.packedRequests.protocol
+export const packsRequests = ({ config }: MultiMasterDeps): boolean => config.packsRequests
 
 /**
  * Collects the entries of a run into one block for each peer, and remembers the blocks until they are answered.
