@@ -2,21 +2,22 @@ import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PeerTransport } from '@caskade/cluster/testing'
+import { highestProtocol, lowestProtocol } from '@caskade/cluster'
+import { EtcdProcess, hasEtcd, PeerTransport } from '@caskade/cluster/testing'
 import { type EncryptionOptions, newEncryptionKey } from '@caskade/engine'
-import { startNode } from '@caskade/server'
+import { type Node, startNode } from '@caskade/server'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { balance, missedRecords, type Ports, readBalance, readContent } from './fixture-content.js'
-import { configsOf, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
+import { configsOf, etcdHost, type Fixture, fixtures, releasedProtocolOf, unpack } from './fixture-nodes.js'
 
 const pollOptions = { timeout: 60_000, interval: 100 }
 
 type Case = Fixture & { title: string; encryption?: EncryptionOptions }
 
 const cases: Case[] = fixtures
-  .filter(({ hasNestedBuckets }) => !hasNestedBuckets)
+  .filter(({ hasNestedBuckets, state }) => !hasNestedBuckets && state !== 'future-fence' && state !== 'moving')
   .map((fixture) => ({ ...fixture, title: fixture.name }))
 const killedCluster = fixtures.find(({ name }) => name === '8381557-cluster-killed')!
 cases.push({
@@ -25,12 +26,19 @@ cases.push({
   encryption: { keys: [newEncryptionKey()] },
 })
 
+const portsOf = ({ resp, http }: Node): Ports => ({ resp: resp.port, http: http.port })
+
+/** In a cluster with replicas, the last node starts only after the others have opened without it. */
 async function withNodes(fixture: Case, directory: string, work: (ports: Ports[]) => Promise<void>): Promise<void> {
-  const nodes = await Promise.all(
-    (await configsOf(fixture, directory)).map((config) => startNode({ encryption: fixture.encryption, ...config })),
-  )
+  const configs = (await configsOf(fixture, directory)).map((config) => ({ encryption: fixture.encryption, ...config }))
+  const late = configs.splice(fixture.nodes > 2 ? -1 : fixture.nodes)
+  const nodes = await Promise.all(configs.map((config) => startNode(config)))
   try {
-    await work(nodes.map(({ resp, http }) => ({ resp: resp.port, http: http.port })))
+    // After a kill on another machine, partitions assume a power loss and wait for all replicas. A damaged one has no vote.
+    if (late.length > 0 && fixture.end === 'stopped' && fixture.state !== 'damaged')
+      await vi.waitFor(async () => expect(await readBalance(portsOf(nodes[0]!))).toBe(balance), pollOptions)
+    for (const config of late) nodes.push(await startNode(config))
+    await work(nodes.map(portsOf))
   } finally {
     await Promise.all(nodes.map((node) => node.close()))
   }
@@ -40,9 +48,12 @@ const request = ({ http }: Ports, path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${http}/api/v1/${path}`, init)
 const upgradeOf = async (ports: Ports) => (await request(ports, 'cluster/upgrade')).json()
 
-test.each(cases)('$title opens with everything that the release has answered, and takes writes', async (fixture) => {
+test.for(cases)('$title opens with everything that the release has answered, and takes writes', async (fixture, { skip }) => {
+  if (fixture.state === 'etcd' && !hasEtcd()) skip('it needs etcd and etcdctl')
   using directory = new TemporaryDirectory()
   unpack(fixture, directory.path)
+  await using etcd = fixture.state === 'etcd' ? new EtcdProcess('http', etcdHost) : undefined
+  await etcd?.restore(join(directory.path, 'etcd.db'))
   if (fixture.encryption !== undefined) {
     const rewrite = ['key', 'rewrite', directory.path, '--encryption-key-command', `echo ${fixture.encryption.keys[0]}`]
     await promisify(execFile)(process.execPath, [caskadePath, ...rewrite])
@@ -54,14 +65,13 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect((await readContent(fixture, ports)).map(parse)).toMatchObject(answers.map(parse))
     expect(await readBalance(ports)).toBe(balance)
   }
-  const protocol = releasedProtocolOf(fixture)
   const isCluster = fixture.nodes > 1
 
   await withNodes(fixture, directory.path, async ([first, ...others]) => {
     // Each node has started, and takes part.
     if (isCluster)
       await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol, nodes: Array(fixture.nodes).fill({ highest: 12 }) })
+        expect(await upgradeOf(first!)).toMatchObject({ protocol: lowestProtocol, nodes: Array(fixture.nodes).fill({ highest: highestProtocol }) })
         expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
       }, pollOptions)
     await findsEverything(others.at(-1) ?? first!)
@@ -70,12 +80,14 @@ test.each(cases)('$title opens with everything that the release has answered, an
     expect((await request(first!, 'kv/new', { method: 'PUT', headers, body })).status).toBe(200)
     expect((await request(first!, 'cluster/upgrade/finish', { method: 'POST' })).status).toBe(200)
   })
+  // The archives of earlier releases have the formats of the latest one by now.
+  if (releasedProtocolOf(fixture) < lowestProtocol) return
 
   await withNodes(fixture, directory.path, async ([first]) => {
     expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
     expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
     await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: 12, done: true })
+    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: highestProtocol, done: true })
   })
 })
 

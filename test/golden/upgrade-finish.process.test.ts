@@ -1,10 +1,10 @@
-import { RespClient } from '@caskade/loadgen/testing'
 import { type Node, startNode } from '@caskade/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { releases } from '../support/released-program.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { configsOf, fixtures, unpack } from './fixture-nodes.js'
 
-// What may happen between the steps of `caskade upgrade finish`, in a cluster that release 8381557 has founded.
+// What may happen between the steps of `caskade upgrade finish`, in a cluster of the latest release.
 
 const pollOptions = { timeout: 60_000, interval: 100 }
 
@@ -14,7 +14,7 @@ async function ask(node: Node, path: string, method = 'GET'): Promise<[number, u
 }
 
 test('finish fails if a disk is full or a node joins in between, and works when it is repeated', async () => {
-  const fixture = fixtures.find(({ name }) => name === '8381557-cluster-stopped')!
+  const fixture = fixtures.find(({ name }) => name === `${releases.at(-1)!.commit}-cluster-stopped`)!
   const directory = new TemporaryDirectory()
   unpack(fixture, directory.path)
   const configs = await configsOf({ ...fixture, nodes: 4 }, directory.path)
@@ -33,11 +33,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
     409,
     { error: { code: 'CASKADE_UPGRADE_NEEDED', message: expect.stringContaining(text) } },
   ]
-  await allAnswer(5)
-  const client = await RespClient.connect(first.resp.port)
-  onTestFinished(() => client.close())
-  const push = () => client.call('RPUSH', 'a new list', 'element')
-  await vi.waitFor(async () => expect(await push()).toContain('need cluster protocol 6'), pollOptions)
+  await allAnswer(11)
 
   const { formats, member } = nodes[2]!.partitions!.node
   const raise = formats.raise.bind(formats)
@@ -45,7 +41,7 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(
     refusal(`node ${member} cannot write to its disk (the disk is full). Some nodes can no longer be downgraded`),
   )
-  await allAnswer(5)
+  await allAnswer(11)
 
   raising.mockImplementationOnce(async () => {
     nodes.push(await startNode(configs[3]!))
@@ -54,9 +50,8 @@ test('finish fails if a disk is full or a node joins in between, and works when 
   expect(await ask(first, 'upgrade/finish', 'POST')).toEqual(
     refusal('node 4 has not confirmed that it supports protocol 12'),
   )
-  await allAnswer(5)
+  await allAnswer(11)
 
   expect(await ask(nodes[1]!, 'upgrade/finish', 'POST')).toMatchObject([200, { protocol: 12, done: true, waiting: [] }])
   for (const node of nodes) await allAnswer(12, node)
-  await vi.waitFor(async () => expect(await push()).toMatch(/^:/), pollOptions)
 })

@@ -3,14 +3,13 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { highestProtocol, waitingMends } from '@caskade/cluster'
-import { ciCases } from '@caskade/engine/testing'
 import { freePorts, RespClient } from '@caskade/loadgen/testing'
 import { caskadePath } from '@caskade/server/processes'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { builtRelease, releases, whyNotBuildable } from '../support/released-program.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { makeCertificates } from '../tls/certificates.js'
-import { expectProtocol7Refusals, repliesTo } from './leader-replies.js'
+import { repliesTo } from './leader-replies.js'
 import { config, pollOptions } from './machines.js'
 import { ReleaseNode } from './release-node.js'
 import { followRunbook, type RunbookCluster, type } from './runbook-steps.js'
@@ -18,13 +17,8 @@ import { UsedFeatures } from './used-features.js'
 import { Writer } from './writer.js'
 
 const present = join(dirname(caskadePath), '../..')
-const withClusters = releases
-  .filter((release) => release.protocol !== undefined)
-  // After a release with the same protocol, there is nothing to finish.
-  .filter(({ protocol }) => protocol < highestProtocol)
-let oldProtocol: number
-/** Absent: the old release has none of them. */
-let features: UsedFeatures | undefined
+const { commit: release, protocol } = releases.at(-1)!
+const features = new UsedFeatures()
 let old: string
 let directory: TemporaryDirectory
 let certificates: ReturnType<typeof makeCertificates>
@@ -43,15 +37,13 @@ const cluster: RunbookCluster = {
   },
 }
 
-/** The runbook shows the upgrade from the latest release, without the lists of features that wait for `finish`. */
-function forOldProtocol(runbook: string): string {
-  const shown = new RegExp(`(?<=protocol |… {2})${withClusters.at(-1)!.protocol}`, 'g')
-  const adapted = runbook.replace(shown, `${oldProtocol}`)
-  const list = waitingMends(oldProtocol)
+/** The runbook omits the lists of features that wait for `finish`. */
+function withWaitingFeatures(runbook: string): string {
+  const list = waitingMends(protocol)
     .map(({ text }) => `- ${text}\n`)
     .join('')
-  if (list === '') return adapted
-  return adapted
+  if (list === '') return runbook
+  return runbook
     .replace(/^3 +… +\d+\n/m, (row) => `${row}\nWaiting for "caskade upgrade finish":\n${list}`)
     .replace(/^The cluster now uses .*\n/m, (line) => `${line}From now on:\n${list}`)
 }
@@ -59,7 +51,7 @@ function forOldProtocol(runbook: string): string {
 const follow = (section: string, machine = 2) =>
   followRunbook(cluster, 'rolling-upgrade', {
     section,
-    adapt: (text) => forOldProtocol(text.replaceAll('10.0.0.2', `10.0.0.${machine}`)),
+    adapt: (text) => withWaitingFeatures(text.replaceAll('10.0.0.2', `10.0.0.${machine}`)),
   })
 
 const request = (number: number, path: string, method = 'GET', body?: object) =>
@@ -107,7 +99,7 @@ async function underWrites(through: number, work: () => Promise<void>): Promise<
     const listed = (await (await request(number, 'kv?prefix=cart:&limit=1000')).json()) as { items: { key: string }[] }
     expect(listed.items.map(({ key }) => key).sort()).toEqual(carts.toSorted())
   }
-  await features?.use([1, 2, 3].map((number) => at(number).ports))
+  await features.use([1, 2, 3].map((number) => at(number).ports))
 }
 
 /** The digest of each file but `LOCK`, which only names the process that has it, and is taken before anything is read. */
@@ -131,16 +123,14 @@ async function announcedTlsPorts(): Promise<Set<number>> {
 const runOld = (...args: string[]) =>
   spawnSync(process.execPath, [join(old, 'dist/bin/caskade.js'), ...args], { encoding: 'utf8', timeout: 60_000 })
 
-// The tests of a release share one cluster, and run in this order.
-// CI upgrades from the latest release only; old-leaders.cluster.test.ts has the rules that need protocol 6.
-for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
+// The tests share one cluster, and run in this order.
+// After a release with the same protocol, there is nothing to finish.
+if (protocol < highestProtocol) {
   const obstacle = whyNotBuildable(release)
   const title = `from release ${release} to this program${obstacle ? ` (${obstacle})` : ''}`
   describe.skipIf(obstacle !== undefined)(title, () => {
     beforeAll(async () => {
       old = await builtRelease(release)
-      oldProtocol = protocol
-      features = protocol > 5 ? new UsedFeatures(protocol) : undefined
       directory = new TemporaryDirectory()
       const ports = await freePorts(14)
       certificates = makeCertificates(join(directory.path, 'tls'))
@@ -150,19 +140,17 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
         const own = { peer: ports[3 * i]!, resp: ports[3 * i + 1]!, http: ports[3 * i + 2]! }
         const first = i === 0 ? [] : [`127.0.0.1:${ports[0]}`]
         const settings = { ...config, machine, join: first, logLevel: 'info', requestTimeoutMs: 30_000 }
-        // Nodes 2 and 3 also change over to TLS. Release 8381557 ignores these settings.
-        const secure = (i === 1 || i === 2) && {
-          clusterSecret: { secrets: [certificates.secret], tls: 'optional' as const },
+        const tls = (i === 1 || i === 2) && {
           tls: { ...certificates.files, respPort: 0, httpPort: 0, clusterClientPort: tlsPorts[i - 1] },
         }
-        // A cluster with users needs a secret on all nodes.
-        const secret = features && { clusterSecret: { secrets: [certificates.secret], tls: 'required' as const } }
-        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, { ...settings, ...secure, ...secret }))
+        // A cluster with users needs a secret.
+        const clusterSecret = { secrets: [certificates.secret], tls: 'required' as const }
+        nodes.push(new ReleaseNode(old, join(directory.path, machine), own, { ...settings, ...tls, clusterSecret }))
       }
       for (const number of [1, 2, 3]) await at(number).start()
       await complete()
       expect((await request(1, 'buckets/cart:', 'PUT', { kind: 'multi-master' })).ok).toBe(true)
-      await features?.switchOn(at(1).ports)
+      await features.switchOn(at(1).ports)
       await underWrites(1, async () => {})
     }, 600_000)
 
@@ -178,28 +166,20 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
         await follow('See how far it is')
         const status = await type(cluster, 'caskade upgrade status --url http://10.0.0.2:7380')
         for (const { text } of waitingMends(protocol)) expect(status).toContain(text)
-        const recopy = '- If a node is dead for --recopy-after-seconds, its partitions are re-replicated on the others.'
-        expect(status.includes(recopy)).toBe(protocol < 7)
         expect(await type(cluster, 'caskade upgrade finish')).toContain('still runs an old release: restart it')
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.2:7380')).toMatch(
           /nothing was changed\. Nodes 1 \(.*\), 3 \(.*\) still run an old release/,
         )
       }))
 
-    test('what old leaders do not know gets a clear error, and what they know works', async () => {
-      if (protocol < 7) await expectProtocol7Refusals(at(2))
-      else {
-        expect(await repliesTo(at(2), 'PFADD KEY a')).toEqual([':1\r\n'])
-        expect(await repliesTo(at(2), 'MULTI', 'PFADD KEY b', 'PFCOUNT KEY', 'EXEC')).toEqual(['*2\r\n:1\r\n:2\r\n'])
-        expect(await repliesTo(at(2), 'MGET  absent:KEY')).toEqual(['*2\r\n$-1\r\n$-1\r\n'])
-      }
+    test('commands work at the leaders of both releases', async () => {
+      expect(await repliesTo(at(2), 'PFADD KEY a')).toEqual([':1\r\n'])
+      expect(await repliesTo(at(2), 'MULTI', 'PFADD KEY b', 'PFCOUNT KEY', 'EXEC')).toEqual(['*2\r\n:1\r\n:2\r\n'])
+      expect(await repliesTo(at(2), 'MGET  absent:KEY')).toEqual(['*2\r\n$-1\r\n$-1\r\n'])
       expect(await repliesTo(at(2), 'MULTI', 'GET cart:KEY', 'EXEC')).toEqual(['*1\r\n$-1\r\n'])
-      for (const commands of [['MULTI', 'SET cart:KEY 1', 'EXEC'], ['EVAL return(1) 1 cart:KEY']])
-        expect(await repliesTo(at(2), ...commands)).toEqual([expect.stringMatching(/^-ERR scripts.*upgrade finish/)])
-      expect(await repliesTo(at(2), 'CASKADE.INDEX CREATE carts cart: total')).toEqual([
-        expect.stringMatching(/indexes of multi-master buckets.*upgrade finish/),
-      ])
-      if (features === undefined) return
+      expect(await repliesTo(at(2), 'EVAL return(1) 1 cart:KEY')).toEqual([':1\r\n'])
+      expect(await repliesTo(at(2), 'CASKADE.INDEX CREATE carts cart: total')).toContain(':1\r\n')
+      await expect.poll(() => repliesTo(at(2), 'CASKADE.QUERY carts'), pollOptions).toEqual(['*1\r\n$0\r\n\r\n'])
       const waiting = 'XREADGROUP GROUP g c BLOCK 20 STREAMS s:KEY >'
       expect(await repliesTo(at(2), 'XGROUP CREATE s:KEY g $ MKSTREAM', waiting)).toEqual(['*-1\r\n'])
     })
@@ -237,16 +217,8 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
     test('the upgrade is finished, and finishing again does nothing', () =>
       underWrites(2, async () => {
         await follow('Restart each node', 3)
-        expect(await announcedTlsPorts()).toEqual(new Set(protocol > 5 ? tlsPorts : [tlsPorts[0]]))
+        expect(await announcedTlsPorts()).toEqual(new Set(tlsPorts))
         await follow('Finish')
-        await expect
-          .poll(() => repliesTo(at(2), 'MULTI', 'PFMERGE KEY', 'EXEC'), pollOptions)
-          .toEqual(['*1\r\n+OK\r\n'])
-        await expect.poll(() => repliesTo(at(2), 'EVAL return(1) 1 cart:KEY'), pollOptions).toEqual([':1\r\n'])
-        await expect
-          .poll(() => repliesTo(at(2), 'CASKADE.INDEX CREATE carts cart: total'), pollOptions)
-          .toContain(':1\r\n')
-        await expect.poll(() => repliesTo(at(2), 'CASKADE.QUERY carts'), pollOptions).toEqual(['*1\r\n$0\r\n\r\n'])
         await expect.poll(announcedTlsPorts, pollOptions).toEqual(new Set(tlsPorts))
         expect(await type(cluster, 'caskade upgrade finish --url http://10.0.0.3:7380')).toBe(
           'The cluster uses protocol 12. There is nothing to do.',
@@ -272,7 +244,7 @@ for (const { commit: release, protocol } of ciCases(withClusters, -1)) {
     test('an old node cannot join', async () => {
       const starting = at(4).start().catch(String)
       await vi.waitFor(
-        () => expect(at(4).output).toMatch(/different versions of the protocol|no protocol version in common/),
+        () => expect(at(4).output).toMatch(/no protocol version in common/),
         pollOptions,
       )
       await at(4).stop('SIGKILL')

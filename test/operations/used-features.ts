@@ -30,28 +30,19 @@ async function call({ resp }: Ports, ...commands: string[]): Promise<string> {
 }
 
 /**
- * History, an index, a user and all collections, in a cluster whose nodes change their release. From protocol 7 on, also
- * a HyperLogLog and eviction settings. From protocol 10 on, also conditional writes, expiry changes and a change stream
- * in a multi-master bucket, and nested buckets.
+ * History, an index, a user, all collections, eviction settings, and nested buckets with conditional writes and a change
+ * stream, in a cluster whose nodes change their release.
  */
 export class UsedFeatures {
   readonly #orders: string[] = []
   /** Cursors that nodes have given, each with the number of orders before it. */
   #cursors: [cursor: string, orders: number][] = []
-  readonly #hasProtocol7: boolean
-  readonly #hasProtocol10: boolean
-
-  /** `protocol` is that of the old release. */
-  constructor(protocol: number) {
-    this.#hasProtocol7 = protocol >= 7
-    this.#hasProtocol10 = protocol >= 10
-  }
 
   async switchOn(ports: Ports): Promise<void> {
-    if (this.#hasProtocol7) await call(ports, 'CONFIG SET maxmemory 1gb maxmemory-policy volatile-lru')
+    await call(ports, 'CONFIG SET maxmemory 1gb maxmemory-policy volatile-lru')
     await call(ports, 'CASKADE.HISTORY ON', 'CASKADE.INDEX CREATE by-number order: number')
     await call(ports, 'ACL SETUSER shop on >secret ~* +@all', 'XGROUP CREATE stream packers $ MKSTREAM')
-    for (const [prefix, settings] of this.#hasProtocol10 ? Object.entries(nestedBuckets) : []) {
+    for (const [prefix, settings] of Object.entries(nestedBuckets)) {
       const init = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify(settings) }
       expect((await fetch(`http://127.0.0.1:${ports.http}/api/v1/buckets/${prefix}`, init)).ok).toBe(true)
     }
@@ -74,11 +65,11 @@ export class UsedFeatures {
     const number = this.#orders.length
     const key = `order:${String(number).padStart(3, '0')}`
     const additions = [`RPUSH list ${key}`, `HSET hash ${key} 1`, `SADD set ${key}`, `ZADD zset ${number} ${key}`]
-    if (this.#hasProtocol7) additions.push(`PFADD visitors ${key}`)
+    additions.push(`PFADD visitors ${key}`)
     await asShop(ports, 'MULTI', ...additions, `XADD stream * key ${key}`, `SET ${key} {"number":${number}}`, 'EXEC')
     expect(await asShop(ports, 'XREADGROUP GROUP packers ada STREAMS stream >')).toContain(key)
     this.#orders.push(key)
-    if (this.#hasProtocol10) await this.#useBuckets(ports, key)
+    await this.#useBuckets(ports, key)
   }
 
   async #useBuckets(ports: Ports, order: string): Promise<void> {
@@ -98,10 +89,8 @@ export class UsedFeatures {
 
   async #expectRecords(ports: Ports): Promise<void> {
     expect(await asShop(ports, 'XINFO CONSUMERS stream packers')).toContain(`pending\r\n:${this.#orders.length}\r\n`)
-    if (this.#hasProtocol7) {
       expect(await asShop(ports, 'PFCOUNT visitors')).toBe(`:${this.#orders.length}\r\n`)
       expect(stringsIn(await asShop(ports, 'CONFIG GET maxmemory'))).toEqual(['maxmemory', `${2 ** 30}`])
-    }
     const listings = ['LRANGE list 0 -1', 'HKEYS hash', 'SMEMBERS set', 'ZRANGE zset 0 -1', 'XRANGE stream - +']
     for (const command of [...listings, 'CASKADE.QUERY by-number']) {
       const found = stringsIn(await asShop(ports, command)).filter((word) => word?.startsWith('order:'))

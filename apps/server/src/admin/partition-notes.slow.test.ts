@@ -74,7 +74,7 @@ test('a node alone warns once, remembers it, and its advice works', async () => 
   expect(await programs(again.node)).toBe(found)
   await again.node.close()
 
-  const one = { partitions: 1, needsHighestProtocol: true }
+  const one = { partitions: 1 }
   const [first, second] = [await start({ dataDir, ...one }), await start(one)]
   expect(await caskade(['node', 'add', second.url, ...at(first.node)])).toMatchObject({ code: 0, err: '' })
   expect(await send(second.node, ...program)).toBe(count)

@@ -31,7 +31,7 @@ const version1Protocol = 5
 export const topologyBytesMax = 4 << 20
 /** Flag in the replication factor byte: the name of an etcd follows. */
 const withEtcd = 128
-/** Flag in the replication factor byte, since protocol 8: the copyset ring follows the members. */
+/** Flag in the replication factor byte: the copyset ring follows the members. */
 const withCopysetRing = 64
 
 const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', 'drained', 'out']
@@ -39,9 +39,9 @@ const states: readonly MemberState[] = ['joining', 'up', 'leaving', 'removed', '
 const withClientAddresses = 128
 /** Flag in a member's state byte, in version 2 only: TLS client addresses follow. */
 const withTlsAddresses = 64
-/** Flag in a member's state byte, since protocol 7: the outage history follows. */
+/** Flag in a member's state byte: the outage history follows. */
 const withOutages = 32
-/** Value of a bucket's change byte, since protocol 10: the earlier settings follow the requested ones. */
+/** Value of a bucket's change byte: the earlier settings follow the requested ones. */
 const changeWithOrigin = 2
 const prefixStates: readonly BucketPrefix['state'][] = ['creating', 'active', 'deleting']
 const rules: readonly Resolution['rule'][] = ['lww', 'siblings', 'merge']

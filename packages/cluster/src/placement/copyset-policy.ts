@@ -10,7 +10,7 @@ import { fairShares, groupsBy, outsideBounds, spreadLimitsOf } from './quota-pol
 import { inRingOrder, type PlacementMember } from './ring.js'
 
 /*
- * Copyset placement, used since protocol 8: pure functions that compute the copyset ring and the target replicas of
+ * Copyset placement: pure functions that compute the copyset ring and the target replicas of
  * each partition after a membership change. See docs/internals/cluster/placement.md.
  *
  * All functions here expect `members` in ascending order of member number.

@@ -30,7 +30,7 @@ export interface Topology {
   readonly target: Claim
   /**
    * The copyset ring: the cyclic order of members that determines copysets and preferred leaders. Departing members are
-   * omitted. Since protocol 8; absent in an upgraded cluster until its membership changes.
+   * omitted. Absent in a cluster from before 0.3.0 until its membership changes.
    */
   readonly circle?: readonly MemberNumber[]
   /** The moves in progress, in ascending order of partition. */
@@ -54,7 +54,7 @@ export interface Topology {
   readonly prefixes?: readonly BucketPrefix[]
   readonly settings: Settings
   /**
-   * The database's index and change history settings, since protocol 6. Absent if no such feature has ever been
+   * The database's index and change history settings. Absent if no such feature has ever been
    * enabled.
    */
   readonly catalog?: TopologyCatalog
@@ -112,7 +112,7 @@ export interface Member {
   readonly clientAddresses?: ClientAddresses
   readonly state: MemberState
   /**
-   * Outage history, since protocol 7. Absent if the member has never been in the state `out` (dead for too long) or in
+   * Outage history. Absent if the member has never been in the state `out` (dead for too long) or in
    * maintenance.
    */
   readonly outages?: Outages
@@ -257,7 +257,7 @@ export interface BucketChange extends Quorums {
    */
   readonly copiesMin: number
   /**
-   * The settings before the change began, to which the bucket can return at once. Absent before protocol 10, and after
+   * The settings before the change began, to which the bucket can return at once. Absent in a change from before 0.5.0, and after
    * `give-up` has changed the bucket's replicas.
    */
   readonly from?: Quorums

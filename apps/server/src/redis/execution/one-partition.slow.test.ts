@@ -130,7 +130,7 @@ test('a node with another number of partitions neither joins nor starts again', 
 
 test('the setting takes a power of two', async () => {
   const read = async (text: string) => nodeConfigFrom(await loadConfig({}, { CASKADE_PARTITIONS: text }), 'silent')
-  expect(await read('1')).toMatchObject({ partitions: 1, needsHighestProtocol: true })
+  expect(await read('1')).toMatchObject({ partitions: 1 })
   await expect(read('3')).rejects.toThrow('a power of two')
 })
 
