@@ -216,7 +216,7 @@ describe('each rule finds a violation', () => {
     const planted = { path: 'apps/server/src/routing/router.ts', text }
     const allowed = [
       { path: 'packages/cluster/src/port/protocol.ts', text },
-      { path: 'apps/server/src/redis/session.ts', text: 'out.protocol === 3 && protocol >= gates.lanes.protocol' },
+      { path: 'apps/server/src/redis/session.ts', text: 'out.protocol === 3 && protocol >= gates.manifestV8.protocol' },
     ]
     expect(found(rules.protocolGatesHaveNames, planted, ...allowed)).toEqual([planted.path])
   })

@@ -34,12 +34,8 @@ afterAll(async () => {
   await cluster.close()
 })
 
-describe.each([9, 8, 7])('with the range jobs of protocol %i', (protocol) => {
+describe('range jobs', () => {
   async function prepare() {
-    for (const { server } of cluster.nodes) {
-      vi.spyOn(server.clusterParts!.localMember, 'hasRangeJobs', 'get').mockReturnValue(protocol >= 8)
-      vi.spyOn(server.clusterParts!.localMember, 'hasBucketJobs', 'get').mockReturnValue(protocol >= 9)
-    }
     await Promise.all([
       fill('a:', 100),
       fill('a:multi:', 20),

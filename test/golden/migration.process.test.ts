@@ -1,10 +1,11 @@
+import { execFile } from 'node:child_process'
 import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { lowestProtocol } from '@caskade/cluster'
 import { FormatGate, NodeStores } from '@caskade/cluster/testing'
 import { type Node, type NodeConfig, startNode } from '@caskade/server'
-import { caskade } from '@caskade/server/processes'
+import { caskadePath } from '@caskade/server/processes'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { scratch } from '../backup/runner.js'
 import { changesUpTo } from '../support/change-stream.js'
@@ -50,6 +51,9 @@ const untilWhole = (node: Node) =>
   vi.waitFor(async () => {
     expect((await ask(portsOf(node), 'GET', 'cluster'))[1]).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
   }, pollOptions)
+
+const doctor = ({ http }: Node): Promise<string> =>
+  new Promise((resolve) => execFile(process.execPath, [caskadePath, 'doctor', '--url', `http://127.0.0.1:${http.port}`], (_, out) => resolve(out)))
 
 const latest = releases.at(-1)!.commit
 const whyNot = whyNotBuildable(latest)
@@ -129,7 +133,7 @@ test('a fence in the future heals, and doctor names it', async () => {
     new Set(await Promise.all(fencedKeys.map(async (key) => ((await ask(portsOf(first), 'GET', `kv/${key}?consistency=${level}`))[1] as { value?: string }).value)))
   await expect.poll(() => values('one'), pollOptions).toEqual(new Set(['tea']))
   await expect
-    .poll(async () => (await caskade(['doctor', '--url', `http://127.0.0.1:${first.http.port}`])).out, pollOptions)
+    .poll(async () => doctor(first), pollOptions)
     .toMatch(/The minimum timestamp for multi-master writes \(the write fence\) is 5\d min in the future/)
   await stop(third)
   for (const key of fencedKeys) expect((await ask(portsOf(second), 'PUT', `kv/${key}`, { value: 'milk' }))[0]).toBe(200)

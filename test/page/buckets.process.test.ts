@@ -95,27 +95,6 @@ describe.skipIf(!hasChromium)('the admin page with buckets', () => {
     expect(await get('likes:1')).toContain('edited')
   })
 
-  test('multi-master keys are found, edited and deleted before upgrade finish too', async () => {
-    const { node, url, put, get, putBucket } = await start(strongKind, {
-      partitions: 4,
-      testCluster: { isFounder: true },
-    })
-    const { founder } = node.partitions!.node
-    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 8 }) }], 4)
-    await putBucket('cart:', { kind: 'multi-master' })
-    await put('cart:ada', '{"value": "milk"}')
-    const { page } = await openPage(browser, `${url}/#/keys`)
-    await page.getByLabel('Prefix').fill('cart:a')
-    await found(page).toEqual([])
-    await button(page, 'Search').click()
-    await card(page, 'Find keys').getByRole('link', { name: 'cart:ada' }).click()
-    await button(page, 'Edit').click()
-    await edit(page, 'tea')
-    await page.getByText('Saved cart:ada.').waitFor()
-    expect(await get('cart:ada')).toContain('tea')
-    await confirm(page, 'Delete')
-    await page.getByText('There is no record with this key.').waitFor()
-  })
 
   test('keys and prefixes are shown with their invisible characters escaped', async () => {
     const { url, put, putBucket } = await start(strongKind, { partitions: 4 })

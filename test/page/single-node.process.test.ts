@@ -271,26 +271,6 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     },
   )
 
-  test('a multi-master key is created before upgrade finish too, unless it exists', async () => {
-    const { node, url, put, get } = await start(strongKind, { partitions: 4, testCluster: { isFounder: true } })
-    const { founder } = node.partitions!.node
-    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 4)
-    await put('../buckets/cart:', '{"kind": "multi-master"}')
-    await put('cart:grace', '{"value": "milk"}')
-    const { page } = await openPage(browser, `${url}/#/keys`)
-    await button(page, 'New key').click()
-    await page.getByLabel('Key', { exact: true }).fill('cart:grace')
-    await page.getByRole('textbox', { name: 'Value' }).fill('tea')
-    await button(page, 'Save').click()
-    await page.getByRole('alert').getByText('this key already exists').waitFor()
-    await page.getByLabel('Key', { exact: true }).fill('cart:ada')
-    await button(page, 'Save').click()
-    await page.getByText('Saved cart:ada.').waitFor()
-    expect([await get('cart:grace'), await get('cart:ada')].map((text) => JSON.parse(text).value)).toEqual([
-      'milk',
-      'tea',
-    ])
-  })
 
   test.each(bucketKinds)(
     'an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write ($name)',

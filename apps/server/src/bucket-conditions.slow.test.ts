@@ -322,41 +322,6 @@ describe('the command line', () => {
   })
 })
 
-test('conditional writes, small quorums and nested buckets wait for upgrade finish, and plain deletions do not', async () => {
-  const { node, url } = await testNode({ peerPort: 0, partitions: 4, testCluster: { isFounder: true } })
-  const { founder } = node.partitions!.node
-  await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 4)
-  const client = bucketClient({ server: node })
-  const { all } = await redisClient(node)
-  await client.create('m:')
-  await client.set('m:old', 1)
-  const operations = [
-    { key: 'm:plain', value: 1 },
-    { key: 'm:a', value: 1, condition: 'ifNotExists' },
-  ]
-  for (const response of [await putIf(client, 'm:a', 1, 'ifNotExists'), await writeBatch(client, operations)])
-    expect(response).toMatchObject({ status: 409, body: { error: { code: 'CASKADE_UPGRADE_NEEDED' } } })
-  for (const reply of await all('INCR m:a', 'SET m:a 1 NX')) expect(reply).toMatch(/^-ERR .*caskade upgrade finish/)
-  expect(await all('CASKADE.WRITE m:a 0 1 0 0     0')).toEqual([expect.stringMatching(/^-ERR CASKADE_UPGRADE_NEEDED /)])
-  const buckets = (await client.ask('GET', '/api/v1/buckets')).text
-  for (const prefix of ['m:', 'small:'])
-    expect((await client.create(prefix, { r: 1, w: 1, ttlSeconds: 9 })).body.error).toMatchObject({
-      code: 'CASKADE_UPGRADE_NEEDED',
-      message: expect.stringContaining('caskade upgrade finish'),
-    })
-  for (const prefix of ['', 'm', 'm:lock:'])
-    expect((await client.create(prefix, { kind: 'strong' })).body.error.message).toContain('caskade upgrade finish')
-  expect((await client.ask('GET', '/api/v1/buckets')).text).toBe(buckets)
-  expect((await caskade(['del', 'm:old', '--url', url])).code).toBe(0)
-  expect(await client.keys('prefix=m:')).toEqual([])
-  await client.create('lww:', { rule: 'lww' })
-  for (const key of ['lww:a', 'lww:b', 'm:b']) expect(await all(`SET ${key} 1`)).toEqual(['+OK'])
-
-  expect((await caskade(['upgrade', 'finish', '--url', url])).code).toBe(0)
-  expect(await all('INCR m:a')).toEqual([':1'])
-  expect((await client.create('small:', { r: 1, w: 1 })).status).toBe(200)
-  expect((await client.create('m:lock:', { kind: 'strong' })).status).toBe(200)
-})
 
 test('an isolated node refuses conditional writes, and still deletes and sets expiries with small quorums', async () => {
   await using split = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 1500 } })

@@ -68,6 +68,6 @@ export const loadStoredBuckets = (): Promise<typeof import('./runtime/stored-buc
   import('./runtime/stored-buckets.js')
 
 export { withMovesFinished } from './coordination/forced-claim.js'
-export { changesStore, wouldNest } from './coordination/prefix-changes.js'
+export { changesStore } from './coordination/prefix-changes.js'
 export { lowestMint } from './multi-master/record/rewrite.js'
 export type { ConditionalMint, RestoredRecord } from './port/client-request.js'

@@ -76,20 +76,14 @@ test.for(ciCases(silences, 0))(
   },
 )
 
-test.for(seeds.flatMap((seed) => [true, false].map((isOld) => ({ seed, isOld }))))(
-  'concurrent replacing writes to one key all succeed, and need retries only before protocol 9: $isOld, seed $seed',
-  async ({ seed, isOld }) => {
+test.for(seeds)(
+  'concurrent replacing writes to one key all succeed without a retry, seed %i',
+  async (seed) => {
     const { world, use, routers } = await cluster(seed)
     const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
     await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', settings))
     await world.run(world.nowMs + 500)
     const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitWrite'))
-    // A node of protocol 8 reads the key, and writes with that context.
-    for (const { clusterParts } of isOld ? routers : [])
-      vi.spyOn(clusterParts!.localMember.node, 'topology', 'get').mockReturnValue({
-        ...clusterParts!.localMember.node.topology!,
-        protocol: 8,
-      })
     const writers = 30
     const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
     const errors: unknown[] = []
@@ -100,6 +94,6 @@ test.for(seeds.flatMap((seed) => [true, false].map((isOld) => ({ seed, isOld }))
       )
     await world.run(world.nowMs + 10_000, () => errors.length === writers)
     expect(errors).toEqual(Array(writers).fill(undefined))
-    expect(spies.flatMap(({ mock }) => mock.calls).length > writers, 'some writes were refused').toBe(isOld)
+    expect(spies.flatMap(({ mock }) => mock.calls)).toHaveLength(writers)
   },
 )

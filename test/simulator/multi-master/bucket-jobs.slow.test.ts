@@ -146,14 +146,6 @@ test.each([1, 2])('a clear with r = %i deletes values that only one owner has', 
   expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['notFound']))
 })
 
-test('before protocol 9, the owners skip the keys that lack a prefix', async () => {
-  const deployment = await filled(1, 3, bucketKeys(300))
-  const { clusterParts } = deployment.routers[0]!
-  vi.spyOn(clusterParts!.localMember, 'hasBucketJobs', 'get').mockReturnValue(false)
-  const pages = vi.spyOn(clusterParts!.bucketKeys, 'next')
-  expect(await listed(deployment, { prefix: Buffer.from('m:{29}'), limit: 10 })).toEqual(withValue(['m:{29}marker']))
-  expect(pages).toHaveBeenCalledTimes(2)
-})
 
 test('a listing does not trust a record that a crash could undo', async () => {
   const deployment = await filled(1, 3, bucketKeys(1), { n: 1, r: 1, w: 1 })

@@ -25,8 +25,8 @@ const bugs = [
   {
     title: 'a change of expiry is a plain write with a new timestamp',
     file: 'expiry-run.js',
-    text: ': conditionalWrites.areSupported',
-    instead: ': false',
+    text: 'usesLeader ? this.#atLeader() : undefined',
+    instead: 'undefined',
     also: [{ file: 'replication/minter.js', text: 'write.ifVersion > 0', instead: 'false' }],
     violation: '^lww.*(revived|counter)',
   },

@@ -59,9 +59,7 @@ export function listBuckets(router: Router, { signal }: AbortOptions): ListedBuc
  */
 async function* blocksOf(deps: ListingDeps, prefix: Uint8Array, signal: AbortSignal | undefined): BucketBlocks {
   const { localMember } = deps
-  const count = localMember.hasBucketJobs
-    ? Math.min(localMember.livingOthers.length + 1, localMember.partitionCount)
-    : 1
+  const count = Math.min(localMember.livingOthers.length + 1, localMember.partitionCount)
   const all = [...Array(localMember.partitionCount).keys()]
   let groups = Array.from({ length: count }, (_, group) => ({
     selected: all.filter((partition) => partition % count === group),

@@ -14,20 +14,13 @@ type Founder = Parameters<typeof foundTogether>[0][number]
 
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
 
-/**
- * Starts a cluster that by default uses an old protocol version, and so has no change history. test/backup has more
- * tests with the history.
- */
-async function clusterOf(count: number, isUpgraded = false): Promise<TestNode[]> {
+/** test/backup has more tests. */
+async function clusterOf(count: number): Promise<TestNode[]> {
   const backups = await temporaryDirectory()
   const config = { peerPort: 0, partitions: 16, testCluster: { isFounder: true }, drainMs: 0 }
   const start = (i: number) => testNode({ ...config, machine: `m${i}`, backupDir: join(backups, `${i}`) })
   const nodes = await Promise.all(Array.from({ length: count }, (_, i) => start(i)))
-  const founders = nodes.map(({ node }): Founder => {
-    const { founder } = node.partitions!.node
-    if (isUpgraded) return founder
-    return { ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: undefined }) }
-  })
+  const founders = nodes.map(({ node }) => node.partitions!.node.founder)
   await foundTogether(founders, config.partitions)
   await setAll(nodes[0]!, '1000')
   return nodes
@@ -40,12 +33,6 @@ async function setAll({ url }: TestNode, value: string): Promise<void> {
   await expect.poll(write, { timeout: 60_000 }).toBe(200)
 }
 
-async function clientOf({ node }: TestNode): Promise<RespClient> {
-  const client = await RespClient.connect(node.resp.port)
-  onTestFinished(() => client.close())
-  return client
-}
-
 async function backUp({ url }: TestNode) {
   const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
   return (await (await fetch(`${url}/api/v1/checkpoint`, options)).json()) as { path: string; error?: { code: string } }
@@ -56,8 +43,8 @@ async function valuesIn(path: string): Promise<(string | undefined)[]> {
   return keys.map((key) => store.getSync(Buffer.from(key))).map((value) => value && Buffer.from(value).toString())
 }
 
-test.for([false, true])('each of three members backs up every acknowledged write; upgraded: %s', async (isUpgraded) => {
-  const cluster = await clusterOf(3, isUpgraded)
+test('each of three members backs up every acknowledged write', async () => {
+  const cluster = await clusterOf(3)
   for (let round = 0; round < rounds(9, 3); round++) {
     await setAll(cluster[0]!, `${round}`)
     const { path, error } = await backUp(cluster[round % 3]!)
@@ -66,15 +53,9 @@ test.for([false, true])('each of three members backs up every acknowledged write
   }
 })
 
-test('a member that has only some partitions makes no backup of those', async () => {
-  const node = (await clusterOf(5))[1]!
-  expect((await backUp(node)).error?.code).toBe('CASKADE_UPGRADE_NEEDED')
-  expect(await (await clientOf(node)).call('SAVE')).toMatch(/^-.*caskade upgrade finish/)
-  expect(await readdir(node.node.config.backupDir!).catch(() => [])).toEqual([])
-})
 
-test.for([false, true])('a member that cannot reach all leaders makes no backup; upgraded: %s', async (isUpgraded) => {
-  const cluster = await clusterOf(3, isUpgraded)
+test('a member that cannot reach all leaders makes no backup', async () => {
+  const cluster = await clusterOf(3)
   await Promise.all(cluster.slice(1).map(({ node }) => node.halt()))
   const node = cluster[0]!
   expect((await backUp(node)).error?.code).toMatch(/^CASKADE_(UNAVAILABLE|UNCERTAIN)$/)
@@ -82,7 +63,7 @@ test.for([false, true])('a member that cannot reach all leaders makes no backup;
 })
 
 test('a backup switches off only a history that nobody else has asked for', async () => {
-  const member = (await clusterOf(3, true))[0]!
+  const member = (await clusterOf(3))[0]!
   const { node, peers } = member.node.clusterParts!.localMember
   const history = node.history!
   const isOnAfterBackup = async (): Promise<boolean> => {

@@ -24,7 +24,6 @@ import { asRequestError } from '../routing/database/node-env.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import type { Router } from '../routing/router.js'
 import { spaceProblem } from './copy-space-policy.js'
-import { catchUpWithLeaders, checkHoldsAllPartitions } from './local-replica-backup.js'
 import { rawPage } from './raw-listing.js'
 import { storeCatalog } from './stored-catalog.js'
 
@@ -69,24 +68,7 @@ export class ClusterCheckpoint {
       await storeCatalog(this.#router)
       return store.checkpoint(path, options)
     }
-    try {
-      await this.#withHistory(() => this.#checkpointCluster(path, options))
-    } catch (error) {
-      if (codeOf(error) !== 'CASKADE_UPGRADE_NEEDED') throw error
-      await this.#checkpointLocalReplica(path, options)
-    }
-  }
-
-  async #checkpointLocalReplica(path: string, options: AbortOptions): Promise<void> {
-    await catchUpWithLeaders(this.#router, options)
-    await this.#router.store.checkpoint(path, options)
-    try {
-      // Check again, because a partition may have moved to another node during the checkpoint.
-      checkHoldsAllPartitions(this.#router)
-    } catch (error) {
-      await destroyStore(path)
-      throw error
-    }
+    await this.#withHistory(() => this.#checkpointCluster(path, options))
   }
 
   /**

@@ -159,30 +159,3 @@ test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the 
   expect(await stateOf(cluster.node(1).server)).toEqual(expected)
 })
 
-test('before the upgrade is finished, copies within siblingsMax work and others name the remedy', async () => {
-  const settings = { ...config, peerPort: 0, partitions: 4, testCluster: { isFounder: true }, drainMs: 0 }
-  const nodes = await Promise.all([1, 2].map((i) => testNode({ ...settings, machine: `m${i}` })))
-  const protocol = gates.recordCopies.protocol - 1
-  await foundTogether(
-    nodes.map(({ node }) => {
-      const { founder } = node.partitions!.node
-      return { ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol }) }
-    }),
-    settings.partitions,
-  )
-  const { node, url } = nodes[0]!
-  const client = bucketClient({ server: node })
-  const create = async () => (await client.create('s:', { rule: 'siblings', siblingsMax: 2 })).body.state
-  await expect.poll(create, { timeout: 60_000 }).toBe('active')
-  const { last } = await redisClient(node)
-  const load = (...values: string[]) => last(`CASKADE.LOAD ${values.map((value) => `s:1 ${value} 0 0`).join(' ')}`)
-  expect([await load('b', 'a'), await load('b', 'a')]).toEqual(['+OK', '+OK'])
-  expect(await load('c', 'b', 'a')).toContain('caskade upgrade finish')
-  const file = join(await temporaryDirectory(), 'in.ndjson')
-  await writeFile(file, JSON.stringify({ key: 's:1', value: 3, siblings: [3, 2, 1].map((value) => ({ value })) }))
-  expect(await caskade(['import', file, '--url', url])).toMatchObject({
-    code: 1,
-    err: expect.stringContaining('upgrade finish'),
-  })
-  expect((await client.get('s:1')).body.siblings).toMatchObject([{ value: 'b' }, { value: 'a' }])
-})

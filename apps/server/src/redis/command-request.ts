@@ -23,7 +23,7 @@ import { errorReply } from './error-replies.js'
 
 /** The connection or script that sends a command. */
 export interface RequestSource {
-  readonly node: { readonly router: Pick<Router, 'mayHaveOldLeaders' | 'refusal'> }
+  readonly node: { readonly router: Pick<Router, 'refusal'> }
   readonly database: number
   readonly inExecOrScript: boolean
   readonly transaction?: { readonly database: number } | undefined
@@ -99,8 +99,7 @@ export class CommandRequest implements Request {
     const { command } = this
     if (
       command.runOnKeys === undefined ||
-      command.recordSpec !== undefined ||
-      this.#source.node.router.mayHaveOldLeaders
+      command.recordSpec !== undefined
     )
       return false
     return command.script !== undefined || readsOrDeletes(command)

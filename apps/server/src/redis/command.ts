@@ -137,7 +137,6 @@ export interface RecordCommandSpec {
   inBucket(
     args: CommandArguments,
     bucket: MultiMasterBucket,
-    hasConditionalWrites: boolean,
   ): QuorumOptions | Omit<ConditionalWrite, 'key'>
   /** The command's `QuorumRequest.body`. */
   runOnFetched(

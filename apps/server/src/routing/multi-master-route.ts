@@ -281,7 +281,6 @@ export class MultiMasterRoute {
     const level = levelOf(quorum, bucket)
     const w = quorum.w ?? (level === 'all' ? n : 0)
     if (w > n) throw new RequestError('CASKADE_BAD_REQUEST', `w must be from 1 to ${n}, got ${w}`)
-    this.#deps.conditionalWrites.checkProtocol()
     return conditionalWriteOf(bucket, operations, w, this.#deps.multiMaster.clock.now())
   }
 
@@ -373,7 +372,7 @@ export class MultiMasterRoute {
     if (resolution.rule === 'lww') return checkedWrites(original, bucket, quorum)
     const replaces = mode !== 'add' && !original.context?.length
     const copied = siblings ?? (replaces && original.type === 'put' ? [original] : undefined)
-    if (copied !== undefined && protocolOf(this.#deps.localMember.node.topology!) >= gates.recordCopies.protocol) {
+    if (copied !== undefined) {
       if (siblings === undefined) checkValueBytes(bucket, original.value.length)
       const values = restoredValues(copied, this.#deps.multiMaster.clock.now())
       // The siblings are written from `restoredRecord`, and the operation's own value is ignored. A put with an empty
@@ -382,12 +381,6 @@ export class MultiMasterRoute {
       const operation = { type, key, value: noValue, tag, expiresAt, ttlMs, conditions, context }
       return checkedWrites(operation, bucket, quorum, mode === 'replace', { values, replaces })
     }
-    if (siblings !== undefined && siblings.length > resolution.siblingsMax)
-      requireGate(
-        this.#deps.localMember,
-        gates.recordCopies,
-        `copies of keys with more than ${resolution.siblingsMax} siblings`,
-      )
     return checkedWrites(original, bucket, quorum, mode !== 'add')
   }
 

@@ -21,7 +21,7 @@ import { NodeEviction } from './database/node-eviction.js'
 import { NodeHistory } from './database/node-history.js'
 import { NodeIndexes } from './database/node-indexes.js'
 import type { LocalMember } from './member/local-member.js'
-import { requireGate } from './member/protocol-gate.js'
+import { requireTopology } from './member/protocol-gate.js'
 import type { EntryPage } from './multi-master/bucket-listing.js'
 import { conditionsOf } from './multi-master/conditions/conditional-operations.js'
 import { contextFrom } from './multi-master/context-text.js'
@@ -158,12 +158,6 @@ export class Router {
     return this.localMember?.isClustered === true ? this.strong! : this.#standalone
   }
 
-  /** Whether a leader may run a release before protocol 7, which supports neither HyperLogLogs nor the empty key. */
-  get mayHaveOldLeaders(): boolean {
-    const topology = this.localMember?.isClustered === true ? this.localMember.node.topology : undefined
-    return topology !== undefined && protocolOf(topology) < gates.redisCommands.protocol
-  }
-
   /**
    * Returns the error with which to reject a request, or `undefined` if it may run. Every request is checked here,
    * including each command of a script.
@@ -238,7 +232,7 @@ export class Router {
     if (refusal !== undefined) throw refusal
     if (localMember?.isClustered !== true) return memberPageIn(this.store, read)
     if (this.multiMasterOf(key) !== undefined) return undefined
-    requireGate(localMember, gates.memberPages, 'pages of members')
+    requireTopology(localMember)
     const { reply } = await this.clusterParts!.partitions.execute(
       localMember.partitionOf(key, 0, key.length),
       encodeMemberPageRead(read),

@@ -57,10 +57,6 @@ function refuseBesideChange(prefixes: readonly BucketPrefix[], prefix: string): 
     )
 }
 
-/** Whether a new bucket with this prefix needs the gate `nestedBuckets`. */
-export const wouldNest = (prefixes: readonly BucketPrefix[], prefix: string): boolean =>
-  prefix === '' || prefixes.some((each) => each.prefix !== prefix && prefixesOverlap(each.prefix, prefix))
-
 function create(topology: Topology, prefix: string, ttlMs: number, options: BucketOptions | undefined): Topology {
   const { prefixes = [] } = topology
   if (prefixes.some((each) => each.prefix === prefix))

@@ -9,14 +9,14 @@ import { DiskUsage } from './disk-usage.js'
 type Answer = (request: string) => string | undefined
 
 /** Creates node `member` of two, whose peer responds with `answer`. */
-function nodeOf(member: number, directory: string, answer: Answer, protocol = 10) {
+function nodeOf(member: number, directory: string, answer: Answer) {
   const requestHandlers = new Map<string, (request: object) => unknown>()
   const members = [{ number: 1 }, { number: 2 }, { number: 3, state: 'removed' }]
   const ask = async (_to: number, request: Buffer): Promise<Buffer | undefined> => {
     const response = answer(request.toString())
     return response === undefined ? undefined : Buffer.from(response)
   }
-  const node = { member, topology: { protocol, members }, ask }
+  const node = { member, topology: { members }, ask }
   const localMember = { peers: { handlers: requestHandlers }, node, livingOthers: [3 - member], runtime: realRuntime }
   const store = { liveBytes: 0 } as Store
   const usage = new DiskUsage(directory, store, localMember as unknown as LocalMember)
@@ -55,13 +55,9 @@ test('a measurement that ends after a later one does not replace its result', as
   expect([answer('{"ticket":1}'), answer('{"ticket":2}')]).toEqual(Array(2).fill('{"ticket":2,"failure":"closed"}'))
 })
 
-test.each([
-  ['', 9, 'CASKADE_UPGRADE_NEEDED'],
-  ['', 10, 'CASKADE_UNAVAILABLE'],
-  [undefined, 9, 'CASKADE_UNAVAILABLE'],
-])('the response %j of a peer under protocol %i causes %s', async (response, protocol, code) => {
-  const { usage } = nodeOf(1, await temporaryDirectory(), () => response, protocol)
-  await expect(usage.measure()).rejects.toMatchObject({ code, message: expect.stringMatching(/^node 2 /) })
+test.each(['', undefined])('the response %j of a peer makes its usage unknown', async (response) => {
+  const { usage } = nodeOf(1, await temporaryDirectory(), () => response)
+  await expect(usage.measure()).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE', message: expect.stringMatching(/^node 2 /) })
 })
 
 test('a peer that cannot read its directory says why, and a removed node is not measured', async () => {

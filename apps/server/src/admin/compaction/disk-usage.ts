@@ -72,12 +72,6 @@ export class DiskUsage {
       const bytes = localMember.livingOthers.includes(node)
         ? await localMember.node.ask(node, Buffer.from(JSON.stringify(request)), peerTimeoutMs)
         : undefined
-      // A node sends an empty response to a request that it does not know.
-      if (bytes?.length === 0 && protocolOf(localMember.node.topology!) < gates.diskUsage.protocol)
-        throw new RequestError(
-          'CASKADE_UPGRADE_NEEDED',
-          `node ${node} cannot report its disk usage: it is still starting, or runs release 0.4.0 or earlier`,
-        )
       if (bytes === undefined || bytes.length === 0)
         throw new RequestError(
           'CASKADE_UNAVAILABLE',

@@ -7,7 +7,7 @@ import { replicationFactorOf } from '../../config/replication-factor.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../../routing/member/deferrable-request.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
-import { requireGate } from '../../routing/member/protocol-gate.js'
+import { requireTopology } from '../../routing/member/protocol-gate.js'
 import type { SpaceCheck } from '../../routing/member/space-check.js'
 import { shortageText, spaceRefusal } from '../../routing/member/space-check.js'
 import { becomingMemberError } from '../../routing/request/partition-error.js'
@@ -139,10 +139,8 @@ export class Members {
       throw refusal(`this node is standalone: restart it with --replicas ${replicas} before other nodes join it`)
     const { node, runtime, partitionCount: count } = this.#optionalMember
     const before = this.replicas().replicas
-    if (replicas !== before)
-      requireGate(this.#optionalMember, gates.replicationFactor, 'changes of the replication factor')
     const change: TopologyChange = { type: 'setSettings', settings: { replicas }, raisesBuckets: raiseBuckets }
-    const topology = node.topology!
+    const topology = requireTopology(this.#optionalMember)
     const { plan, next } = await this.#plan(topology, [change])
     if (replicas < before && !dryRun && !confirm)
       throw refusal(`lowering the replication factor from ${before} to ${replicas} deletes copies: add "confirm": true`)

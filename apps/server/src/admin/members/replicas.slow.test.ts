@@ -110,17 +110,6 @@ test('the progress of lowering counts the surplus copies', async () => {
   expect(await moves()).toEqual({ done: true, copiesLeft: 0, waitsFor: [], sentBytes: 0 })
 })
 
-test('a change waits for the upgrade', async () => {
-  const a = await start('a', { testCluster: { isFounder: true } })
-  const { founder } = a.node.partitions!.node
-  await foundTogether(
-    [{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 8 }) }],
-    partitions,
-  )
-  expect(await a.post({ replicas: 5 })).toMatchObject({ status: 409, error: { code: 'CASKADE_UPGRADE_NEEDED' } })
-  await a.ok('upgrade finish')
-  expect(await a.post({ replicas: 5 })).toMatchObject({ status: 200, before: 3, replicas: 5 })
-})
 
 test('five nodes go from three replicas to five, one and three under writes, and keep every record', async () => {
   const nodes = await found(5, { encryption: { keys: [randomBytes(32)] } })

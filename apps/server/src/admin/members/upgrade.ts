@@ -122,14 +122,10 @@ export class Upgrade {
   async #highestOf(node: number): Promise<number | undefined> {
     const localMember = this.#localMember!
     if (node === localMember.node.member) return highestProtocol
-    const request = Buffer.from(JSON.stringify({ about: 'protocol' } satisfies ProtocolRequest))
     for (let tries = 0; tries < requestAttempts; tries++) {
-      // A node sends an empty response to the protocol request if it runs an old release, but also if it is still
-      // starting. So first confirm that it has started, with a request that all releases know.
-      if ((await localMember.peers.callNode(node, { about: 'copying' }, requestTimeoutMs)) === undefined) continue
-      const response = await localMember.node.ask(node, request, requestTimeoutMs)
-      if (response?.length === 0) return lowestProtocol
-      if (response !== undefined) return (JSON.parse(Buffer.from(response).toString()) as ProtocolStatus).highest
+      const request: ProtocolRequest = { about: 'protocol' }
+      const status = await localMember.peers.callNode<ProtocolStatus>(node, request, requestTimeoutMs)
+      if (status !== undefined) return status.highest
     }
     return undefined
   }

@@ -185,11 +185,3 @@ test('bad cursors, limits and keys are refused', async () => {
   for (const key of [undefined, '', 5, { base64: '*' }, '\0caskade\0{a}']) expect((await ask(key)).status).toBe(400)
 })
 
-test('a cluster that has not finished its upgrade says so', async () => {
-  const { node } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
-  const { founder } = node.partitions!.node
-  await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 7 }) }], 2)
-  const { last, ask } = await connect(node)
-  expect(await last('SADD s one')).toBe(':1')
-  expect(await ask('s')).toMatchObject({ status: 409, text: expect.stringContaining('caskade upgrade finish') })
-})

@@ -78,10 +78,7 @@ export class LeaderBudget {
   }
 
   get mayOffload(): boolean {
-    return (
-      protocolOf(this.#router.localMember?.node.topology ?? {}) >= gates.largeCommands.protocol &&
-      this.needsLeader?.() !== true
-    )
+    return this.#router.localMember?.node.topology !== undefined && this.needsLeader?.() !== true
   }
 
   /** Marks the current request to be run again in a worker thread, and returns the error that the caller must throw. */

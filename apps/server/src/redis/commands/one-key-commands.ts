@@ -74,7 +74,6 @@ export function oneKeyOptions(
     .filter((each) => mayWrite(node, each))
     .map((each) => (each.command.script === undefined ? requestOf(node, each).access : 'modify'))
   if (accesses.length === 0) return { isReadOnly: true, modifies: false, w: 0 }
-  requireGate(node.localMember!, gates.bucketScripts, 'scripts and MULTI that write a multi-master key')
   // After an overwrite, no command sees the old value.
   const first = accesses.find((access) => access === 'overwrite' || access === 'modify' || access === 'rewrite')
   return { isReadOnly: false, modifies: first !== undefined && first !== 'overwrite', w: 0 }

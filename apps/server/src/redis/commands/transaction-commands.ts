@@ -202,9 +202,6 @@ function refusalInCluster(session: Session, queue: readonly QueuedCommand[]): st
     // queued before this node joined a cluster.
     if (command.isWholeKeyspace === true && !isForwarded(session.node, command))
       return wholeKeyspaceInMultiError(command)
-    // A leader that predates HyperLogLog support would skip this command but run the others.
-    if (command.group === 'hyperloglog' && session.node.router.mayHaveOldLeaders)
-      return `${command.name.toUpperCase()} is not allowed inside MULTI until "caskade upgrade finish" has run`
     // Validate PUBLISH messages before the commit. They are published after it, when the transaction cannot be rolled
     // back.
     const refusal = command.publishes === true ? messageRefusal(session.node, args, 'ERR') : undefined

@@ -133,7 +133,7 @@ class QuorumCommand implements ExpiryRequest {
     const bucket = firstBucketOf(this.#node.localMember!.buckets!, request)!
     try {
       if (args.count !== -arity) throw needsStrongError('a batch or a transaction', bucket)
-      const plan = recordSpec!.inBucket(args, bucket, this.#node.router.clusterParts!.conditionalWrites.areSupported)
+      const plan = recordSpec!.inBucket(args, bucket)
       if ('modifies' in plan) return this.#atLeader(plan)
       this.access = plan.access
       this.read = plan.read

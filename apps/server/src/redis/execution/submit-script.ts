@@ -41,7 +41,7 @@ export function submitAsTransaction(
   deadline: Deadline = session.node.localMember!.timeouts.deadline(),
 ): void {
   const localMember = session.node.localMember!
-  if (!request.writes || !localMember.hasLanes) {
+  if (!request.writes || !localMember.hasTopology) {
     session.node.router.strong!.submit(request, severalPartitions, bytes, asker, slot, deadline)
     return
   }
@@ -64,9 +64,6 @@ export function submitAsTransaction(
  * Returns the response handler (`Asker`) for a script, encoded in `bytes`, that is sent to a single partition. If the
  * script turns out to use keys of other partitions, the leader sends it back unexecuted, and the handler resubmits it
  * as a transaction. If that is foreseeable, this function also limits which commands may be pipelined after the script.
- *
- * This fallback is needed at every cluster protocol version, and even without a topology, because the leader may have a
- * newer topology when the script runs.
  */
 export function withTransactionFallback(
   session: Session,
@@ -80,13 +77,7 @@ export function withTransactionFallback(
   const member = node.localMember!.node
   const script = scriptIn(node, command, args)
   const keepsOrder = mayUseOtherPartitions(node, script, command, args)
-  if (keepsOrder) {
-    replies.onlyPartition = partition
-    // A leader sends a script back unexecuted if the script needs another partition. Before cluster protocol 7, the
-    // leader still runs the commands pipelined after it, which would reorder them. So in that case, submit no further
-    // command until the script has its reply.
-    replies.hasBarrier = protocolOf(member.topology ?? {}) < gates.handBack.protocol
-  }
+  if (keepsOrder) replies.onlyPartition = partition
   const request = new CommandRequest().reset(session, command, args)
   return {
     client: replies.client,

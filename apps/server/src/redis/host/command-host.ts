@@ -26,15 +26,13 @@ export interface CommandHost extends KeylessNode, LoggingNode, Omit<CommandConte
   readonly scripts: ScriptRunner & { readonly isRunning: boolean }
   readonly notifications: KeyEventPublisher
   readonly leaderContext: LeaderContext
-  readonly router: Pick<Router, 'mayHaveOldLeaders' | 'refusal'> & {
+  readonly router: Pick<Router, 'refusal'> & {
     readonly route: Pick<Router['route'], 'runMsMax' | 'messageBytesMax'>
     readonly runtime: Pick<Router['runtime'], 'soon'>
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
   readonly localMember:
-    | (Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember' | 'buckets'> & {
-        readonly node: { readonly topology: Pick<Topology, 'protocol'> | undefined }
-      })
+    | Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember' | 'buckets'>
     | undefined
   readonly leader: Pick<LeaderExecutor, 'runningStore'> | undefined
   /** The blocked clients of a standalone node, which must be notified of each write. */

@@ -131,14 +131,11 @@ export function encodeForLeader(
   sentInExec?: Set<string>,
 ): Buffer {
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
-  const { topology } = node.localMember!.node
   // Inside an EXEC, send a script's source instead of its SHA the first time that it is called. Otherwise a concurrent
   // SCRIPT FLUSH could make the script fail with NOSCRIPT while the transaction's other commands take effect.
   const sendsSha =
     command.script.bySha &&
-    sentInExec?.has(shaOf(args)) !== false &&
-    topology !== undefined &&
-    protocolOf(topology) >= gates.scriptsBySha.protocol
+    sentInExec?.has(shaOf(args)) !== false
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const forwarded = sendsSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, forwarded)

@@ -184,14 +184,11 @@ export class ScriptClient {
       const orOne = command.isWrite ? '' : ', or use a cluster with --partitions 1'
       return `ERR ${command.name.toUpperCase()} uses all keys, which a script cannot do in a cluster of several nodes: send it by itself${orOne}`
     }
-    const { partitionCount, node } = this.node.localMember!
-    if (partitionCount === 1) return undefined
-    // While the cluster still runs protocol version 5, a script cannot fetch undeclared keys from other partitions.
-    const fetchesKeys = protocolOf(node.topology!) >= gates.undeclaredKeys.protocol
-    if (fetchesKeys && (baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
+    if (this.node.localMember!.partitionCount === 1) return undefined
+    if ((baseStoreOf(this.#context.store) as PartitionStore).isSpanning === true) return undefined
     const missing = this.#missingKey(command, args)
     if (missing === undefined && command.usesOtherKeys?.(args) !== true) return undefined
-    this.needsTransaction = fetchesKeys
+    this.needsTransaction = true
     return `ERR Script attempted to access a non local key in a cluster node: pass '${args.printable(missing ?? 1, 128)}' in KEYS`
   }
 

@@ -148,8 +148,6 @@ export class BucketSettingsWriter {
 
   async #create(prefix: string, settings: BucketSettings): Promise<void> {
     const options = this.#replicationOf(settings)
-    if (this.#localMember.isClustered && wouldNest(this.#localMember.buckets?.all ?? [], prefix))
-      requireGate(this.#localMember, gates.nestedBuckets, 'nested buckets and the default bucket')
     await new StoreChange(this.#deps, { prefix, state: 'creating', isMultiMaster: options !== undefined }).check(true)
     const { aloneReason } = this.#localMember.node
     if (aloneReason !== undefined)
@@ -163,10 +161,7 @@ export class BucketSettingsWriter {
   }
 
   #replicationOf(settings: BucketSettings): BucketOptions | undefined {
-    const options = replicationOf(settings, this.#localMember.node.settings.replicas)
-    if (options !== undefined && areSmall(options) && this.#localMember.isClustered)
-      requireGate(this.#localMember, gates.smallQuorums, 'buckets whose r + w is not more than n')
-    return options
+    return replicationOf(settings, this.#localMember.node.settings.replicas)
   }
 
   #storeChange(bucket: KeyBucket, state: 'creating' | 'deleting'): StoreChange {

@@ -83,8 +83,6 @@ export class StoreChange {
           `${state} the ${bucketLabel({ prefix })} would split the keys of the index ${index.name}, which must be ` +
             'all strong, or all in one multi-master bucket: drop the index first',
         )
-      if (this.#endsMultiMaster && localMember.isClustered)
-        requireGate(localMember, gates.bucketIndexes, 'indexes of multi-master buckets')
     }
   }
 

@@ -352,26 +352,6 @@ describe('multi-master keys', () => {
     expect(await redis.last('CASKADE.HISTORY STATUS')).not.toContain('"unpublishedMs":0,')
   })
 
-  test('before protocol 10, a stream that asks for them says how to upgrade, and others work', async () => {
-    const { node, url } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
-    const { founder } = node.partitions!.node
-    await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 9 }) }], 2)
-    const { http, redis, run } = await clientsOf(node)
-    expect((await http.create('cart:')).status).toBe(200)
-    const { oldest } = await switchOn(url)
-    await redis.all('SET cart:1 x', 'SET other y')
-    const advice = /CASKADE_UPGRADE_NEEDED .*need cluster protocol 10.*caskade upgrade finish/
-    for (const query of ['prefix=cart:', 'prefix=cart:&since=snapshot', 'multiMaster=true'])
-      expect(await refusal(url, query)).toMatch(advice)
-    for (const name of ['__changes__:cart:', '__all_changes__:'])
-      expect(await redis.last(`XREAD STREAMS ${name} 0`)).toMatch(advice)
-    for (const query of [`since=${oldest}`, 'since=snapshot&prefix=o&multiMaster=true'])
-      expect(await read(url, query, 1)).toMatchObject([{ key: 'other' }])
-    // Backups ask in this form, and learn from the status what they get.
-    expect(await redis.last(`CASKADE.HISTORY READ ${oldest}     MULTIMASTER`)).toContain('other')
-    expect(await run('history status')).not.toContain('multi-master')
-    expect(await run('status')).not.toContain('published')
-  })
 })
 
 test('a cursor of a directory stays valid while that becomes a cluster and loses a node', async () => {

@@ -124,10 +124,6 @@ export class ClusterEviction implements EvictionTarget {
   // Methods for the node that runs the evictor (`EvictionTarget`): measuring how much all members have written, and
   // asking the leaders to scan their keys
 
-  get hasOnlyLru(): boolean {
-    return protocolOf(this.#localMember.node.topology!) < gates.evictionRankings.protocol
-  }
-
   async writtenBytes(): Promise<number> {
     const { node, livingOthers } = this.#localMember
     const replicaCount = node.topology!.rows[0]!.at(-1)!.owners.length
@@ -186,9 +182,6 @@ export class ClusterEviction implements EvictionTarget {
     if (earlier?.id === request.id) return earlier.response
     earlier?.controller.abort()
     if (!areSameSettings(request.order.settings, this.#node.settings)) return undefined
-    // During a rolling upgrade, the request has no `ranking`, and keys are evicted by LRU whatever policy is
-    // configured. LRU needs to know which keys were read, so start tracking reads.
-    if (request.order.ranking === undefined) this.#node.reads.start(this.#node.settings.maxmemory)
     const response: WalkResponse = {}
     const controller = new AbortController()
     this.#walks.set(request.asker, { id: request.id, response, controller })

@@ -1,7 +1,7 @@
 import { gates } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { LocalMember } from '../member/local-member.js'
-import { requireGate } from '../member/protocol-gate.js'
+import { requireTopology } from '../member/protocol-gate.js'
 
 interface CollectionGateDeps {
   readonly store: Store
@@ -9,12 +9,10 @@ interface CollectionGateDeps {
 }
 
 /**
- * Must be called before a collection is created. Older releases would mistake a collection's root record for a plain
- * value, and rename it without its B-tree pages. So this function requires that the cluster has finished its upgrade,
- * and raises the store's format version to lock those releases out.
+ * Must be called before a collection is created. Releases before 0.1.0 would mistake its root record for a plain
+ * value, so this raises the store's format version to lock them out.
  */
 export function admitCollections({ store, localMember }: CollectionGateDeps): void {
-  if (localMember?.isClustered === true)
-    requireGate(localMember, gates.collections, 'hashes, lists, sets, sorted sets and streams')
+  if (localMember?.isClustered === true) requireTopology(localMember)
   if (store.isFormatRaised === false) store.raiseFormatSync!()
 }

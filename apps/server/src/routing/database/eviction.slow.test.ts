@@ -77,31 +77,18 @@ test.each(['lsm', 'bitcask'] as const)('%s keeps the settings, and a flag counts
   expect(await (await fetch(`${url}/metrics`)).text()).toContain('caskade_evicted_keys_total 60')
 })
 
-test('a cluster of protocol 6 takes the defaults, and no limit', async () => {
-  const { node } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
-  const { founder } = node.partitions!.node
-  await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol: 6 }) }], 2)
-  const { all } = await redisClient(node)
-  await all('SET a 1')
-  const replies = await all('CONFIG SET maxmemory 0 maxmemory-policy noeviction', switchOn)
-  expect(replies).toEqual(['+OK', expect.stringContaining('caskade upgrade finish')])
-  expect(node.partitions!.node.topology!.catalog).toBeUndefined()
-})
 
-test.each([
-  [7, ':0'],
-  [8, ':1'],
-])('volatile-ttl runs as LRU while older nodes may lead: protocol %i', async (protocol, sessions) => {
+test('volatile-ttl evicts the keys with the nearest expiry in a cluster', async () => {
   const { node } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
   const { founder } = node.partitions!.node
-  await foundTogether([{ ...founder, begin: (id, topology) => founder.begin(id, { ...topology, protocol }) }], 2)
+  await foundTogether([founder], 2)
   const { all, last } = await redisClient(node)
   await all(`SET user ${value} EX 600000`)
   await sleep(2)
   await all(...sets(0, 200).map((set) => `${set} EX 6000`))
   await all('CONFIG SET maxmemory 10k maxmemory-policy volatile-ttl')
   await untilSize(node, 100)
-  expect(await last('EXISTS user')).toBe(sessions)
+  expect(await last('EXISTS user')).toBe(':1')
 })
 
 test('the limit holds while a node alone becomes a cluster, and after the first node has died', async () => {

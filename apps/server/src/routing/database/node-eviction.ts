@@ -162,19 +162,11 @@ export class NodeEviction implements EvictingNode {
 
   async #change(edit: (stored: StoredSettings) => StoredSettings): Promise<void> {
     const env = this.#env
-    const topology = this.#localMember?.node.topology
-    const needsUpgrade = topology !== undefined && protocolOf(topology) < gates.eviction.protocol
-    if (!needsUpgrade) await env.catchUp()
+    await env.catchUp()
     const stored = env.catalog?.eviction ?? noEviction
     // Skip changes that have no effect. Applications often set the defaults explicitly, which should not create a
     // catalog (the persisted database-wide settings) where none exists yet.
     if (JSON.stringify(edit(stored)) !== JSON.stringify(stored)) {
-      if (needsUpgrade)
-        throw new RequestError(
-          'CASKADE_UPGRADE_NEEDED',
-          `eviction needs cluster protocol ${gates.eviction.protocol}: ` +
-            'upgrade all nodes, then run "caskade upgrade finish"',
-        )
       await env.change((catalog) => ({ ...catalog, eviction: edit(catalog.eviction ?? noEviction) }), true)
     }
     await env.spread()

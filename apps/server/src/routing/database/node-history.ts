@@ -77,7 +77,9 @@ export class NodeHistory implements StoreHistory {
     const { prefix = new Uint8Array(), database, multiMaster } = request
     if (database === 0 && multiMaster === undefined) return this.#readAll(request, prefix)
     // The stored keys of the other databases, which backups follow too, begin with a zero byte.
-    if (database === 0 || (prefix[0] ?? 0) > 0) this.#checkBuckets(prefix, multiMaster === true)
+    const mayHaveBuckets = database === 0 || (prefix[0] ?? 0) > 0
+    const bucket = !multiMaster && mayHaveBuckets ? this.includedBucket(prefix, false) : undefined
+    if (bucket !== undefined) throw needsStrongError('a change stream without the option multiMaster', bucket)
     return this.#env.history.read(request).catch(asRequestError)
   }
 
@@ -91,12 +93,6 @@ export class NodeHistory implements StoreHistory {
     return { ...page, changes: page.changes.filter((change) => !resetsAllBuckets(change)) }
   }
 
-  #checkBuckets(prefix: Uint8Array, multiMaster: boolean): void {
-    const bucket = this.includedBucket(prefix, multiMaster)
-    if (bucket === undefined) return
-    if (!multiMaster) throw needsStrongError('a change stream without the option multiMaster', bucket)
-    requireGate(this.#localMember!, gates.publication, 'change streams over multi-master buckets')
-  }
 }
 
 /** Whether a change is a reset of multi-master keys without a key scope. It does not concern a stream of strong keys. */

@@ -85,29 +85,9 @@ export class LocalMember {
     return !this.node.isAlone
   }
 
-  /**
-   * Whether all nodes support the idempotency tokens with which a command's reply can be recovered after its leader has
-   * died (see `ReplyLanes`).
-   */
-  get hasLanes(): boolean {
-    const { topology } = this.node
-    return topology !== undefined && protocolOf(topology) >= gates.lanes.protocol
-  }
-
-  /**
-   * Whether the cluster protocol is new enough for each leader to count, delete or index its own keys on request (see
-   * `RangeJobs`), and to filter the keys of a scan.
-   */
-  get hasRangeJobs(): boolean {
-    return protocolOf(this.node.topology ?? {}) >= gates.rangeJobs.protocol
-  }
-
-  /**
-   * Whether all nodes can scan and compare multi-master records, and run their share of a scatter-gather job over them
-   * (see `RangeJobs`).
-   */
-  get hasBucketJobs(): boolean {
-    return protocolOf(this.node.topology ?? {}) >= gates.bucketJobs.protocol
+  /** False while the node is standalone, or is still becoming a member. */
+  get hasTopology(): boolean {
+    return this.node.topology !== undefined
   }
 
   get now(): Now {

@@ -18,7 +18,7 @@ interface BucketKeysRequest extends DeferrableRequest {
   readonly prefix: string
   readonly after: string | undefined
   readonly limit: number
-  /** Restricts the page to one partition. Since protocol 10. */
+  /** Restricts the page to one partition. */
   readonly partition?: number | undefined
 }
 interface BucketKeysResponse {
@@ -26,7 +26,6 @@ interface BucketKeysResponse {
   readonly last: string | undefined
 }
 
-const pageKeysMax = 1000
 const searchKeysMax = 100
 const retryMs = 20
 const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
@@ -42,7 +41,7 @@ interface BucketKeysDeps {
 
 /**
  * Lists a multi-master bucket by querying every node, replica or not, for the keys that have a value there.
- * `StoreChange` uses it to prove that no key has a prefix. Before cluster protocol 9, clients' key scans use it too.
+ * `StoreChange` uses it to prove that no key has a prefix.
  */
 export class BucketKeys {
   readonly #deps: BucketKeysDeps
@@ -54,23 +53,6 @@ export class BucketKeys {
     deps.localMember.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
-  /** Returns the next keys that have a value on any node of a read quorum, or an empty array at the end. */
-  async next(
-    bucket: MultiMasterBucket,
-    prefix: Uint8Array,
-    after: Uint8Array | undefined,
-    limit: number,
-  ): Promise<Uint8Array[]> {
-    for (let from = after && storedKey(bucket.replication.number, after); ;) {
-      const range = { prefix: textOf(prefix), after: from && textOf(from), limit: Math.min(limit, pageKeysMax) }
-      const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.r)
-      if (keys.length > 0 || last === undefined) return keys.slice(0, limit).map(clientKeyOf)
-      from = last
-      // Yield to the event loop. If no peer had to be queried, nothing else in this loop lets other clients be served.
-      await this.#localMember.runtime.sleep(0)
-    }
-  }
-
   /**
    * Returns a key with the prefix that has a value on any node and that `accepts` confirms. All replicas must respond.
    * Keys are in hash order, so this scans the whole bucket: as many partitions at a time as there are nodes.
@@ -80,7 +62,7 @@ export class BucketKeys {
     prefix: Uint8Array,
     accepts: (key: Uint8Array) => Promise<boolean>,
   ): Promise<Uint8Array | undefined> {
-    const { node, runtime, partitionCount, livingOthers } = this.#localMember
+    const { runtime, partitionCount, livingOthers } = this.#localMember
     let found: Uint8Array | undefined
     let hasFailed = false
     /** Searches up to `pagesMax` pages, and returns whether that has ended the search. */
@@ -88,7 +70,7 @@ export class BucketKeys {
       let after: string | undefined
       for (let pages = 0; pages < pagesMax; pages++) {
         const range = { prefix: textOf(prefix), after, limit: searchKeysMax, partition }
-        const { keys, last } = await this.#requestFromAll(bucket, range, bucket.replication.n)
+        const { keys, last } = await this.#requestFromAll(bucket, range)
         for (const key of keys.map(clientKeyOf)) if (found === undefined && (await accepts(key))) found = key
         if (found !== undefined || hasFailed || last === undefined) return true
         after = textOf(last)
@@ -96,8 +78,7 @@ export class BucketKeys {
       }
       return false
     }
-    const isDivisible = protocolOf(node.topology!) >= gates.nestedBuckets.protocol
-    if (await search(undefined, isDivisible ? 1 : undefined)) return found
+    if (await search(undefined, 1)) return found
     let next = 0
     const searchPartitions = async (): Promise<void> => {
       while (next < partitionCount && found === undefined && !hasFailed) await search(next++)
@@ -117,7 +98,6 @@ export class BucketKeys {
   async #requestFromAll(
     bucket: MultiMasterBucket,
     range: Omit<BucketKeysRequest, 'about' | 'epoch'>,
-    r: number,
   ): Promise<KeyPage> {
     const localMember = this.#localMember
     const { node } = localMember
@@ -141,16 +121,7 @@ export class BucketKeys {
       const responses = await Promise.all([...remote, local])
       const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
       const scanned = range.partition === undefined ? [...Array(localMember.partitionCount).keys()] : [range.partition]
-      const isEnough = scanned.every((partition) => {
-        const readers = records.readers(partition)
-        // If the quorums do not overlap, a live replica may have the only copy of a write.
-        const living = readers.filter((each) => each === node.strong?.self || others.includes(each))
-        const needed = Math.max(
-          Math.min(r, readers.length),
-          Math.min(overlappingQuorum(bucket.replication), living.length),
-        )
-        return readers.filter((each) => responders.includes(each)).length >= needed
-      })
+      const isEnough = scanned.every((partition) => records.readers(partition).every((each) => responders.includes(each)))
       if (isEnough) return records.merge(responses.filter((each) => each !== undefined).map(pageOf))
     }
     throw tooFewReplicas(bucket)

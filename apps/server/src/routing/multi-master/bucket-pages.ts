@@ -57,10 +57,9 @@ const valueBytesOf = (result: KeyResult | undefined): number =>
 interface BucketPagesDeps {
   readonly localMember: Pick<
     LocalMember,
-    'node' | 'runtime' | 'partitionOf' | 'buckets' | 'hasBucketJobs' | 'peers' | 'timeouts'
+    'node' | 'runtime' | 'partitionOf' | 'buckets' | 'peers' | 'timeouts'
   >
   readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
-  readonly bucketKeys: Pick<BucketKeys, 'next'>
 }
 
 /**
@@ -84,7 +83,6 @@ export class BucketPages {
   }
 
   async next(bucket: MultiMasterBucket, range: BucketRange, deadline?: Deadline): Promise<BucketPage> {
-    if (!this.#localMember.hasBucketJobs) return this.#nextFromAllNodes(bucket, range)
     const { after, limit, bytesMax } = range
     const first = after === undefined ? 0 : this.#localMember.partitionOf(after, 0, after.length)
     const remaining = range.partitions.filter((partition) => partition >= first)
@@ -141,20 +139,6 @@ export class BucketPages {
       if (found.length >= limit || bytes >= bytesMax) return { found, last: key, bytes }
     }
     return { found, last, bytes }
-  }
-
-  /** Fallback before protocol 9: all nodes list their keys, and each key is then read at a quorum. */
-  async #nextFromAllNodes(bucket: MultiMasterBucket, range: BucketRange): Promise<BucketPage> {
-    const { after, gte, lt, limit } = range
-    const partitions = new Set(range.partitions)
-    const end = prefixSuccessor(gte)
-    const isPrefix = lt !== undefined && end !== undefined && compareBytes(lt, end) === 0
-    const listed = await this.#deps.bucketKeys.next(bucket, isPrefix ? gte : bucket.bytes, after, limit)
-    const keys = listed
-      .filter((key) => isInRange(key, range))
-      .filter((key) => partitions.has(this.#localMember.partitionOf(key, 0, key.length)))
-      .map((key) => ({ key, differs: true }))
-    return this.read(bucket, { keys, last: listed.at(-1) }, range)
   }
 
   async #scan(

@@ -23,7 +23,6 @@ const [usual, small, single] = [
 /** A change of expiry with a timeout of 1000 ms. The test plays the leader and the replicas. */
 class Rig {
   readonly runtime = new SimulatedRuntime()
-  areSupported = true
   isAvailable = true
   isPrompt = true
   knowsTime = true
@@ -33,7 +32,7 @@ class Rig {
   #answer: (result: never) => void = () => {}
 
   start(quorums: object): Promise<string> {
-    const { runtime, areSupported } = this
+    const { runtime } = this
     const steps = this.#steps
     const awaits = (step: string, answer: (result: never) => void): void => {
       steps.push(step)
@@ -42,7 +41,6 @@ class Rig {
     const promised = (step: string) =>
       new Promise((resolve, reject) => awaits(step, (result) => (result ? reject(result) : resolve(undefined))))
     const conditionalWrites = {
-      areSupported,
       seemAvailable: () => this.isAvailable,
       seemPrompt: () => this.isPrompt,
       run: (_: unknown, deadlineMs: number) => promised(`leader for ${deadlineMs - runtime.nowMs()} ms`),
@@ -91,7 +89,6 @@ const error = (code: string) => new RequestError(`CASKADE_${code}` as never, cod
 test.each([
   [usual, {}, 'leader for 1000 ms'],
   [usual, { isAvailable: false, isPrompt: false }, 'leader for 1000 ms'],
-  [usual, { areSupported: false }, 'read'],
   [small, {}, 'leader for 500 ms'],
   [small, { isAvailable: false }, 'read'],
   [small, { isPrompt: false }, 'read'],

@@ -9,7 +9,7 @@ import { type QuorumDeps, type QuorumRequest, QuorumRun } from './quorum-run.js'
 export interface ExpiryDeps extends QuorumDeps {
   readonly conditionalWrites: Pick<
     ConditionalWrites,
-    'areSupported' | 'seemAvailable' | 'seemPrompt' | 'takesPipelines' | 'run'
+    'seemAvailable' | 'seemPrompt' | 'run'
   >
 }
 
@@ -41,9 +41,7 @@ export class ExpiryRun extends QuorumRun {
   get routed(): RoutedRequest | undefined {
     const { conditionalWrites } = this.#deps
     const { bucket, key } = this.fetched
-    const usesLeader = this.#mayFallBack
-      ? conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key)
-      : conditionalWrites.areSupported
+    const usesLeader = !this.#mayFallBack || (conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key))
     return usesLeader ? this.#atLeader() : undefined
   }
 

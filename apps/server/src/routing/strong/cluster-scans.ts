@@ -33,7 +33,7 @@ export const fullRange: PageRange = {
   keysOnly: true,
 }
 
-type Member = Pick<LocalMember, 'node' | 'hasRangeJobs' | 'timeouts'>
+type Member = Pick<LocalMember, 'node' | 'timeouts'>
 
 /** Reads pages of a key range from all strong partitions. `BucketListing` adds the multi-master buckets. */
 export class ClusterScans {
@@ -65,7 +65,7 @@ export class ClusterScans {
         ...fullRange,
         prefix: databasePrefixes[database ?? 0]!,
         ...range,
-        ...(filter && this.#localMember.hasRangeJobs && { filter }),
+        ...(filter && { filter }),
       },
       deadline.timeoutMs,
     )

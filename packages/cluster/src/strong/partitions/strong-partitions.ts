@@ -286,7 +286,6 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
 
   #reportPending(to: MemberNumber, id: number): boolean {
     if (to === this.self) this.#listing.onPending(id)
-    else if (protocolOf(this.#topology) < gates.rangeJobs.protocol) return false
     else this.#sender.pagePending(to, id)
     return true
   }
@@ -300,13 +299,13 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
 
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
-    if (protocolOf(topology) >= gates.blocks.protocol) this.#node.enableBlocks()
-    if (protocolOf(topology) >= gates.rangeRepair.protocol) this.#node.raiseVersion(journalVersions.ranges)
-    this.#node.backlog.isEnabled = protocolOf(topology) >= gates.backlog.protocol
-    this.#node.lastCopySaver.isEnabled = protocolOf(topology) >= gates.keptRecords.protocol
+    this.#node.enableBlocks()
+    this.#node.raiseVersion(journalVersions.ranges)
+    this.#node.backlog.isEnabled = true
+    this.#node.lastCopySaver.isEnabled = true
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
-    this.#router.hasLargeCommands = protocolOf(topology) >= gates.largeCommands.protocol
+    this.#router.hasLargeCommands = true
     this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
     const buckets = Buffer.from(
       JSON.stringify(

@@ -175,10 +175,7 @@ export const excessOf = ({ bytes, targetBytes }: EvictionPlan, writtenBytes = 0)
 /** The parameters of one eviction scan (walk) over all records. Nodes exchange them as JSON. */
 export interface WalkRequest {
   readonly settings: EvictionSettings
-  /**
-   * The eviction order. If absent, keys are evicted by LRU regardless of the policy, because older releases omit this
-   * field and expect LRU.
-   */
+  /** The eviction order. If absent, keys are evicted by LRU. */
   readonly ranking?: Ranking | undefined
   /** Keys ranked at or below this threshold are evicted. If absent, the scan only measures the data. */
   readonly cutoff?: Cutoff | undefined

@@ -19,8 +19,6 @@ export const evictorName = 'evictor'
 
 /** The evictor's interface to a standalone store or a cluster. */
 export interface EvictionTarget {
-  /** Set if some nodes may run an older release that can evict only by LRU, and ignores `WalkRequest.ranking`. */
-  readonly hasOnlyLru?: boolean
   /** Approximate number of bytes written so far, counting one replica. It never decreases. */
   writtenBytes(): number | Promise<number>
   /**
@@ -107,7 +105,7 @@ export class Evictor {
   async #evict(round: TaskRound, evictsOnce = false): Promise<void> {
     const { runtime } = this.#tasks
     const settings = this.#settings
-    const ranking = this.#database.hasOnlyLru ? undefined : rankingOf(settings, () => runtime.random())
+    const ranking = rankingOf(settings, () => runtime.random())
     const roundBeganMs = runtime.nowMs()
     try {
       for (let request: WalkRequest | undefined = { settings, ranking }; request !== undefined; await round.pause(0)) {

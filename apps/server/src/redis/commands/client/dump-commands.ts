@@ -54,13 +54,13 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     if (args.is(2, 'partitions'))
       return partitionsPage(clusterParts, after, partitionsIn(argument, clusterParts.localMember.partitionCount))
   }
-  if (args.count === 5 && args.is(2, 'bucket') && clusterParts?.localMember.hasBucketJobs === true) {
+  if (args.count === 5 && args.is(2, 'bucket') && clusterParts?.localMember.hasTopology === true) {
     const partition = wholeNumber(args, 4, 'the partition', clusterParts.localMember.partitionCount - 1)
     return bucketPage(clusterParts, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
     'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition | ' +
-      'KEYS prefix | SIBLINGS keys]. All but FRACTION need a cluster, and BUCKET needs protocol 9',
+      'KEYS prefix | SIBLINGS keys]. All but FRACTION need a cluster',
   )
 }
 

@@ -121,7 +121,7 @@ export function clear({ node, database, user, link }: Session, args: CommandArgu
  * job that the client polls: see docs/internals/cluster/range-jobs.md#the-clients-clear.
  */
 export function clearInCluster(session: Session, args: CommandArguments, out: ReplyWriter): Promise<Reply> | undefined {
-  if (args.count !== 4 || !session.node.localMember!.hasRangeJobs) return void clear(session, args, out)
+  if (args.count !== 4 || !session.node.localMember!.hasTopology) return void clear(session, args, out)
   checkDatabase(session.database)
   const [gte, lt] = [1, 2].map((at) => Buffer.from(args.view(at))) as [Buffer, Buffer]
   const bounds = keysWithin({ lower: gte, upper: lt.length > 0 ? lt : undefined })

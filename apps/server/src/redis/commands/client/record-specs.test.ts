@@ -10,10 +10,10 @@ const siblings = { resolution: { rule: 'siblings' } }
 /** Returns how a bucket runs a put: its access if it is plain, and otherwise the version and the quorum of its condition. */
 function planOf(
   level: string,
-  { condition = '@', ttl = '0', settings = {}, hasConditionalWrites = true } = {},
+  { condition = '@', ttl = '0', settings = {} } = {},
 ): string {
   const args = argumentsOf(['CASKADE.WRITE', 'a', '1', 'value', ttl, condition, level, '', '', '', '0'])
-  const plan = writeSpec.inBucket(args, bucketWith(settings), hasConditionalWrites)
+  const plan = writeSpec.inBucket(args, bucketWith(settings))
   return 'modifies' in plan ? `if ${/7\d/.exec(Buffer.from(plan.command).toString())}, w ${plan.w}` : plan.access
 }
 
@@ -23,7 +23,6 @@ test.each<[string, Parameters<typeof planOf>[1], string]>([
   ['quorum IFVERSION 71 MERGES', {}, 'if 71, w 0'],
   [' IFVERSION 71', { settings: siblings }, 'if 71, w 0'],
   [' IFVERSION 71 MERGES', { settings: siblings }, 'overwrite'],
-  [' IFVERSION 71', { hasConditionalWrites: false }, 'overwrite'],
   ['one IFVERSION 71', {}, 'overwrite'],
   ['eventual IFVERSION 71', { ttl: 'keep' }, 'replace'],
   ['2 IFVERSION 71', {}, 'overwrite'],
@@ -49,6 +48,6 @@ test.each([
   ['All', { level: 'all' }],
   ['4', { r: 4 }],
 ])('a read with the level %j', (level, quorum) => {
-  const plan = readSpec.inBucket(argumentsOf(['CASKADE.READ', 'a', level, '']), bucketWith(), true)
+  const plan = readSpec.inBucket(argumentsOf(['CASKADE.READ', 'a', level, '']), bucketWith())
   expect(plan).toEqual({ access: 'read', read: { ...quorum, isPlain: true }, returnsContext: true })
 })

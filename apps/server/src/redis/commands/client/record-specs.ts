@@ -116,7 +116,6 @@ function isCheckedUpdate(
 function writeInBucket(
   args: CommandArguments,
   bucket: MultiMasterBucket,
-  hasConditionalWrites: boolean,
 ): QuorumOptions | Omit<ConditionalWrite, 'key'> {
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
@@ -134,7 +133,7 @@ function writeInBucket(
   const condition = operations.hasCondition(0) ? args.view(1 + field.condition) : undefined
   if (condition !== undefined && condition[0] !== contextPrefix)
     return conditionalWrite(args, condition, bucket, quorum)
-  if (update !== null && hasConditionalWrites && isCheckedUpdate(bucket, quorum, update[3] !== undefined))
+  if (update !== null && isCheckedUpdate(bucket, quorum, update[3] !== undefined))
     return conditionalWrite(args, update[2]!, bucket, quorum)
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
   const access = type === 'delete' || keepsExpiry ? 'replace' : 'overwrite'

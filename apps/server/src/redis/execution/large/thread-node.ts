@@ -116,7 +116,7 @@ export class ThreadNode {
   }
 
   #newNode(runningStore: PartitionStore): LeaderHost {
-    const { limits, valueBytesMax, pageBytes, partitionCount, topology, nowMs, eventClasses, sources } = this.#job
+    const { limits, valueBytesMax, pageBytes, partitionCount, nowMs, eventClasses, sources } = this.#job
     const calls = this.#calls
     const deferred = { messages: [] as PublishedMessage[], leavesGarbage: false }
     this.deferred = deferred
@@ -159,7 +159,6 @@ export class ThreadNode {
       localMember: {
         partitionCount,
         partitionOf: this.partitionOf,
-        node: { topology },
         isStartingMember: false,
         buckets: this.#buckets,
       },
@@ -167,7 +166,6 @@ export class ThreadNode {
       store: { capabilities: { ordered: true }, scan: (range: ScanOptions) => storedKeys(runningStore, range) },
       cursors: this.cursors,
       router: {
-        mayHaveOldLeaders: false,
         refusal: (request: Request) => refusalOf(request, this.#buckets),
         route: { runMsMax: Number.POSITIVE_INFINITY, messageBytesMax: relayedBytesMax },
         runtime: { soon() {} },

@@ -15,8 +15,7 @@ import type { Partitions } from '../../strong/partitions.js'
 import { encodeLeased } from './range-job-format.js'
 
 /*
- * The write commands that scatter-gather jobs (`RangeJobs`) send, each for the keys of one partition. Without a
- * `leaseId`, they use only commands that cluster protocol 7 supports.
+ * The write commands that scatter-gather jobs (`RangeJobs`) send, each for the keys of one partition.
  */
 
 /** The first byte of a RESP integer reply. */
@@ -26,17 +25,9 @@ export async function deleteKeys(
   partitions: Pick<Partitions, 'execute'>,
   partition: number,
   keys: readonly Uint8Array[],
-  leaseId: string | undefined,
+  leaseId: string,
 ): Promise<void> {
-  if (leaseId !== undefined)
-    decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
-  else {
-    const command = encodeOperations(
-      keys.map((key) => withoutValue('delete', Buffer.from(key))),
-      false,
-    )
-    decodeOutcome((await partitions.execute(partition, command, true)).reply, command)
-  }
+  decodeVersions((await partitions.execute(partition, encodeLeased(leaseId, encodeDeletions(keys)), true)).reply)
 }
 
 /**
@@ -47,7 +38,7 @@ export async function deleteCollections(
   partitions: Pick<Partitions, 'execute'>,
   partition: number,
   keys: readonly Uint8Array[],
-  leaseId: string | undefined,
+  leaseId: string,
 ): Promise<void> {
   const argv = [Buffer.from('DEL'), ...keys]
   const args = new CommandArguments()
@@ -55,7 +46,7 @@ export async function deleteCollections(
   for (let i = 0, at = 0; i < argv.length; at += argv[i++]!.length) args.add(at, at + argv[i]!.length)
   const command = encodeRedisCommand(2, 0, args)
   try {
-    const { reply } = await partitions.execute(partition, leaseId ? encodeLeased(leaseId, command) : command, true)
+    const { reply } = await partitions.execute(partition, encodeLeased(leaseId, command), true)
     if (reply[0] === integerPrefix) return
   } catch (error) {
     if ((error as RequestError).code !== 'CASKADE_TOO_LARGE') throw error

@@ -47,15 +47,9 @@ export interface SubtaskRequest extends SubtaskBounds {
   readonly action: RangeAction
   /** The job's key ranges, ascending and non-overlapping. */
   readonly ranges: readonly { readonly gte: string; readonly lt?: string | undefined }[]
-  /**
-   * Whether the subtask runs at its partitions' leader. Before protocol 8 (9 for multi-master buckets), the coordinator
-   * runs subtasks itself, using commands that older nodes support.
-   */
-  readonly isAtLeader: boolean
-  /**
-   * The multi-master bucket that the subtask counts or clears. Such subtasks are sent to other nodes only since
-   * protocol 9.
-   */
+  /** Release 0.6.0 reads this field. */
+  readonly isAtLeader: true
+  /** The multi-master bucket that the subtask counts or clears. */
   readonly bucket?: SubtaskBucket | undefined
 }
 

@@ -113,8 +113,6 @@ export interface RangeJobsDeps extends SubtaskDeps {
     | 'partitionCount'
     | 'partitionOf'
     | 'buckets'
-    | 'hasRangeJobs'
-    | 'hasBucketJobs'
     | 'livingOthers'
     | 'peers'
     | 'timeouts'
@@ -234,19 +232,18 @@ export class RangeJobs implements SubtaskHost {
       )
       const hasTime =
         failedMs < Math.max(failureTimeoutMs, Math.min(runtime.nowMs() - failedMs - beganMs, failureTimeoutMsMax))
-      if (error !== undefined && !(hasTime && isRetryable(request, error.code))) failure ??= errorOf(error)
+      if (error !== undefined && !(hasTime && isRetryable(error.code))) failure ??= errorOf(error)
       running.delete(leader)
     }
 
     try {
       for (let last: string | undefined = ''; last !== undefined;) {
         if (failure !== undefined || !state.isWanted()) throw failure ?? unavailable()
-        const isAtLeader = bucket === undefined ? localMember.hasRangeJobs : localMember.hasBucketJobs
-        const leaderOf = (partition: number) => (isAtLeader ? this.#workerOf(job, partition) : node.member)
+        const leaderOf = (partition: number) => this.#workerOf(job, partition)
         for (const [leader, bounds] of cursors.begin(leaderOf, (leader) => running.has(leader)))
           running.set(
             leader,
-            runSubtask(leader, { about: 'range-subtask', action, ranges, isAtLeader, bucket, ...bounds }),
+            runSubtask(leader, { about: 'range-subtask', action, ranges, isAtLeader: true, bucket, ...bounds }),
           )
         if (running.size > 0) await Promise.race(running.values())
         last = cursors.lowest

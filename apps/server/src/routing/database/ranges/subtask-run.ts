@@ -61,18 +61,15 @@ export const failedSubtask = ({ code = 'CASKADE_INTERNAL', message }: Error & { 
 })
 
 /**
- * Whether a piece of a scatter-gather job (a subtask) may be retried after this error. If a bulk deletion's outcome is
- * unknown, its first attempt may still be running, and could delete keys after the client has got its reply. So it is
- * retried only if it ran at the leader, where a lease stops the first attempt.
+ * Whether a piece of a scatter-gather job (a subtask) may be retried after this error. That includes a deletion whose
+ * outcome is unknown, because a lease stops its first attempt.
  */
-export const isRetryable = ({ action, isAtLeader }: SubtaskRequest, code: string): boolean =>
-  code === 'CASKADE_UNCERTAIN'
-    ? isAtLeader || action.name !== 'clear'
-    : code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
+export const isRetryable = (code: string): boolean =>
+  code === 'CASKADE_UNCERTAIN' || code === 'CASKADE_UNAVAILABLE' || code === 'CASKADE_CLOSED'
 
 /**
  * Executes one subtask (about a second of work) of a scatter-gather job in the strong buckets: scans the keys of some
- * partitions, and counts, deletes or indexes them. `RangeJobs` creates it, normally at the partitions' leader.
+ * partitions, and counts, deletes or indexes them. `RangeJobs` creates it at the partitions' leader.
  *
  * A partition that fails is dropped from the subtask and omitted from `completed`, so that the coordinator retries it.
  */
@@ -101,7 +98,7 @@ export class SubtaskRun {
     this.#beganMs = runtime.nowMs()
     this.#steps = new WriteSteps(runtime, keysPerStep)
     this.#activePartitions = new Set(
-      request.partitions.filter((each) => !request.isAtLeader || node.strong?.status(each)?.leads),
+      request.partitions.filter((each) => node.strong?.status(each)?.leads),
     )
     if (this.#activePartitions.size < request.partitions.length)
       this.#error = failedSubtask(partitionError('unavailable')).error
@@ -187,8 +184,8 @@ export class SubtaskRun {
 
   async #writeBatch(): Promise<void> {
     const { partitions } = this.#host.deps
-    const { action, isAtLeader } = this.#request
-    const leaseId = isAtLeader ? this.#lease.id : undefined
+    const { action } = this.#request
+    const leaseId = this.#lease.id
     const keys = ([] as Uint8Array[]).concat(...Object.values(this.#keys))
     const collections = this.#collections
     this.#keys = []
@@ -239,7 +236,7 @@ export class SubtaskRun {
     await Promise.all(sortedByPartition(keys, (key) => localMember.partitionOf(key, 0, key.length)).map(writeIn))
     for (const failure of failures) {
       this.#error = failedSubtask(failure).error
-      if (!isRetryable(this.#request, this.#error!.code)) throw failure
+      if (!isRetryable(this.#error!.code)) throw failure
     }
     // If a partition has failed and this piece of the job has already run for a whole request timeout, stop here. Each
     // further chunk of keys might wait for another timeout.

@@ -21,7 +21,7 @@ interface Command {
  * Chains the commands like a connection, and returns the requests and the replies in their order. `outcomes` has the
  * number of commands that each request runs, or its error code. By default it runs all.
  */
-async function stepsOf(commands: (string | Command)[], outcomes: (number | string)[] = [], takesPipelines = true) {
+async function stepsOf(commands: (string | Command)[], outcomes: (number | string)[] = []) {
   const steps: string[] = []
   const run = async ({ command }: ConditionalWrite) => {
     const sent = isPipeline(command) ? decodePipeline(command).map((each) => each.command) : undefined
@@ -30,7 +30,7 @@ async function stepsOf(commands: (string | Command)[], outcomes: (number | strin
     if (typeof outcome === 'string') throw new RequestError(`CASKADE_${outcome}` as never, outcome)
     return { reply: sent === undefined ? command : encodeReplies(sent.slice(0, outcome)), written: undefined }
   }
-  const runners = [0, 1].map(() => ({ takesPipelines, run }))
+  const runners = [0, 1].map(() => ({ run }))
   let last: OrderedRun | undefined
   for (const each of commands) {
     const {

@@ -16,7 +16,6 @@ export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | '
 
 /** Runs commands on one key: `ConditionalWrites` or `ReadOnlyCommands`. */
 export interface CommandRunner {
-  readonly takesPipelines: boolean
   run(write: ConditionalWrite, deadlineMs: number): Promise<ConditionalResult>
 }
 
@@ -60,7 +59,7 @@ export async function sendRequest(
   const { runner, key, request } = routed
   // The connection is still submitting the commands that have arrived with this one.
   await undefined
-  const isAlone = request.usesVersions === true || !runner.takesPipelines
+  const isAlone = request.usesVersions === true
   const pipeline = isAlone ? [] : pipelineFrom(first, routed)
   const { command, modifies } = isAlone ? request : encodePipeline(pipeline.map(([, each]) => each))
   let result: ConditionalResult

@@ -60,7 +60,6 @@ class Rig {
   reservation: Uint8Array | undefined
   isQueueFull = false
   bucketW = 2
-  protocol = 10
   isDown = false
   dead: number[] = []
   slow: number[] = []
@@ -90,7 +89,7 @@ class Rig {
         return { monotonicMs: runtime.nowMs(), wallMs: runtime.wallMs() }
       },
       get topology() {
-        return { protocol: rig.protocol, rows: [[{ leader: rig.leader, owners: [1, 2, 4] }]] }
+        return { rows: [[{ leader: rig.leader, owners: [1, 2, 4] }]] }
       },
       isResponsive: (member: number) => !this.slow.includes(member),
       strong: {
@@ -512,19 +511,12 @@ describe('batches', () => {
 })
 
 describe('between nodes', () => {
-  test.each([
-    [10, false],
-    [11, true],
-  ])('with protocol %i, leaders take pipelines: %s', (protocol, takesPipelines) => {
-    expect(Object.assign(new Rig(), { protocol }).conditional.takesPipelines).toBe(takesPipelines)
-  })
 
   test.each([
     [{}, true, 'reserve, read'],
     [{ isDown: true }, false, 'reserve, read'],
     [{ dead: [2] }, true, 'reserve, read'],
     [{ dead: [2, 3] }, false, 'reserve, read'],
-    [{ protocol: 9 }, false, 'CASKADE_UPGRADE_NEEDED'],
   ])('with %j, an expiry change may go to the leader: %s', async (fields, isAvailable, steps) => {
     const rig = Object.assign(new Rig(), fields)
     const bucket = { replication: { n: 3 } } as MultiMasterBucket

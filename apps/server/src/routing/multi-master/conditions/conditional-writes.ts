@@ -48,25 +48,11 @@ export class ConditionalWrites implements CommandRunner {
     this.#localMember = deps.localMember
   }
 
-  /** Whether all nodes support conditional writes. */
-  get areSupported(): boolean {
-    return protocolOf(this.#localMember.node.topology!) >= gates.bucketConditions.protocol
-  }
-
-  get takesPipelines(): boolean {
-    return protocolOf(this.#localMember.node.topology!) >= gates.bucketScripts.protocol
-  }
-
-  /** Throws unless all nodes support conditional writes. */
-  checkProtocol(): void {
-    requireGate(this.#localMember, gates.bucketConditions, 'conditional writes in multi-master buckets')
-  }
-
-  /** Whether all nodes support conditional writes, and the key seems to have a leader and a majority of its replicas. */
+  /** Whether the key seems to have a leader and a majority of its replicas. */
   seemAvailable(bucket: MultiMasterBucket, key: Uint8Array): boolean {
     const localMember = this.#localMember
     const partition = localMember.partitionOf(key, 0, key.length)
-    if (!this.areSupported || localMember.node.strong?.works(partition) !== true) return false
+    if (localMember.node.strong?.works(partition) !== true) return false
     const dead = localMember.node.strong?.dead ?? []
     const replicas = this.#deps.bucketKeys.localRecords(bucket).readers(partition)
     const needed = Math.min(conditionalQuorum(bucket.replication), replicas.length)

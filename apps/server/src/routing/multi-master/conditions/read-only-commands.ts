@@ -14,7 +14,6 @@ interface ReadOnlyDeps extends BatchDeps {
 
 /** Runs scripts and EXECs that only read one multi-master key. They need no leader, but one read at the bucket's R. */
 export class ReadOnlyCommands implements CommandRunner {
-  readonly takesPipelines = true
   readonly #deps: ReadOnlyDeps
 
   constructor(deps: ReadOnlyDeps) {

@@ -38,14 +38,13 @@ export class BucketIndexes {
   /** Throws unless an index can have this prefix. */
   checkPrefix(prefix: string): void {
     const { localMember } = this.#deps
-    const [store, other] = storesOfIndex(localMember.node.topology ?? {}, prefix)
+    const [, other] = storesOfIndex(localMember.node.topology ?? {}, prefix)
     if (other !== undefined)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
         'the keys of an index must be all strong, or all in one multi-master bucket, but the prefix ' +
           `${JSON.stringify(prefix)} covers several buckets: create an index for each, with a prefix inside it`,
       )
-    if (store !== '') requireGate(localMember, gates.bucketIndexes, 'indexes of multi-master buckets')
   }
 
   /** Starts the tasks. */
