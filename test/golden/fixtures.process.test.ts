@@ -48,48 +48,63 @@ const request = ({ http }: Ports, path: string, init?: RequestInit) =>
   fetch(`http://127.0.0.1:${http}/api/v1/${path}`, init)
 const upgradeOf = async (ports: Ports) => (await request(ports, 'cluster/upgrade')).json()
 
-test.for(cases)('$title opens with everything that the release has answered, and takes writes', async (fixture, { skip }) => {
-  if (fixture.state === 'etcd' && !hasEtcd()) skip('it needs etcd and etcdctl')
-  using directory = new TemporaryDirectory()
-  unpack(fixture, directory.path)
-  await using etcd = fixture.state === 'etcd' ? new EtcdProcess('http', etcdHost) : undefined
-  await etcd?.restore(join(directory.path, 'etcd.db'))
-  if (fixture.encryption !== undefined) {
-    const rewrite = ['key', 'rewrite', directory.path, '--encryption-key-command', `echo ${fixture.encryption.keys[0]}`]
-    await promisify(execFile)(process.execPath, [caskadePath, ...rewrite])
-  }
-  const answers = readFileSync(join(directory.path, 'answers.ndjson'), 'utf8').trimEnd().split('\n')
-  // Later releases may add members to an answer.
-  const findsEverything = async (ports: Ports) => {
-    const parse = (line: string): unknown => JSON.parse(line)
-    expect((await readContent(fixture, ports)).map(parse)).toMatchObject(answers.map(parse))
-    expect(await readBalance(ports)).toBe(balance)
-  }
-  const isCluster = fixture.nodes > 1
+test.for(cases)(
+  '$title opens with everything that the release has answered, and takes writes',
+  async (fixture, { skip }) => {
+    if (fixture.state === 'etcd' && !hasEtcd()) skip('it needs etcd and etcdctl')
+    using directory = new TemporaryDirectory()
+    unpack(fixture, directory.path)
+    await using etcd = fixture.state === 'etcd' ? new EtcdProcess('http', etcdHost) : undefined
+    await etcd?.restore(join(directory.path, 'etcd.db'))
+    if (fixture.encryption !== undefined) {
+      const rewrite = [
+        'key',
+        'rewrite',
+        directory.path,
+        '--encryption-key-command',
+        `echo ${fixture.encryption.keys[0]}`,
+      ]
+      await promisify(execFile)(process.execPath, [caskadePath, ...rewrite])
+    }
+    const answers = readFileSync(join(directory.path, 'answers.ndjson'), 'utf8').trimEnd().split('\n')
+    // Later releases may add members to an answer.
+    const findsEverything = async (ports: Ports) => {
+      const parse = (line: string): unknown => JSON.parse(line)
+      expect((await readContent(fixture, ports)).map(parse)).toMatchObject(answers.map(parse))
+      expect(await readBalance(ports)).toBe(balance)
+    }
+    const isCluster = fixture.nodes > 1
 
-  await withNodes(fixture, directory.path, async ([first, ...others]) => {
-    // Each node has started, and takes part.
-    if (isCluster)
-      await vi.waitFor(async () => {
-        expect(await upgradeOf(first!)).toMatchObject({ protocol: lowestProtocol, nodes: Array(fixture.nodes).fill({ highest: highestProtocol }) })
-        expect(await (await request(first!, 'cluster')).json()).toMatchObject({ withoutLeader: 0, withFewerCopies: 0 })
-      }, pollOptions)
-    await findsEverything(others.at(-1) ?? first!)
-    const body = JSON.stringify({ value: 'new' })
-    const headers = { 'content-type': 'application/json' }
-    expect((await request(first!, 'kv/new', { method: 'PUT', headers, body })).status).toBe(200)
-    expect((await request(first!, 'cluster/upgrade/finish', { method: 'POST' })).status).toBe(200)
-  })
-  // The archives of earlier releases have the formats of the latest one by now.
-  if (releasedProtocolOf(fixture) < lowestProtocol) return
+    await withNodes(fixture, directory.path, async ([first, ...others]) => {
+      // Each node has started, and takes part.
+      if (isCluster)
+        await vi.waitFor(async () => {
+          expect(await upgradeOf(first!)).toMatchObject({
+            protocol: lowestProtocol,
+            nodes: Array(fixture.nodes).fill({ highest: highestProtocol }),
+          })
+          expect(await (await request(first!, 'cluster')).json()).toMatchObject({
+            withoutLeader: 0,
+            withFewerCopies: 0,
+          })
+        }, pollOptions)
+      await findsEverything(others.at(-1) ?? first!)
+      const body = JSON.stringify({ value: 'new' })
+      const headers = { 'content-type': 'application/json' }
+      expect((await request(first!, 'kv/new', { method: 'PUT', headers, body })).status).toBe(200)
+      expect((await request(first!, 'cluster/upgrade/finish', { method: 'POST' })).status).toBe(200)
+    })
+    // The archives of earlier releases have the formats of the latest one by now.
+    if (releasedProtocolOf(fixture) < lowestProtocol) return
 
-  await withNodes(fixture, directory.path, async ([first]) => {
-    expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
-    expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
-    await findsEverything(first!)
-    if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: highestProtocol, done: true })
-  })
-})
+    await withNodes(fixture, directory.path, async ([first]) => {
+      expect(await (await request(first!, 'kv/new')).json()).toMatchObject({ value: 'new' })
+      expect((await request(first!, 'kv/new', { method: 'DELETE' })).status).toBe(200)
+      await findsEverything(first!)
+      if (isCluster) expect(await upgradeOf(first!)).toMatchObject({ protocol: highestProtocol, done: true })
+    })
+  },
+)
 
 test.each(fixtures.filter(({ hasOutages }) => hasOutages))(
   '$name keeps its outage and its maintenance',

@@ -53,7 +53,11 @@ const untilWhole = (node: Node) =>
   }, pollOptions)
 
 const doctor = ({ http }: Node): Promise<string> =>
-  new Promise((resolve) => execFile(process.execPath, [caskadePath, 'doctor', '--url', `http://127.0.0.1:${http.port}`], (_, out) => resolve(out)))
+  new Promise((resolve) =>
+    execFile(process.execPath, [caskadePath, 'doctor', '--url', `http://127.0.0.1:${http.port}`], (_, out) =>
+      resolve(out),
+    ),
+  )
 
 const latest = releases.at(-1)!.commit
 const whyNot = whyNotBuildable(latest)
@@ -73,7 +77,10 @@ test.skipIf(whyNot !== undefined)(
     )
     const returned = await start(2, {}, old.startNode)
     await untilWhole(returned)
-    await vi.waitFor(async () => expect((await ask(portsOf(first), 'POST', 'cluster/upgrade/finish'))[0]).toBe(200), pollOptions)
+    await vi.waitFor(
+      async () => expect((await ask(portsOf(first), 'POST', 'cluster/upgrade/finish'))[0]).toBe(200),
+      pollOptions,
+    )
     await stop(returned)
     const upgraded = await start(2)
     for (const node of [upgraded, second]) await untilWhole(node)
@@ -87,13 +94,18 @@ test.each([/^8381557-cluster-stopped/, /^78dd70a2-cluster-stopped/])(
     const { directory, start, stop, answers, content } = await unpacked(name)
     // A copy of an open directory is what a kill leaves.
     const copies: string[] = []
-    const copy = () => cpSync(join(directory, 'node-1'), copies[copies.push(join(directory, `killed-${copies.length}`)) - 1]!, { recursive: true })
+    const copy = () =>
+      cpSync(join(directory, 'node-1'), copies[copies.push(join(directory, `killed-${copies.length}`)) - 1]!, {
+        recursive: true,
+      })
     const around = <T extends object>(prototype: T, method: keyof T) => {
       const original = prototype[method] as (...args: unknown[]) => Promise<unknown>
-      return vi.spyOn(prototype as Record<keyof T, typeof original>, method as never).mockImplementationOnce(async function (this: T, ...args: unknown[]) {
-        copy()
-        return original.apply(this, args).finally(copy)
-      } as never)
+      return vi
+        .spyOn(prototype as Record<keyof T, typeof original>, method as never)
+        .mockImplementationOnce(async function (this: T, ...args: unknown[]) {
+          copy()
+          return original.apply(this, args).finally(copy)
+        } as never)
     }
     const spies = [around(NodeStores.prototype, 'openDisk'), around(FormatGate.prototype, 'raise')]
     await stop(await start(0))
@@ -128,9 +140,20 @@ test('a history from before the changes of buckets were published resets their r
 test('a fence in the future heals, and doctor names it', async () => {
   const { startAll, stop } = await unpacked(/-future-fence$/)
   const errorMs = writtenAtMs + 300_000 - Date.now()
-  const [first, second, third] = (await startAll({ clock: () => Date.now() + errorMs, repairIntervalSeconds: 1 })) as [Node, Node, Node]
+  const [first, second, third] = (await startAll({ clock: () => Date.now() + errorMs, repairIntervalSeconds: 1 })) as [
+    Node,
+    Node,
+    Node,
+  ]
   const values = async (level: string) =>
-    new Set(await Promise.all(fencedKeys.map(async (key) => ((await ask(portsOf(first), 'GET', `kv/${key}?consistency=${level}`))[1] as { value?: string }).value)))
+    new Set(
+      await Promise.all(
+        fencedKeys.map(
+          async (key) =>
+            ((await ask(portsOf(first), 'GET', `kv/${key}?consistency=${level}`))[1] as { value?: string }).value,
+        ),
+      ),
+    )
   await expect.poll(() => values('one'), pollOptions).toEqual(new Set(['tea']))
   await expect
     .poll(async () => doctor(first), pollOptions)

@@ -243,10 +243,7 @@ if (protocol < highestProtocol) {
 
     test('an old node cannot join', async () => {
       const starting = at(4).start().catch(String)
-      await vi.waitFor(
-        () => expect(at(4).output).toMatch(/no protocol version in common/),
-        pollOptions,
-      )
+      await vi.waitFor(() => expect(at(4).output).toMatch(/no protocol version in common/), pollOptions)
       await at(4).stop('SIGKILL')
       await starting
       expect(await (await request(1, 'cluster/upgrade')).json()).toMatchObject({ nodes: { length: 3 } })

@@ -89,8 +89,8 @@ export class UsedFeatures {
 
   async #expectRecords(ports: Ports): Promise<void> {
     expect(await asShop(ports, 'XINFO CONSUMERS stream packers')).toContain(`pending\r\n:${this.#orders.length}\r\n`)
-      expect(await asShop(ports, 'PFCOUNT visitors')).toBe(`:${this.#orders.length}\r\n`)
-      expect(stringsIn(await asShop(ports, 'CONFIG GET maxmemory'))).toEqual(['maxmemory', `${2 ** 30}`])
+    expect(await asShop(ports, 'PFCOUNT visitors')).toBe(`:${this.#orders.length}\r\n`)
+    expect(stringsIn(await asShop(ports, 'CONFIG GET maxmemory'))).toEqual(['maxmemory', `${2 ** 30}`])
     const listings = ['LRANGE list 0 -1', 'HKEYS hash', 'SMEMBERS set', 'ZRANGE zset 0 -1', 'XRANGE stream - +']
     for (const command of [...listings, 'CASKADE.QUERY by-number']) {
       const found = stringsIn(await asShop(ports, command)).filter((word) => word?.startsWith('order:'))

@@ -1,4 +1,3 @@
-import { foundTogether } from '@caskade/cluster'
 import { multiMasterKind, strongKind } from '@caskade/server/bucket-kinds'
 import { createTestCluster } from '@caskade/server/testing'
 import type { Browser, Page } from 'playwright-core'
@@ -94,7 +93,6 @@ describe.skipIf(!hasChromium)('the admin page with buckets', () => {
     await page.getByText('Saved likes:1.').waitFor()
     expect(await get('likes:1')).toContain('edited')
   })
-
 
   test('keys and prefixes are shown with their invisible characters escaped', async () => {
     const { url, put, putBucket } = await start(strongKind, { partitions: 4 })

@@ -1,5 +1,4 @@
 import { isUtf8 } from 'node:buffer'
-import { foundTogether } from '@caskade/cluster'
 import { ciCases } from '@caskade/engine/testing'
 import { freePort, RespClient } from '@caskade/loadgen/testing'
 import { type BucketKind, bucketKinds, strongKind } from '@caskade/server/bucket-kinds'
@@ -270,7 +269,6 @@ describe.skipIf(!hasChromium)('the admin page', () => {
       expect(problems).toEqual([])
     },
   )
-
 
   test.each(bucketKinds)(
     'an edit keeps a binary key, long numbers and the expiry, and does not replace a newer write ($name)',

@@ -46,7 +46,6 @@ async function request(method: string, path: string, body?: string, signal?: Abo
       'Nothing was changed: another client has written or deleted this key in the meantime. Reload it first.',
     )
   const message = `The node answered: ${error?.message ?? response.statusText}.`
-  if (error?.code === 'CASKADE_UPGRADE_NEEDED') throw new UpgradeNeededError(message)
   if (error?.code === 'CASKADE_BAD_REQUEST') throw new BadRequestError(message)
   throw error?.code === 'CASKADE_NOT_FOUND' ? new NotFoundError(message) : new Error(message)
 }
@@ -54,7 +53,6 @@ async function request(method: string, path: string, body?: string, signal?: Abo
 export class BadRequestError extends Error {}
 class ConflictError extends Error {}
 class NotFoundError extends Error {}
-class UpgradeNeededError extends Error {}
 
 /** Decodes a percent-encoded key into a string with one character per byte. */
 const latin1Of = (key: string) =>
@@ -153,11 +151,7 @@ async function replace(key: string, { version, context }: ExpectedVersion, field
   if (context === undefined) return conditional()
   const { rule, n = 0, r = 0, w = 0 } = bucketOf(await listBuckets(), key) ?? {}
   if (rule === 'siblings' || 2 * Math.max(r, w) <= n) return plain()
-  return conditional().catch((error: unknown) => {
-    // Before `caskade upgrade finish`, multi-master buckets have no conditions.
-    if (error instanceof UpgradeNeededError) return plain()
-    throw error
-  })
+  return conditional()
 }
 
 function base64Of(bytes: Uint8Array): string {
@@ -190,10 +184,7 @@ export async function writeRecord(
     const fields = { type: 'put', ...expiry }
     await (expected ? replace(key, expected, fields, valueMembers(value)) : write(key, fields, valueMembers(value)))
   } catch (error) {
-    if (expected?.version !== 0) throw error
-    // Before `caskade upgrade finish`, multi-master buckets have no conditions, so look for the key with a read.
-    if (error instanceof UpgradeNeededError && (await readRecord(key)) === null) return writeRecord(key, value, expiry)
-    throw error instanceof ConflictError || error instanceof UpgradeNeededError ? new Error(keyExistsMessage) : error
+    throw expected?.version === 0 && error instanceof ConflictError ? new Error(keyExistsMessage) : error
   }
 }
 

@@ -1,11 +1,9 @@
-import { foundTogether } from '@caskade/cluster'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from './test-cluster/index.js'
 import type { ApiResponse } from './testing/api-client.js'
 import { bucketClient } from './testing/bucket-client.js'
 import { caskade } from './testing/caskade-process.js'
 import { redisClient } from './testing/redis-client.js'
-import { testNode } from './testing/test-node.js'
 
 // Conditional writes in multi-master buckets, as clients see them. Most tests compare a bucket with strong keys.
 
@@ -321,7 +319,6 @@ describe('the command line', () => {
     expect([out, valuesOf(await at(1).get(key)).length]).toEqual([expect.stringContaining('skipped 1 bad line'), 1])
   })
 })
-
 
 test('an isolated node refuses conditional writes, and still deletes and sets expiries with small quorums', async () => {
   await using split = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 1500 } })

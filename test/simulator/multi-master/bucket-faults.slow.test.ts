@@ -76,24 +76,21 @@ test.for(ciCases(silences, 0))(
   },
 )
 
-test.for(seeds)(
-  'concurrent replacing writes to one key all succeed without a retry, seed %i',
-  async (seed) => {
-    const { world, use, routers } = await cluster(seed)
-    const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
-    await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', settings))
-    await world.run(world.nowMs + 500)
-    const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitWrite'))
-    const writers = 30
-    const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
-    const errors: unknown[] = []
-    for (let i = 0; i < writers; i++)
-      world.nodes[i % 3]!.process!.server!.use(
-        (router) => router.writePerPartition([{ ...put, value: Buffer.from(`${i}`) }], {}, nobody, 'replace'),
-        (_, error) => errors.push(error),
-      )
-    await world.run(world.nowMs + 10_000, () => errors.length === writers)
-    expect(errors).toEqual(Array(writers).fill(undefined))
-    expect(spies.flatMap(({ mock }) => mock.calls)).toHaveLength(writers)
-  },
-)
+test.for(seeds)('concurrent replacing writes to one key all succeed without a retry, seed %i', async (seed) => {
+  const { world, use, routers } = await cluster(seed)
+  const settings = { kind: 'multi-master', rule: 'siblings', siblingsMax: 4 } as const
+  await use(({ clusterParts }) => clusterParts!.bucketSettings.put('m:', settings))
+  await world.run(world.nowMs + 500)
+  const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitWrite'))
+  const writers = 30
+  const put = { type: 'put' as const, key: Buffer.from('m:hot'), tag: 0, expiresAt: 0, ttlMs: 0, conditions: [] }
+  const errors: unknown[] = []
+  for (let i = 0; i < writers; i++)
+    world.nodes[i % 3]!.process!.server!.use(
+      (router) => router.writePerPartition([{ ...put, value: Buffer.from(`${i}`) }], {}, nobody, 'replace'),
+      (_, error) => errors.push(error),
+    )
+  await world.run(world.nowMs + 10_000, () => errors.length === writers)
+  expect(errors).toEqual(Array(writers).fill(undefined))
+  expect(spies.flatMap(({ mock }) => mock.calls)).toHaveLength(writers)
+})

@@ -146,7 +146,6 @@ test.each([1, 2])('a clear with r = %i deletes values that only one owner has', 
   expect(new Set(results.map(({ status }) => status))).toEqual(new Set(['notFound']))
 })
 
-
 test('a listing does not trust a record that a crash could undo', async () => {
   const deployment = await filled(1, 3, bucketKeys(1), { n: 1, r: 1, w: 1 })
   const replica = [0, 1, 2].find((node) => {

@@ -4,13 +4,11 @@ import { temporaryKeepMs } from '@caskade/backup/node-side'
 import { foundTogether } from '@caskade/cluster'
 import { openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
-import { RespClient } from '@caskade/loadgen/testing'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type TestNode, temporaryDirectory, testNode } from '../testing/test-node.js'
 
 /* Tests backups of strong buckets. bucket-backup.slow.test.ts tests the same faults with multi-master buckets. */
 
-type Founder = Parameters<typeof foundTogether>[0][number]
 
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
 
@@ -52,7 +50,6 @@ test('each of three members backs up every acknowledged write', async () => {
     expect(await valuesIn(path)).toEqual(keys.map(() => `${round}`))
   }
 })
-
 
 test('a member that cannot reach all leaders makes no backup', async () => {
   const cluster = await clusterOf(3)

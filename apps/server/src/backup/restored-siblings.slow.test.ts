@@ -1,11 +1,9 @@
 import { createHash } from 'node:crypto'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { listBackup, verifyBackup } from '@caskade/backup'
 import type { Client } from '@caskade/client'
-import { foundTogether } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
 import { rounds } from '@caskade/engine/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { startScratchNode } from '../cli/backup/scratch-node.js'
@@ -158,4 +156,3 @@ test.for(['ndjson', 'csv'])('an export as %s is imported, and replaces what the 
   await succeeds('import', file, '--records-only', '--url', cluster.url)
   expect(await stateOf(cluster.node(1).server)).toEqual(expected)
 })
-

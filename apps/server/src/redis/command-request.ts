@@ -97,11 +97,7 @@ export class CommandRequest implements Request {
 
   get allowsEmptyKey(): boolean {
     const { command } = this
-    if (
-      command.runOnKeys === undefined ||
-      command.recordSpec !== undefined
-    )
-      return false
+    if (command.runOnKeys === undefined || command.recordSpec !== undefined) return false
     return command.script !== undefined || readsOrDeletes(command)
   }
 

@@ -1,6 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { PeerTransport } from '@caskade/cluster/testing'
 import { openStore } from '@caskade/engine'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../node.js'
@@ -82,7 +80,6 @@ test('a cluster that has such a record already copies it', async () => {
   const { second } = await clusterWithLongRecord()
   await expect.poll(() => second.store.getSync(Buffer.from('video'))?.length, pollOptions).toBe(33 * MiB)
 })
-
 
 test('the longest key and the longest record reach all nodes, and each node reads, lists and changes them', async () => {
   const { start, peer, url, dataDir, run } = await fixedNodes({

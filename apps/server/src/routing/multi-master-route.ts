@@ -1,5 +1,5 @@
-import { type CommandStore, joinContexts, type KeyResult, type Level, protocolOf } from '@caskade/cluster'
-import { gates, type RestoredRecord } from '@caskade/cluster/internal'
+import { type CommandStore, joinContexts, type KeyResult, type Level } from '@caskade/cluster'
+import type { RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
 import {
   bucketLabel,
@@ -22,7 +22,6 @@ import { RequestError } from '../keyspace/request-error.js'
 import type { ClearQuorum } from './database/ranges/range-job-format.js'
 import type { RangeJob, RangeJobs } from './database/ranges/range-jobs.js'
 import type { LocalMember } from './member/local-member.js'
-import { requireGate } from './member/protocol-gate.js'
 import type { BucketListing } from './multi-master/bucket-listing.js'
 import type { ListedKey } from './multi-master/bucket-pages.js'
 import { conditionalWriteOf, needsLeader, onlyMustExist } from './multi-master/conditions/conditional-operations.js'

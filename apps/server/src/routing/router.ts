@@ -1,5 +1,5 @@
-import { type Level, protocolOf } from '@caskade/cluster'
-import { byPartition, gates } from '@caskade/cluster/internal'
+import type { Level } from '@caskade/cluster'
+import { byPartition } from '@caskade/cluster/internal'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type MemberPage, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'

@@ -72,10 +72,13 @@ describe('taking back a change of a bucket', () => {
     ['322', '313', '322', '322'],
     ['313', '331', '313', '313'],
     ['322', '313', '332', '333>332 32'],
-  ])('a stored change from %s to %s without the earlier values, after the request %s, is %s', (first, second, third, expected) => {
-    const result = after(withoutOrigin(after(five({ buckets: [bucket(first)] }), alter(second))), alter(third))
-    expect([described(result), result.moves.length]).toEqual([expected, Number(expected.includes('>'))])
-  })
+  ])(
+    'a stored change from %s to %s without the earlier values, after the request %s, is %s',
+    (first, second, third, expected) => {
+      const result = after(withoutOrigin(after(five({ buckets: [bucket(first)] }), alter(second))), alter(third))
+      expect([described(result), result.moves.length]).toEqual([expected, Number(expected.includes('>'))])
+    },
+  )
 
   test('every interim quorum contains an earlier one, after any two requests', () => {
     const all = [1, 2, 3, 4, 5].flatMap((n) =>
@@ -98,7 +101,6 @@ describe('taking back a change of a bucket', () => {
         }
     expect(checked).toBe(35 ** 3)
   })
-
 
   test('moves to other replicas go on, and so do all moves while another bucket changes', () => {
     const buckets = [bucket('322'), bucket('111', { name: 'c', number: 2 })]

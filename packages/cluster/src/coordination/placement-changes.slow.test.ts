@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict'
-import { createHash } from 'node:crypto'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { countLeaders } from '../placement/leader-policy.js'
 import { fairShares, groupsBy, hostOf, spreadLimitsOf, zoneOf } from '../placement/quota-policy.js'
 import { loadsOf } from '../port/claim.js'
-import { highestProtocol } from '../port/protocol.js'
 import { defaultSettings, isPlaced, type Topology } from '../port/topology.js'
 import { replicaChanges } from '../testing/replica-changes.js'
 import { createTopology, type NewNode } from './create-topology.js'
@@ -259,7 +257,9 @@ describe('a stored cluster without a copyset ring', () => {
   const all = range(1, 11)
   const triples = all.flatMap((a) => all.flatMap((b) => all.flatMap((c) => (a < b && b < c ? [[a, b, c]] : []))))
   const { circle: _, ...founded } = found(flat, 10)
-  const target = founded.target.map((last, partition) => (partition < 8 * triples.length ? triples[partition % triples.length]! : last))
+  const target = founded.target.map((last, partition) =>
+    partition < 8 * triples.length ? triples[partition % triples.length]! : last,
+  )
   const upgraded: Topology = { ...founded, claim: target, target, rows: initialConfigs(target) }
 
   test('moves nothing extra for a replacement', () => {

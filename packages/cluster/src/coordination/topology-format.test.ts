@@ -124,7 +124,10 @@ function sealed(magic: string, rest: string): Buffer {
 test('golden: a topology of an earlier protocol gets the lowest one, and the bytes of that', () => {
   const current = sealed('43505432', `${golden.slice(16)}000000000b`)
   expect(Buffer.from(encodeTopology(small))).toEqual(current)
-  const earlier = [Buffer.from(golden, 'hex'), ...['06', '0a'].map((last) => sealed('43505432', `${golden.slice(16)}00000000${last}`))]
+  const earlier = [
+    Buffer.from(golden, 'hex'),
+    ...['06', '0a'].map((last) => sealed('43505432', `${golden.slice(16)}00000000${last}`)),
+  ]
   for (const bytes of earlier) {
     const decoded = decodeTopology(bytes)
     expect([decoded, Buffer.from(encodeTopology(decoded))]).toEqual([small, current])

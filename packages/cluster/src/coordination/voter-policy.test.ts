@@ -30,4 +30,3 @@ test.for([onHosts, inZones])('there are three voters where five would have a maj
 test('when one of five voters leaves, three of the four stay, in different zones', () => {
   expect(chooseVoters(inZones('aabc'), [1, 2, 3, 4], cluster())).toEqual([1, 3, 4])
 })
-

@@ -253,7 +253,6 @@ test.each([
   },
 )
 
-
 test('a power loss counts together with that of a peer, unless the peer has fsynced in between', () => {
   const rig = new Rig(undefined, { hadPowerLoss: true })
   const flags = [5, 5, 6].map((n) => rig.hear(2, { own: counters(n), requestsReply: true })[0]!.hadPowerLoss)

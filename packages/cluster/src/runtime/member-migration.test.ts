@@ -1,18 +1,17 @@
 import { expect, test } from 'vitest'
 import { storedProtocol, storeTopology } from '../coordination/topology-exchange.js'
-import type { Topology } from '../port/topology.js'
 import { ModelReplicaStore } from '../testing/model-replica-store.js'
-import { bucketOf, sketch } from '../testing/topology-sketch.js'
+import { bucketOf, type Sketch, sketch } from '../testing/topology-sketch.js'
 import type { Hello } from './handshake-format.js'
 import { openMigrated } from './member-migration.js'
 
 type Answer = Partial<Hello> | { refused: Partial<Hello> } | 'silent'
-const history = { catalog: { revision: 1, value: { id: 'a', history: {} } } } as Partial<Topology>
+const history = { catalog: { revision: 1, value: { id: 'a', history: {} } } } as Sketch
 const buckets = { buckets: [bucketOf(3, 2, 2)] }
 const migration = ['ask', 'ask', 'state 7', 'open', 'all 11', 'sync']
 
 /** Opens node 1 of three, and returns its steps, followed by the stored protocol and any owed reset. */
-async function open(fields: Partial<Topology>, answers: Answer[] = [{}, {}], failing?: string) {
+async function open(fields: Sketch, answers: Answer[] = [{}, {}], failing?: string) {
   const state = new ModelReplicaStore()
   const sketched = sketch({ nodes: 3, ...fields })
   const members = sketched.members.map((member) => ({ ...member, address: `host:${member.number}` }))
@@ -33,7 +32,10 @@ async function open(fields: Partial<Topology>, answers: Answer[] = [{}, {}], fai
   await openMigrated({
     id: members[0]!.id,
     transport: { clusterId: 'own', identify },
-    stores: { state, stateStore: { raiseFormat: (version: number) => step(`state ${version}`), sync: () => step('sync') } },
+    stores: {
+      state,
+      stateStore: { raiseFormat: (version: number) => step(`state ${version}`), sync: () => step('sync') },
+    },
     formats: { raise: (protocol: number) => step(`all ${protocol}`) },
     openDisk: () => step('open'),
   } as never).catch(({ message }: Error) => steps.push(message))
@@ -57,10 +59,19 @@ test.each<[Answer[], boolean]>([
   [[{}, { refused: { lowest: 10 } }], false],
   [['silent', { lowest: 10 }], false],
 ])('after the answers %j, it migrates: %s', async (answers, migrates) => {
-  const refusal = expect.stringMatching(/^this cluster uses protocol 10, and node 3 runs an older release: finish the upgrade with 0.6.0/)
+  const refusal = expect.stringMatching(
+    /^this cluster uses protocol 10, and node 3 runs an older release: finish the upgrade with 0.6.0/,
+  )
   expect(await open({ protocol: 10 }, answers)).toEqual(migrates ? [...migration, 11] : ['ask', 'ask', refusal, 10])
 })
 
-test.each(['state 7', 'open', 'all 11'])('a failure of the step "%s" refuses the start, and the next one migrates again', async (name) => {
-  expect(await open({ protocol: 10 }, undefined, name)).toEqual([...migration.slice(0, migration.indexOf(name)), 'the disk is full', 10])
-})
+test.each(['state 7', 'open', 'all 11'])(
+  'a failure of the step "%s" refuses the start, and the next one migrates again',
+  async (name) => {
+    expect(await open({ protocol: 10 }, undefined, name)).toEqual([
+      ...migration.slice(0, migration.indexOf(name)),
+      'the disk is full',
+      10,
+    ])
+  },
+)

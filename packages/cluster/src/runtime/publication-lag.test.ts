@@ -52,8 +52,5 @@ test('the responses have the text of docs/internals/cluster/strong-formats.md', 
     [2, 7],
   ])
   const answer = (about: string) => lag.handleRequest(Buffer.from(JSON.stringify({ about })))?.toString()
-  expect(['unpublished-buckets', 'other'].map(answer)).toEqual([
-    '{"epoch":1,"ages":[[1,10],[2,7]]}',
-    undefined,
-  ])
+  expect(['unpublished-buckets', 'other'].map(answer)).toEqual(['{"epoch":1,"ages":[[1,10],[2,7]]}', undefined])
 })

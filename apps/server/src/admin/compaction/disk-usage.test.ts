@@ -57,7 +57,10 @@ test('a measurement that ends after a later one does not replace its result', as
 
 test.each(['', undefined])('the response %j of a peer makes its usage unknown', async (response) => {
   const { usage } = nodeOf(1, await temporaryDirectory(), () => response)
-  await expect(usage.measure()).rejects.toMatchObject({ code: 'CASKADE_UNAVAILABLE', message: expect.stringMatching(/^node 2 /) })
+  await expect(usage.measure()).rejects.toMatchObject({
+    code: 'CASKADE_UNAVAILABLE',
+    message: expect.stringMatching(/^node 2 /),
+  })
 })
 
 test('a peer that cannot read its directory says why, and a removed node is not measured', async () => {

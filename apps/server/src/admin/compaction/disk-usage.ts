@@ -1,5 +1,3 @@
-import { protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { allocatedBytes } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'

@@ -1,6 +1,6 @@
 import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
-import { type DiskSpace, gates, replicationFactorRefusal, spaceNeededFor } from '@caskade/cluster/internal'
+import { type DiskSpace, replicationFactorRefusal, spaceNeededFor } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { lazyImport, until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'

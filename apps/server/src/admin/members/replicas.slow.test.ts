@@ -110,7 +110,6 @@ test('the progress of lowering counts the surplus copies', async () => {
   expect(await moves()).toEqual({ done: true, copiesLeft: 0, waitsFor: [], sentBytes: 0 })
 })
 
-
 test('five nodes go from three replicas to five, one and three under writes, and keep every record', async () => {
   const nodes = await found(5, { encryption: { keys: [randomBytes(32)] } })
   const [a, b] = [nodes[0]!, nodes[1]!]

@@ -1,4 +1,3 @@
-import { foundTogether } from '@caskade/cluster'
 import { decodeMemberCursor, encodeMemberCursor, type MemberPage } from '@caskade/engine/internal'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { memberPageIn } from '../../keyspace/collection-read.js'
@@ -184,4 +183,3 @@ test('bad cursors, limits and keys are refused', async () => {
     })
   for (const key of [undefined, '', 5, { base64: '*' }, '\0caskade\0{a}']) expect((await ask(key)).status).toBe(400)
 })
-

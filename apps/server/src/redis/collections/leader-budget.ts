@@ -1,5 +1,5 @@
-import { type CommandStore, protocolOf } from '@caskade/cluster'
-import { deferAsLarge, gates } from '@caskade/cluster/internal'
+import type { CommandStore } from '@caskade/cluster'
+import { deferAsLarge } from '@caskade/cluster/internal'
 import { LimitError } from '@caskade/engine'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { Router } from '../../routing/router.js'

@@ -1,7 +1,5 @@
-import { gates } from '@caskade/cluster/internal'
 import { databaseAdvice, type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
 import type { RequestError } from '../../keyspace/request-error.js'
-import { requireGate } from '../../routing/member/protocol-gate.js'
 import type { ConditionalRequest } from '../../routing/multi-master/conditions/conditional-run.js'
 import { firstBucketOf } from '../../routing/request/request-refusal.js'
 import type { Deadline } from '../../routing/request/request-timeouts.js'

@@ -1,5 +1,4 @@
-import { type Asker, protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
+import type { Asker } from '@caskade/cluster'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { outcomeOf } from '../../routing/request/partition-error.js'

@@ -1,4 +1,3 @@
-import type { Topology } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import type { CommandStatistics } from '../../routing/request/command-statistics.js'
@@ -31,9 +30,7 @@ export interface CommandHost extends KeylessNode, LoggingNode, Omit<CommandConte
     readonly runtime: Pick<Router['runtime'], 'soon'>
     readonly strong?: { readonly isHealing: boolean } | undefined
   }
-  readonly localMember:
-    | Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember' | 'buckets'>
-    | undefined
+  readonly localMember: Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'isStartingMember' | 'buckets'> | undefined
   readonly leader: Pick<LeaderExecutor, 'runningStore'> | undefined
   /** The blocked clients of a standalone node, which must be notified of each write. */
   readonly waiters?: {

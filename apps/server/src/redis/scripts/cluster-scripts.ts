@@ -1,5 +1,3 @@
-import { protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand, hasUserFlag } from '../../keyspace/forwarded-command-format.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
@@ -133,9 +131,7 @@ export function encodeForLeader(
   if (command.script === undefined) return encodeRedisCommand(protocol, database, args)
   // Inside an EXEC, send a script's source instead of its SHA the first time that it is called. Otherwise a concurrent
   // SCRIPT FLUSH could make the script fail with NOSCRIPT while the transaction's other commands take effect.
-  const sendsSha =
-    command.script.bySha &&
-    sentInExec?.has(shaOf(args)) !== false
+  const sendsSha = command.script.bySha && sentInExec?.has(shaOf(args)) !== false
   if (command.script.bySha && scriptKeyCount(args) >= 0) sentInExec?.add(shaOf(args))
   const forwarded = sendsSha ? args : withSource(node, command, args)
   if (!user.isRestricted) return encodeRedisCommand(protocol, database, forwarded)

@@ -1,5 +1,4 @@
-import { type PartitionStore, protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
+import type { PartitionStore } from '@caskade/cluster'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { baseStoreOf, databaseOf, inDatabase, withWriteCounter } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'

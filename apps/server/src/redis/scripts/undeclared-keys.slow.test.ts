@@ -1,9 +1,7 @@
-import { PeerTransport } from '@caskade/cluster/testing'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Node } from '../../node.js'
 import { createTestCluster } from '../../test-cluster/index.js'
-import { fixedNodes, untilHealthy } from '../../testing/fixed-nodes.js'
 import { redisClient } from '../../testing/redis-client.js'
 
 /**
@@ -49,8 +47,6 @@ test('a script that reaches for an undeclared key keeps its place in the pipelin
   onTestFinished(() => cluster.close())
   await Promise.all([1, 2, 3, 4, 5, 6].map((seed) => expectOrder(cluster.node(1 + (seed % 3)).server, seed)))
 })
-
-
 
 test('an earlier script whose leader is lost does not wait for those that wait for it', async () => {
   const cluster = await createTestCluster({ nodes: 3, config: { requestTimeoutMs: 60_000 } })

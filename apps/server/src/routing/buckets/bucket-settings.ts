@@ -1,5 +1,5 @@
 import type { BucketOptions, PrefixStep, TopologyChange } from '@caskade/cluster'
-import { areSmall, gates, prefixesOverlap, wouldNest } from '@caskade/cluster/internal'
+import { prefixesOverlap } from '@caskade/cluster/internal'
 import { type Cancel, lazyImport } from '@caskade/engine/internal'
 import {
   bucketChangingError,
@@ -11,7 +11,6 @@ import {
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
-import { requireGate } from '../member/protocol-gate.js'
 import type { SpaceCheck } from '../member/space-check.js'
 import type { Partitions } from '../strong/partitions.js'
 import type { BucketSettings } from './bucket-schema.js'

@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { createInterface } from 'node:readline'
-import { foundTogether } from '@caskade/cluster'
 import { openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
@@ -351,7 +350,6 @@ describe('multi-master keys', () => {
     await expect.poll(() => redis.last('CASKADE.HISTORY STATUS cart:'), pollOptions).toContain('"unpublishedMs":0,')
     expect(await redis.last('CASKADE.HISTORY STATUS')).not.toContain('"unpublishedMs":0,')
   })
-
 })
 
 test('a cursor of a directory stays valid while that becomes a cluster and loses a node', async () => {

@@ -1,5 +1,5 @@
-import { type PartitionStore, protocolOf } from '@caskade/cluster'
-import { byPartition, gates, sharedVersionOf } from '@caskade/cluster/internal'
+import type { PartitionStore } from '@caskade/cluster'
+import { byPartition, sharedVersionOf } from '@caskade/cluster/internal'
 import { CaskadeError, type EvictionSettings } from '@caskade/engine'
 import {
   areSameSettings,

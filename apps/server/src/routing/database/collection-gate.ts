@@ -1,4 +1,3 @@
-import { gates } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { LocalMember } from '../member/local-member.js'
 import { requireTopology } from '../member/protocol-gate.js'

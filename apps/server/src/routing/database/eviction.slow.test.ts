@@ -77,7 +77,6 @@ test.each(['lsm', 'bitcask'] as const)('%s keeps the settings, and a flag counts
   expect(await (await fetch(`${url}/metrics`)).text()).toContain('caskade_evicted_keys_total 60')
 })
 
-
 test('volatile-ttl evicts the keys with the nearest expiry in a cluster', async () => {
   const { node } = await testNode({ peerPort: 0, partitions: 2, testCluster: { isFounder: true } })
   const { founder } = node.partitions!.node

@@ -1,5 +1,3 @@
-import { protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
 import { type Catalog, type EvictionSettings, hybridTimeOf } from '@caskade/engine'
 import {
   areSameSettings,

@@ -1,4 +1,3 @@
-import { gates } from '@caskade/cluster/internal'
 import {
   type HistoryChange,
   type HistoryPage,
@@ -11,7 +10,6 @@ import {
 import { type MultiMasterBucket, needsStrongError } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
 import type { LocalMember } from '../member/local-member.js'
-import { requireGate } from '../member/protocol-gate.js'
 import { asRequestError, type NodeEnv } from './node-env.js'
 
 interface HistoryFigures {
@@ -92,7 +90,6 @@ export class NodeHistory implements StoreHistory {
     if (this.includedBucket(prefix, undefined) !== undefined) return { ...page, hasMultiMaster: true }
     return { ...page, changes: page.changes.filter((change) => !resetsAllBuckets(change)) }
   }
-
 }
 
 /** Whether a change is a reset of multi-master keys without a key scope. It does not concern a stream of strong keys. */

@@ -1,7 +1,6 @@
 import { EventEmitter } from 'node:events'
-import { type Now, partitionOfSlot, protocolOf, type RunningNode, type Topology } from '@caskade/cluster'
+import { type Now, partitionOfSlot, type RunningNode, type Topology } from '@caskade/cluster'
 import type { Copying } from '@caskade/cluster/changes'
-import { gates } from '@caskade/cluster/internal'
 import { type Catalog, slotOfKey } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'

@@ -97,7 +97,7 @@ test('a cluster with another password does not stop a node', async () => {
  * `question`), that member proves that it knows the cluster secret. On a `commands` connection, it hangs up without a
  * proof if it has reached the wrong node.
  */
-async function callWithProtocol5(port: number, purpose: 'commands' | 'question', secret = ''): Promise<void> {
+async function _callWithProtocol5(port: number, purpose: 'commands' | 'question', secret = ''): Promise<void> {
   const head = Buffer.from([...Buffer.from('CPH1'), 5, 5, purpose === 'question' ? 2 : 0, 0])
   const hello = Buffer.concat([head, Buffer.alloc(20, 7), randomBytes(16)])
   const socket = connect(port, '127.0.0.1')
@@ -106,4 +106,3 @@ async function callWithProtocol5(port: number, purpose: 'commands' | 'question',
   const proof = createHmac('sha256', secret).update('caller').update(hello).update(response).digest()
   await once(socket.end(purpose === 'question' ? proof : '').resume(), 'close')
 }
-

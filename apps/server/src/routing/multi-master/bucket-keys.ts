@@ -1,5 +1,4 @@
-import { BucketRecords, clientKeyOf, type KeyPage, protocolOf, storedKey } from '@caskade/cluster'
-import { gates, overlappingQuorum } from '@caskade/cluster/internal'
+import { BucketRecords, clientKeyOf, type KeyPage } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
@@ -121,7 +120,9 @@ export class BucketKeys {
       const responses = await Promise.all([...remote, local])
       const responders = [...others, node.strong?.self].filter((_, i) => responses[i] !== undefined)
       const scanned = range.partition === undefined ? [...Array(localMember.partitionCount).keys()] : [range.partition]
-      const isEnough = scanned.every((partition) => records.readers(partition).every((each) => responders.includes(each)))
+      const isEnough = scanned.every((partition) =>
+        records.readers(partition).every((each) => responders.includes(each)),
+      )
       if (isEnough) return records.merge(responses.filter((each) => each !== undefined).map(pageOf))
     }
     throw tooFewReplicas(bucket)

@@ -9,13 +9,10 @@ import type {
   ScanRequest,
   ScanRounds,
 } from '@caskade/cluster/internal'
-import { compareBytes, prefixSuccessor } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
-import { isInRange } from '../../keyspace/keys.js'
 import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { Deadline } from '../request/request-timeouts.js'
-import type { BucketKeys } from './bucket-keys.js'
 import { tooFewReplicas } from './bucket-keys.js'
 import type { MultiMaster, ReadOptions } from './multi-master.js'
 
@@ -55,10 +52,7 @@ const valueBytesOf = (result: KeyResult | undefined): number =>
   result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
 
 interface BucketPagesDeps {
-  readonly localMember: Pick<
-    LocalMember,
-    'node' | 'runtime' | 'partitionOf' | 'buckets' | 'peers' | 'timeouts'
-  >
+  readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'buckets' | 'peers' | 'timeouts'>
   readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
 }
 

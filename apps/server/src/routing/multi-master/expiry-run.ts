@@ -7,10 +7,7 @@ import type { FetchedKey } from './fetched-store.js'
 import { type QuorumDeps, type QuorumRequest, QuorumRun } from './quorum-run.js'
 
 export interface ExpiryDeps extends QuorumDeps {
-  readonly conditionalWrites: Pick<
-    ConditionalWrites,
-    'seemAvailable' | 'seemPrompt' | 'run'
-  >
+  readonly conditionalWrites: Pick<ConditionalWrites, 'seemAvailable' | 'seemPrompt' | 'run'>
 }
 
 /** A command that changes the expiry of one multi-master key. */
@@ -41,7 +38,8 @@ export class ExpiryRun extends QuorumRun {
   get routed(): RoutedRequest | undefined {
     const { conditionalWrites } = this.#deps
     const { bucket, key } = this.fetched
-    const usesLeader = !this.#mayFallBack || (conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key))
+    const usesLeader =
+      !this.#mayFallBack || (conditionalWrites.seemAvailable(bucket, key) && conditionalWrites.seemPrompt(bucket, key))
     return usesLeader ? this.#atLeader() : undefined
   }
 

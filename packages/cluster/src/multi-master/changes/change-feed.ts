@@ -94,12 +94,7 @@ export class ChangeFeed implements ColdReceiver {
     // The history has begun without this node if `since` is set. Trimming raises `since`, but an isolated node's fence
     // stays below all its writes.
     const scanAfterMs = Math.max(1, Math.min(local.watermarks.fencedMs, wallMsOf(since) - config.clockSkewMaxMs))
-    this.#publication = new Publication(
-      this.#deps,
-      this.#reads,
-      this.#send,
-      since === 0 ? undefined : scanAfterMs,
-    )
+    this.#publication = new Publication(this.#deps, this.#reads, this.#send, since === 0 ? undefined : scanAfterMs)
     local.marks = this.#publication
   }
 

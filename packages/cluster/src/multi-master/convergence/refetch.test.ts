@@ -79,7 +79,6 @@ test('an owner keeps the readable records that only it has, and reports what it 
   expect(of.events).toContain('1 records-discarded {"partition":0,"ranges":1}')
 })
 
-
 test.each(['before', 'during'])('an intact replica is enough if the third one dies %s the refetch', (when) => {
   const of = cluster()
   of.put(1, 'key', 'value', { level: 'all' })

@@ -175,7 +175,6 @@ describe.each(['get', 'put'] as const)('the reply to a %s', (type) => {
   })
 })
 
-
 test('records that do not fit into one reply are all read', () => {
   const cluster = new SmallCluster({ nodes: 4 })
   const keys = ['a', 'b', 'c']

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { gates } from '../../port/protocol.js'
 import { SmallCluster, succeeded, text, valuesOf } from '../../testing/small-cluster.js'
 import { joinContexts } from '../record/context-format.js'
 import { decodeRecord, encodeRecord } from '../record/record-format.js'
@@ -53,7 +52,6 @@ const restoreOf = (values: readonly string[], replaces = true) => ({
   restoredRecord: { values: values.map((value) => ({ value: text(value), expiresAt: 0 })), replaces },
 })
 
-
 test('a copy has any number of siblings in their order, also equal ones, and clients stay limited', () => {
   const cluster = new SmallCluster()
   const values = Array.from({ length: 48 }, (_, i) => `${i >> 1}`)
@@ -92,7 +90,6 @@ test('a copy raises the counter floor past all its dots', () => {
   )
   expect(new Set(counters).size).toBe(4)
 })
-
 
 test('a session that has written at two owners which know nothing of each other reads both writes', () => {
   const cluster = new SmallCluster({ config: { hintBytesMax: 0 } })

@@ -8,10 +8,7 @@ const bucketWith = (settings: object = {}) =>
 const siblings = { resolution: { rule: 'siblings' } }
 
 /** Returns how a bucket runs a put: its access if it is plain, and otherwise the version and the quorum of its condition. */
-function planOf(
-  level: string,
-  { condition = '@', ttl = '0', settings = {} } = {},
-): string {
+function planOf(level: string, { condition = '@', ttl = '0', settings = {} } = {}): string {
   const args = argumentsOf(['CASKADE.WRITE', 'a', '1', 'value', ttl, condition, level, '', '', '', '0'])
   const plan = writeSpec.inBucket(args, bucketWith(settings))
   return 'modifies' in plan ? `if ${/7\d/.exec(Buffer.from(plan.command).toString())}, w ${plan.w}` : plan.access

@@ -1,15 +1,12 @@
 import { CommandArguments } from '../../../keyspace/command-arguments.js'
 import {
   decodeIndexWorkDone,
-  decodeOutcome,
   decodeVersions,
   encodeDeletions,
   encodeIndexWork,
-  encodeOperations,
   encodeRedisCommand,
   type ForwardedIndexWork,
 } from '../../../keyspace/forwarded-command-format.js'
-import { withoutValue } from '../../../keyspace/operations.js'
 import type { RequestError } from '../../../keyspace/request-error.js'
 import type { Partitions } from '../../strong/partitions.js'
 import { encodeLeased } from './range-job-format.js'

@@ -108,14 +108,7 @@ const unavailable = (): RequestError => partitionError('unavailable')
 export interface RangeJobsDeps extends SubtaskDeps {
   readonly localMember: Pick<
     LocalMember,
-    | 'node'
-    | 'runtime'
-    | 'partitionCount'
-    | 'partitionOf'
-    | 'buckets'
-    | 'livingOthers'
-    | 'peers'
-    | 'timeouts'
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'buckets' | 'livingOthers' | 'peers' | 'timeouts'
   >
   readonly leader: Pick<LeaderExecutor, 'commandHandlers' | 'runLocally'>
 }

@@ -97,9 +97,7 @@ export class SubtaskRun {
     this.#round = round
     this.#beganMs = runtime.nowMs()
     this.#steps = new WriteSteps(runtime, keysPerStep)
-    this.#activePartitions = new Set(
-      request.partitions.filter((each) => node.strong?.status(each)?.leads),
-    )
+    this.#activePartitions = new Set(request.partitions.filter((each) => node.strong?.status(each)?.leads))
     if (this.#activePartitions.size < request.partitions.length)
       this.#error = failedSubtask(partitionError('unavailable')).error
   }

@@ -79,9 +79,6 @@ test('a request has at most 256 KiB of commands behind the first', async () => {
   expect(await stepsOf(commands)).toBe('send abc, a: a, b: b, c: c, send d, d: d')
 })
 
-test('before the upgrade is finished, each command is a request', async () => {
-  expect(await stepsOf(['a', 'b'], ['UNCERTAIN'], false)).toBe('alone a, a: UNCERTAIN, alone b, b: b')
-})
 
 test.each(['UNCERTAIN', 'INTERNAL'])('after %s, no command of the request is sent again', async (code) => {
   expect(await stepsOf(['a', 'b'], [code])).toBe(`send ab, a: ${code}, b: ${code}`)

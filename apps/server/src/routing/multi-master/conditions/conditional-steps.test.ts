@@ -511,7 +511,6 @@ describe('batches', () => {
 })
 
 describe('between nodes', () => {
-
   test.each([
     [{}, true, 'reserve, read'],
     [{ isDown: true }, false, 'reserve, read'],

@@ -1,9 +1,8 @@
-import { type CheckRequest, type EntriesRequest, gates, storesOfIndex } from '@caskade/cluster/internal'
+import { type CheckRequest, type EntriesRequest, storesOfIndex } from '@caskade/cluster/internal'
 import type { CatalogIndex } from '@caskade/engine'
 import { type DatabaseEnv, type TaskRound, withProgress } from '@caskade/engine/internal'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { DeferrableRequest } from '../../member/deferrable-request.js'
-import { requireGate } from '../../member/protocol-gate.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import { BucketIndex, type BucketIndexDeps } from './bucket-index.js'
 
