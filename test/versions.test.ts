@@ -45,9 +45,10 @@ test('all published packages have the version of the root', () => {
   expect(packagePaths.filter((path) => versionOf(path) !== version)).toEqual([])
 })
 
-test('this program speaks the protocol of every release and of every gate', () => {
-  const protocols = [...releases, ...Object.values(gates)].flatMap(({ protocol }) => protocol ?? [])
-  expect([Math.min(...protocols), Math.max(...protocols)]).toEqual([lowestProtocol, highestProtocol])
+test('this program speaks the protocol of the last release, and has gates only for the next', () => {
+  const released = releases.at(-1)!.protocol!
+  const gated = new Set(Object.values(gates).map(({ protocol }) => protocol))
+  expect([lowestProtocol, ...gated]).toEqual([...new Set([released, highestProtocol])])
 })
 
 test('every release has fixtures', () => {

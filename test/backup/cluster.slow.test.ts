@@ -291,8 +291,6 @@ test.each([1, 2])('the commands for backups refuse wrong arguments at %i nodes',
   for (const command of [
     'CASKADE.DUMP a OTHER',
     'CASKADE.DUMP a PARTITIONS 101',
-    'CASKADE.DUMP a KEYS cart:',
-    'CASKADE.DUMP a SIBLINGS x',
     'CASKADE.LOAD a b 0 0 c',
     'CASKADE.LOAD a b 14 0',
     'CASKADE.LOAD a b 0 -1',

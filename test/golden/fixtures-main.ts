@@ -84,9 +84,11 @@ async function withNodes(
   work: (child: ChildProcess, ports: Ports) => Promise<void>,
   count = fixture.nodes,
 ): Promise<void> {
+  // A restart may leave the leaders a little uneven.
+  const leadsMin = existsSync(join(directory, 'node-1')) ? 1 : Math.floor(16 / fixture.nodes)
   const child = await start('fixture-node-main.js', fixture, directory, fixture.name, '.', `${count}`)
   const [ports] = (await once(child, 'message')) as [Ports]
-  while (count > 1 && !(await isComplete(fixture, ports))) await sleep(100)
+  while (count > 1 && !(await isComplete(fixture, ports, leadsMin))) await sleep(100)
   await work(child, ports)
   child.kill(fixture.end === 'killed' ? 'SIGKILL' : 'SIGTERM')
   await once(child, 'exit')
@@ -245,10 +247,10 @@ async function clusterOf({ http }: Ports): Promise<ClusterReport> {
   return (await (await fetch(`http://127.0.0.1:${http}/api/v1/cluster`)).json()) as ClusterReport
 }
 
-async function isComplete(fixture: Fixture, ports: Ports): Promise<boolean> {
+async function isComplete(fixture: Fixture, ports: Ports, leadsMin: number): Promise<boolean> {
   const { spareNodes, nodes } = await clusterOf(ports)
   return (
     spareNodes === Math.floor((fixture.replicas ?? 3) / 2) &&
-    nodes.every(({ leads }) => leads >= Math.floor(16 / fixture.nodes))
+    nodes.every(({ leads }) => leads >= leadsMin)
   )
 }

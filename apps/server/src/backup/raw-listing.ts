@@ -8,7 +8,6 @@ import { rangeUnder } from '../keyspace/keys.js'
 import type { BucketResponse } from '../routing/buckets/bucket-schema.js'
 import { describeBucket } from '../routing/buckets/settings-rules.js'
 import type { LocalMember } from '../routing/member/local-member.js'
-import type { BucketKeys } from '../routing/multi-master/bucket-keys.js'
 import type { EntryPage } from '../routing/multi-master/bucket-listing.js'
 import type { BucketPages, ListedKey } from '../routing/multi-master/bucket-pages.js'
 import type { Router } from '../routing/router.js'
@@ -17,8 +16,7 @@ import type { ClusterScans } from '../routing/strong/cluster-scans.js'
 export interface ListingDeps {
   readonly localMember: LocalMember
   readonly scans: Pick<ClusterScans, 'list'>
-  readonly bucketKeys: Pick<BucketKeys, 'next'>
-  readonly bucketPages: Pick<BucketPages, 'next' | 'read'>
+  readonly bucketPages: Pick<BucketPages, 'next'>
 }
 
 /**
@@ -131,43 +129,6 @@ function encodeSiblings(found: readonly ListedKey[]): Uint8Array {
       for (const { value, expiresAt, timestampMs: stamp } of result.values)
         records.push({ kind: 'sibling', key, value: value.subarray(1), tag: value[0]!, expiresAt, stamp, time: 0 })
   return encodeRecords(records)
-}
-
-/**
- * Returns the next keys of a multi-master bucket, as records without values. Used by `caskade backup run` of release
- * 0.3.
- */
-export async function bucketKeysPage(
-  { localMember, bucketKeys }: ListingDeps,
-  after: Uint8Array,
-  prefix: Uint8Array,
-  bytesMax: number,
-): Promise<DumpPage> {
-  const keys = await bucketKeys.next(bucketWith(localMember, prefix), prefix, startIn(prefix, after), 1000)
-  const fields = { kind: 'sibling', value: noBytes, tag: 0, expiresAt: 0, stamp: 0, time: 0 } as const
-  for (; ; keys.length >>= 1) {
-    const records = encodeRecords(keys.map((key) => ({ ...fields, key })))
-    if (records.length <= bytesMax || keys.length <= 1) return { records, last: keys.at(-1) }
-  }
-}
-
-/**
- * Reads all concurrent values (siblings) of the multi-master keys in `list`, which comes from `bucketKeysPage`. It
- * starts after the key `after`, and returns as many keys as fit into one response.
- */
-export async function siblingsPage(
-  { localMember, bucketPages }: ListingDeps,
-  after: Uint8Array,
-  list: Uint8Array,
-): Promise<DumpPage> {
-  const all = Array.from(decodeRecords(list), ({ key }) => key)
-  const keys = all.slice(all.findIndex((key) => compareBytes(key, after) === 0) + 1)
-  const [bucket, ...others] = new Set(keys.map((key) => localMember.buckets?.multiMasterOf(key)))
-  if (bucket === undefined || others.length > 0)
-    throw new RangeError('the keys must all belong to one multi-master bucket')
-  const page = { keys: keys.map((key) => ({ key, differs: true })), last: keys.at(-1) }
-  const { found, last } = await bucketPages.read(bucket, page, bucketPageLimits)
-  return { records: encodeSiblings(found), last }
 }
 
 export const bucketSettingsOf = ({ localMember }: Router): Omit<BucketResponse, 'state'>[] =>

@@ -53,7 +53,7 @@ export function wireCluster(options: MemberOptions): ClusterParts {
 
   const multiMaster = new MultiMaster(localMember)
   const bucketKeys = new BucketKeys({ localMember, multiMaster })
-  const bucketPages = new BucketPages({ localMember, multiMaster, bucketKeys })
+  const bucketPages = new BucketPages({ localMember, multiMaster })
   const listing = new BucketListing({ localMember, scans, bucketPages })
   const bucketIndexes = new BucketIndexes({ localMember, multiMaster, bucketPages })
   const reservations = new Reservations(localMember)

@@ -42,7 +42,7 @@ async function open(fields: Sketch, answers: Answer[] = [{}, {}], failing?: stri
   return [...steps, storedProtocol(state), ...(state.getMeta('owed-reset') === undefined ? [] : ['reset'])]
 }
 
-test.each<[Partial<Topology>, unknown[]]>([
+test.each<[Sketch, unknown[]]>([
   [{ protocol: 12 }, ['open', 12]],
   [{ protocol: 11 }, ['open', 11]],
   [{ protocol: 10, ...history, ...buckets }, [...migration, 11]],

@@ -19,7 +19,7 @@ function partitionsIn(slots: string, router: Router): Set<number> {
   const [first, last] = /^(\d{1,5})-(\d{1,5})$/.exec(slots)?.slice(1).map(Number) ?? []
   if (first === undefined || last === undefined || first > last || last >= slotCount)
     throw refuse(`"slots" must be a range FIRST-LAST within 0 to ${slotCount - 1}, got ${describeValue(slots)}`)
-  const count = router.partitionCount
+  const count = router.localMember!.partitionCount
   const width = slotCount / count
   return new Set(
     [...Array(count).keys()].filter((partition) => partition * width >= first && partition * width <= last),

@@ -91,18 +91,3 @@ test('a cluster with another password does not stop a node', async () => {
   )
   expect(await run(node, 'SET a 1')).toBe('+OK')
 })
-
-/**
- * Connects to `port` like a cluster member built from commit 8381557 (protocol 5). On an identity check (purpose
- * `question`), that member proves that it knows the cluster secret. On a `commands` connection, it hangs up without a
- * proof if it has reached the wrong node.
- */
-async function _callWithProtocol5(port: number, purpose: 'commands' | 'question', secret = ''): Promise<void> {
-  const head = Buffer.from([...Buffer.from('CPH1'), 5, 5, purpose === 'question' ? 2 : 0, 0])
-  const hello = Buffer.concat([head, Buffer.alloc(20, 7), randomBytes(16)])
-  const socket = connect(port, '127.0.0.1')
-  socket.write(hello)
-  const [response] = await once(socket, 'data')
-  const proof = createHmac('sha256', secret).update('caller').update(hello).update(response).digest()
-  await once(socket.end(purpose === 'question' ? proof : '').resume(), 'close')
-}

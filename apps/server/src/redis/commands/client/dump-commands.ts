@@ -2,14 +2,12 @@ import { hasEnclosingBucket, listedFraction, loginsOf } from '@caskade/backup/no
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { lazyImport, withoutUsers } from '@caskade/engine/internal'
 import {
-  bucketKeysPage,
   bucketPage,
   bucketSettingsOf,
   type DumpPage,
   encodeEntries,
   partitionsPage,
   rawPage,
-  siblingsPage,
 } from '../../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../../backup/raw-load.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
@@ -45,26 +43,19 @@ async function dumpPage(node: Session['node'], after: Uint8Array, args: CommandA
     return { records: encodeEntries(entries), last }
   }
   const { clusterParts } = router
-  if (args.count === 4 && clusterParts !== undefined && router.route.epoch !== 0) {
-    const argument = copyOf(args, 3)
-    // Limit the key list from CASKADE.DUMP KEYS to `valueBytesMax`, the maximum argument size. The client sends that
-    // list back as a single argument of CASKADE.DUMP SIBLINGS.
-    if (args.is(2, 'keys')) return bucketKeysPage(clusterParts, after, argument, node.valueBytesMax)
-    if (args.is(2, 'siblings')) return siblingsPage(clusterParts, after, argument)
-    if (args.is(2, 'partitions'))
-      return partitionsPage(clusterParts, after, partitionsIn(argument, clusterParts.localMember.partitionCount))
-  }
+  if (args.count === 4 && args.is(2, 'partitions') && clusterParts !== undefined && router.route.epoch !== 0)
+    return partitionsPage(clusterParts, after, partitionsIn(copyOf(args, 3), clusterParts.localMember.partitionCount))
   if (args.count === 5 && args.is(2, 'bucket') && clusterParts?.localMember.hasTopology === true) {
     const partition = wholeNumber(args, 4, 'the partition', clusterParts.localMember.partitionCount - 1)
     return bucketPage(clusterParts, after, copyOf(args, 3), [partition], true)
   }
   throw new RangeError(
-    'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition | ' +
-      'KEYS prefix | SIBLINGS keys]. All but FRACTION need a cluster',
+    'syntax error, expected CASKADE.DUMP after-key [FRACTION | PARTITIONS digits | BUCKET prefix partition]. ' +
+      'All but FRACTION need a cluster',
   )
 }
 
-/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition | KEYS prefix | SIBLINGS keys] */
+/** CASKADE.DUMP after [FRACTION | PARTITIONS digits | BUCKET prefix partition] */
 export const dump = withFailureReply('caskade.dump', async ({ node }, args) => {
   const after = copyOf(args, 1)
   if (after.length > keyBytesMax) throw new RangeError('invalid start key: pass the last key of the previous page')

@@ -68,7 +68,6 @@ export class ConditionalWrites implements CommandRunner {
 
   /** Runs the write at its leader. Rejects with a `RequestError`. */
   async run(write: ConditionalWrite, deadlineMs: number): Promise<ConditionalResult> {
-    this.checkProtocol()
     const { node, runtime } = this.#localMember
     const partition = this.#localMember.partitionOf(write.key, 0, write.key.length)
     for (; runtime.nowMs() < deadlineMs && !node.isClosed; await runtime.sleep(retryMs)) {
