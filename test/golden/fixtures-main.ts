@@ -249,8 +249,5 @@ async function clusterOf({ http }: Ports): Promise<ClusterReport> {
 
 async function isComplete(fixture: Fixture, ports: Ports, leadsMin: number): Promise<boolean> {
   const { spareNodes, nodes } = await clusterOf(ports)
-  return (
-    spareNodes === Math.floor((fixture.replicas ?? 3) / 2) &&
-    nodes.every(({ leads }) => leads >= leadsMin)
-  )
+  return spareNodes === Math.floor((fixture.replicas ?? 3) / 2) && nodes.every(({ leads }) => leads >= leadsMin)
 }

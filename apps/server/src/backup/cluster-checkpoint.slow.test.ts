@@ -9,7 +9,6 @@ import { type TestNode, temporaryDirectory, testNode } from '../testing/test-nod
 
 /* Tests backups of strong buckets. bucket-backup.slow.test.ts tests the same faults with multi-master buckets. */
 
-
 const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`)
 
 /** test/backup has more tests. */

@@ -1,7 +1,7 @@
-import { bytesOfPut, decodeRecords, encodeRecords, recordOf, writePut } from '@caskade/backup/node-side'
+import { bytesOfPut, encodeRecords, recordOf, writePut } from '@caskade/backup/node-side'
 import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
 import { conditionalQuorum, publishesChanges } from '@caskade/cluster/internal'
-import { compareBytes, viewOf } from '@caskade/engine'
+import { viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { type BucketTable, comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'
 import { rangeUnder } from '../keyspace/keys.js'
@@ -62,7 +62,6 @@ export type DumpPage = Pick<ListedPage, 'records' | 'last'>
 
 const pageBytes = 512 << 10
 const bucketPageLimits = { detail: 'values', limit: 4096, bytesMax: 2 * pageBytes } as const
-const noBytes = new Uint8Array()
 
 /**
  * Returns the next page of records of the selected strong partitions. If this node leads them all, no other node is

@@ -89,7 +89,7 @@ export class BucketPages {
         limit: limit - found.length,
         bytesMax: bytesMax - bytes,
       }
-      const page = await this.read(bucket, await this.#scan(bucket, rest, deadline), rest)
+      const page = await this.#read(bucket, await this.#scan(bucket, rest, deadline), rest)
       for (const each of page.found) found.push(each)
       if (page.last !== undefined) return { found, last: page.last }
       bytes += page.bytes
@@ -103,7 +103,7 @@ export class BucketPages {
    * Completes a page of scan results by quorum-reading the keys on which replicas disagree. The page is truncated at
    * `limit` keys or `bytesMax` bytes.
    */
-  async read(
+  async #read(
     bucket: MultiMasterBucket,
     { keys: scanned, last }: ScannedPage,
     range: Pick<BucketRange, 'limit' | 'bytesMax' | 'detail' | 'read' | 'atMajority'>,

@@ -79,7 +79,6 @@ test('a request has at most 256 KiB of commands behind the first', async () => {
   expect(await stepsOf(commands)).toBe('send abc, a: a, b: b, c: c, send d, d: d')
 })
 
-
 test.each(['UNCERTAIN', 'INTERNAL'])('after %s, no command of the request is sent again', async (code) => {
   expect(await stepsOf(['a', 'b'], [code])).toBe(`send ab, a: ${code}, b: ${code}`)
 })
