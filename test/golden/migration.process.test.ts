@@ -101,11 +101,11 @@ test.each([/^8381557-cluster-stopped/, /^78dd70a2-cluster-stopped/])(
     const around = <T extends object>(prototype: T, method: keyof T) => {
       const original = prototype[method] as (...args: unknown[]) => Promise<unknown>
       return vi
-        .spyOn(prototype as Record<keyof T, typeof original>, method as never)
+        .spyOn(prototype as Record<string, typeof original>, method as string)
         .mockImplementationOnce(async function (this: T, ...args: unknown[]) {
           copy()
           return original.apply(this, args).finally(copy)
-        } as never)
+        })
     }
     const spies = [around(NodeStores.prototype, 'openDisk'), around(FormatGate.prototype, 'raise')]
     await stop(await start(0))

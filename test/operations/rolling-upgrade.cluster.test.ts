@@ -17,7 +17,8 @@ import { UsedFeatures } from './used-features.js'
 import { Writer } from './writer.js'
 
 const present = join(dirname(caskadePath), '../..')
-const { commit: release, protocol } = releases.at(-1)!
+const release = releases.at(-1)!.commit
+const protocol = releases.at(-1)!.protocol!
 const features = new UsedFeatures()
 let old: string
 let directory: TemporaryDirectory

@@ -105,7 +105,7 @@ export class Client {
     const { nodes } = this.#world
     const topology = nodes[coordinator % nodes.length]!.process?.topology
     const current = topology?.buckets.find(({ name }) => name === bucket.name)
-    return current !== undefined && canReplaceAll(topology!, current)
+    return current !== undefined && canReplaceAll(current)
   }
 
   #operation({ planned, known }: Running, key: string): Operation {
