@@ -49,13 +49,13 @@ async function beginBucketChanges(): Promise<void> {
   for (const change of changes) assert.equal((await node.change(change, 30_000)).status, 'ok')
 }
 
-/** Begins to drain the first node and to lower the N of `cart:`. Neither can finish, because the last node has stopped. */
+/** Begins to drain the first node and to lower the N of `cart:`. The last node stops meanwhile, so neither can finish. */
 async function beginMoves(): Promise<void> {
   const { node } = nodes[0]!.partitions!
   const name = node.topology!.prefixes!.find(({ prefix }) => prefix === 'cart:')!.multiMaster
-  await nodes.pop()!.close()
   assert.equal((await node.change({ type: 'drain', member: 1 }, 30_000)).status, 'ok')
   while (node.topology!.moves.length === 0) await sleep(10)
+  await nodes.pop()!.close()
   assert.equal((await node.change({ type: 'alterBucket', name, options: { n: 2 } }, 30_000)).status, 'ok')
 }
 

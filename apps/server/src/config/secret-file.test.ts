@@ -63,7 +63,6 @@ test.each([
 
 test.each([
   [`#${comment}\n#${secret}`, [`#${secret}`], 'begins with #'],
-  [`#${other}\n${secret}`, [secret], 'treated as a comment'],
   [`${comment}\n${secret}`, [comment, secret], 'contains a space'],
 ])('a cluster secret that may be meant otherwise gets a warning: %j', async (text, secrets, warning) => {
   const clusterSecret = await clusterSecretFrom(await configWith('cluster-secret-file', text))

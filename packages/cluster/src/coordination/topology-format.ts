@@ -4,7 +4,7 @@ import { memberNumberMax } from '../multi-master/causality/actor.js'
 import type { Claim } from '../port/claim.js'
 import { type MemberNumber, sameMembers } from '../port/identity.js'
 import type { PartitionConfig, PartitionConfigs } from '../port/partition-config.js'
-import { highestProtocol, lowestProtocol, protocolOf } from '../port/protocol.js'
+import { highestProtocol, lowestProtocol, protocolOf, storedProtocols } from '../port/protocol.js'
 import type { Resolution } from '../port/resolution.js'
 import type { Bucket, BucketPrefix, Member, MemberState, Move, Topology, TopologyCatalog } from '../port/topology.js'
 import { ByteReader } from '../wire/byte-reader.js'
@@ -27,7 +27,6 @@ import { topologyLimits } from './topology-limits.js'
  */
 export const topologyMagic = 0x31545043
 const topologyMagic2 = 0x32545043
-const version1Protocol = 5
 export const topologyBytesMax = 4 << 20
 /** Flag in the replication factor byte: the name of an etcd follows. */
 const withEtcd = 128
@@ -238,7 +237,7 @@ function read(bytes: Uint8Array, last: EncodedTopology | undefined): EncodedTopo
   const rows = hasConfigs ? readAllConfigs(reader, claim, knownMembers, configStarts, before) : []
   const hasPrefixes = !isVersion1 || reader.remaining > 0
   const prefixes = hasPrefixes ? list(reader, reader.u16(), topologyLimits.prefixes, readPrefix) : []
-  const storedProtocol = isVersion1 ? version1Protocol : readProtocol(reader)
+  const storedProtocol = isVersion1 ? storedProtocols.first : readProtocol(reader)
   const catalog = !isVersion1 && reader.remaining > 0 && { catalog: readCatalog(reader) }
   reader.expectEnd()
   const topology = {
@@ -289,7 +288,7 @@ function readCatalog(reader: ByteReader): TopologyCatalog {
 }
 
 const readProtocol = (reader: ByteReader): number =>
-  atMost(reader, atLeast(reader, reader.u8(), version1Protocol + 1, 'protocol'), highestProtocol, 'protocol')
+  atMost(reader, atLeast(reader, reader.u8(), storedProtocols.first + 1, 'protocol'), highestProtocol, 'protocol')
 
 type Members = ReadonlySet<MemberNumber>
 

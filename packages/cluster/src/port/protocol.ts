@@ -12,6 +12,14 @@ export const highestProtocol = 12
 /** The release that has introduced `lowestProtocol`. */
 export const lowestProtocolRelease = '0.6.0'
 
+/** Protocols that are no longer spoken, but that stored data may have. */
+export const storedProtocols = {
+  /** That of every topology of version 1. */
+  first: 5,
+  /** The first in which the changes of multi-master buckets are published. */
+  publishedChanges: 10,
+} as const
+
 export const protocolOf = (topology: Pick<Topology, 'protocol'>): number => topology.protocol ?? lowestProtocol
 
 interface ProtocolGate {

@@ -2,7 +2,7 @@ import { storedProtocol, storedTopology, storeTopology } from '../coordination/t
 import { publishesChanges } from '../multi-master/changes/change-feed.js'
 import { owedResetName } from '../multi-master/changes/mark-format.js'
 import type { NodeId } from '../port/identity.js'
-import { lowestProtocol, lowestProtocolRelease } from '../port/protocol.js'
+import { lowestProtocol, lowestProtocolRelease, storedProtocols } from '../port/protocol.js'
 import { presentMembers, type Topology } from '../port/topology.js'
 import { addressFrom } from './address.js'
 import { type FormatGate, formatFor } from './format-gate.js'
@@ -15,8 +15,6 @@ import type { PeerTransport } from './peer-transport.js'
  * be repeated, and the last one marks the migration as done, so a crash makes the next start begin again. See
  * docs/internals/cluster/peer-formats.md#migration-at-open.
  */
-
-const firstPublishingProtocol = 10
 
 export interface MigratedMember {
   readonly id: NodeId
@@ -44,7 +42,7 @@ export async function openMigrated(member: MigratedMember): Promise<void> {
   await member.openDisk()
   await member.formats.raise(lowestProtocol)
   // The history lacks the earlier changes of multi-master buckets, so their readers must start over.
-  if (protocol < firstPublishingProtocol && topology.buckets.length > 0 && publishesChanges(topology))
+  if (protocol < storedProtocols.publishedChanges && topology.buckets.length > 0 && publishesChanges(topology))
     state.putMeta(owedResetName, new Uint8Array())
   storeTopology(state, topology)
   await engine.sync()

@@ -175,7 +175,7 @@ test('the 404 for a batch read with GET names POST', async () => {
 
 test('an expiry beside siblings that have none is refused', async () => {
   const { write } = await withRecord()
-  for (const expiry of [{ ttlSeconds: 1 }, { expiresAt: 1 }])
+  for (const expiry of [{ ttlSeconds: 1 }, { expiresAt: 2e12 }])
     expect((await write({ key: 'a', value: 1, siblings: [{ value: 1 }], ...expiry })).text).toContain('each sibling')
 })
 

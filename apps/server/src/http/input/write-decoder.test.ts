@@ -33,7 +33,7 @@ describe('an operation', () => {
 
   test('expiry and condition', () => {
     expect(read('{"value":1,"ttlSeconds":0.5}', 'k')).toMatchObject({ expiresAt: 0, ttlMs: 500 })
-    expect(read('{"value":1,"expiresAt":5}', 'k')).toMatchObject({ expiresAt: 5 })
+    expect(read('{"value":1,"expiresAt":2e12}', 'k')).toMatchObject({ expiresAt: 2e12 })
     expect(read('{"value":1,"condition":"ifNotExists"}', 'k').conditions).toEqual([{ kind: 'equals', versions: [0] }])
     expect(read('{"value":1,"condition":{"ifVersion":7}}', 'k').conditions).toEqual([{ kind: 'equals', versions: [7] }])
     expect(read('{"type":"delete","key":"k"}')).toMatchObject({ type: 'delete', key: 'k' })
@@ -88,7 +88,7 @@ describe('an operation', () => {
       '{"key":"k","value":"x","encoding":"base64"}',
       '{"key":{"base64":"YQ=="},"value":[]}',
       '{"type":"put","key":"k","value":{},"ttlSeconds":1}',
-      '{"key":"k","value":1,"expiresAt":1}',
+      '{"key":"k","value":1,"expiresAt":2e12}',
       '{"key":"k","value":1,"condition":"ifNotExists"}',
       '{"key":"k","value":1,"condition":{"ifVersion":0}}',
       '{"type":"delete","key":"k"}',

@@ -47,7 +47,7 @@ test('a scan pauses before each page and while the store sorts, and passes on th
     after === undefined ? { keys: [stored('a'), stored(`${wallMs}`)], last: stored('b') } : { keys: [stored('cc')] }
   const { expiries } = expiriesOf({ expiringPage, expiresAt: ({ length }: Buffer) => length })
   const steps: string[] = []
-  for (const _ of expiries.scan((each, expiresAt) => steps.push(`${each} ${expiresAt}`))) steps.push('pause')
+  for (const _ of expiries.expiries((each, expiresAt) => steps.push(`${each} ${expiresAt}`))) steps.push('pause')
   expect(steps).toEqual(['pause', 'pause', 'pause', 'a 1', '7 1', 'pause', 'cc 2'])
 })
 

@@ -2,7 +2,6 @@ import { type BucketRecords, clientKeyOf } from '@caskade/cluster'
 import { Pause, type Steps } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { LocalMember } from '../member/local-member.js'
-import type { Route } from '../route.js'
 import type { BucketKeys } from './bucket-keys.js'
 import type { MultiMaster } from './multi-master.js'
 
@@ -20,7 +19,7 @@ const pause = new Pause(undefined, Number.POSITIVE_INFINITY)
  * Answers the questions of `ExpiryWatch` about multi-master keys, as a `Route` does for strong ones. A key's first live
  * replica counts as its leader, because with N below the replication factor the real leader may not have the key.
  */
-export class BucketExpiries implements Pick<Route, 'leaderOf' | 'confirmExpired'> {
+export class BucketExpiries {
   readonly #deps: BucketExpiriesDeps
   /** The local records of each bucket, in the topology `#topology`. */
   readonly #records = new Map<MultiMasterBucket, BucketRecords>()
@@ -35,7 +34,7 @@ export class BucketExpiries implements Pick<Route, 'leaderOf' | 'confirmExpired'
   }
 
   /** Calls `visit` for each local record that has yet to expire, with its current expiry time. */
-  *scan(visit: (key: Uint8Array, expiresAt: number) => void): Steps<void> {
+  *expiries(visit: (key: Uint8Array, expiresAt: number) => void): Steps<void> {
     const { localMember, multiMaster } = this.#deps
     for (const bucket of localMember.buckets?.stored.multiMaster ?? []) {
       const records = this.#recordsOf(bucket)

@@ -62,7 +62,7 @@ class Rig {
         body: (store) => (this.deletes ? store.deleteSync(key) : store.putSync(key, key, { expiresAt: 9 })) === 0,
         succeeded: () => steps.push('ok'),
         failed: (error) => steps.push((error as RequestError).code ?? String(error)),
-        asConditional: () => ({ replied: () => steps.push('ok at leader') }) as never,
+        asConditional: () => ({ usesVersions: true, replied: () => steps.push('ok at leader') }) as never,
       },
       deadline,
     )

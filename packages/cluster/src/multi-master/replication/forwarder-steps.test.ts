@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { keyOf, ReplicaRig, type StatusName, writeOf } from '../../testing/replica-rig.js'
+import { keyOf, ReplicaRig, type RigOptions, type StatusName, writeOf } from '../../testing/replica-rig.js'
 import { siblingsBucket } from '../../testing/small-cluster.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import { Forwarder } from './forwarder.js'
@@ -18,6 +18,10 @@ class Rig extends ReplicaRig {
       general: 0,
     }),
   )
+
+  constructor(options: RigOptions = {}) {
+    super({ ...options, config: { packsRequests: false, ...options.config } })
+  }
 
   queue(write: Partial<ClientWrite> = {}): void {
     this.forwarder.start(7, siblingsBucket, keyOf('k'), writeOf(write), 2000, this.now)

@@ -26,6 +26,10 @@ class Rig extends ReplicaRig {
     general: 0,
   })
 
+  constructor(options: RigOptions = {}) {
+    super({ ...options, config: { packsRequests: false, ...options.config } })
+  }
+
   start(write: Partial<ClientWrite> = {}, bucket: Bucket = siblingsBucket, origin = 1, name = 'k'): string {
     const route = this.deps.routes.writeRoute(0, bucket)
     return statusName(this.minter.start(origin, 7, bucket, route, keyOf(name, bucket), writeOf(write), 2000, this.now))
@@ -450,16 +454,14 @@ describe('a conditional write', () => {
 })
 
 describe('with an unverified replica', () => {
-  const general = { config: { packsRequests: false } }
-
   test('a plain write counts it at once', () => {
-    const rig = new Rig(general).losePower()
+    const rig = new Rig().losePower()
     rig.start()
     expect([rig.turn(), rig.replied(2), rig.answers]).toEqual([[copy(2), copy(3)], [], ['7 ok']])
   })
 
   test.each(['minter', 'replica'])('a write with replacesAll replaces the sibling that the %s has forgotten', (who) => {
-    const rig = who === 'minter' ? new Rig(general).losePower() : new Rig(general)
+    const rig = who === 'minter' ? new Rig().losePower() : new Rig()
     rig.start({ replacesAll: true })
     rig.turn()
     expect([rig.replied(2, who === 'minter' ? 'ok' : 'unverified'), rig.answers]).toEqual([[], []])
@@ -484,7 +486,7 @@ describe('a rewrite', () => {
   const seen = (bucket: Bucket = siblingsBucket) => contextOf(keyOf('k', bucket), recordOf(base))
 
   function rewriting(value = 'v', bucket = siblingsBucket): Rig {
-    const rig = new Rig({ config: { packsRequests: false } }).put({ k: base }, bucket)
+    const rig = new Rig().put({ k: base }, bucket)
     rig.start(
       { value: text(value), conditional: { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen(bucket) } },
       bucket,
@@ -500,7 +502,7 @@ describe('a rewrite', () => {
   test('is no deletion, and no write without a condition', () => {
     const conditional = { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen() }
     const kinds = [{ conditional, tombstone: true }, {}].map((write) => {
-      const rig = new Rig({ config: { packsRequests: false } }).put({ k: base })
+      const rig = new Rig().put({ k: base })
       rig.start(write)
       return rig.turn()[0]!.split(' ')[1]
     })

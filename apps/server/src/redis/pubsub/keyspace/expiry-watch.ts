@@ -106,7 +106,7 @@ export class ExpiryWatch {
     })
     await round.through(steps)
     if (this.#buckets !== undefined)
-      await round.through(this.#buckets.scan((key, expiresAt) => schedule.set(latin1(key), expiresAt)))
+      await round.through(this.#buckets.expiries((key, expiresAt) => schedule.set(latin1(key), expiresAt)))
     this.#scannedAt = clock()
     if (clock() > completeUntil) log('expiries-not-notified', { reason: 'too many keys expire at the same time' })
   }
