@@ -8,7 +8,7 @@ const tree = readSourceTree(root)
 
 test('the source tree is read completely', () => {
   const paths = tree.map(({ path }) => path)
-  expect(paths).toContain('packages/engine/src/store.ts')
+  expect(paths).toContain('packages/engine/src/interface/store.ts')
   expect(paths).toContain('test/tidy.test.ts')
   expect(paths).toContain('packages/mmap/package.json')
 })

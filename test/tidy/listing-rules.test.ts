@@ -63,5 +63,5 @@ test('a node reads ranges through the listing, except in the files that have a r
 
 test('only spaces.ts and the formats tell hidden records by their tags', () => {
   const found = matching(product, comparesHiddenTag).filter((path) => !path.endsWith('-format'))
-  expect(found).toEqual(['engine/spaces'])
+  expect(found).toEqual(['engine/keys/spaces'])
 })

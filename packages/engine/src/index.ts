@@ -1,5 +1,3 @@
-export { checkBoolean, checkOptionsObject, checkSignal, isOptionsObject, isThenable, kindOf } from './argument-types.js'
-export { checkDeletedBounds, checkKey, checkScan, expiryAfter } from './arguments.js'
 export { compareBytes, prefixSuccessor, sameSlices, viewOf } from './bytes/bytes.js'
 export {
   copyBytes,
@@ -22,7 +20,6 @@ export {
 } from './bytes/hybrid-time.js'
 export { slotCount, slotOfKey } from './bytes/key-slot.js'
 export { textOf, Utf8Scratch } from './bytes/utf8-text.js'
-export type * from './catalog.js'
 export * from './database/collections/collection.js'
 export {
   DamagedCollection,
@@ -74,12 +71,27 @@ export { checkIndexQuery } from './database/indexes/index-query.js'
 export type * from './database/indexes/index-source.js'
 export { type IndexWorkDone, workOnIndex } from './database/indexes/index-writes.js'
 export { Indexes, indexesOf } from './database/indexes/indexes.js'
-export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './database-key-format.js'
-export { checkEncryption, encryptStore, fileKeys } from './encrypt-store.js'
 export { decryptBlocks, encryptBlocks, keyIdOfBlocks } from './encryption/encrypted-blocks.js'
 export type { FileKey } from './encryption/rewrite-run.js'
-export * from './errors.js'
-export { EventTurn } from './event-turn.js'
+export * from './errors/errors.js'
+export { inspectFile } from './inspect/inspect-file.js'
+export { checkDeletedBounds, checkKey, checkScan, expiryAfter } from './interface/arguments.js'
+export type * from './interface/catalog.js'
+export {
+  type EncryptionKey,
+  type EncryptionOptions,
+  encryptionKeyIds,
+  newEncryptionKey,
+} from './interface/key-ring.js'
+export { newCatalog } from './interface/new-ids.js'
+export * from './interface/record-log.js'
+export * from './interface/store.js'
+export type { CheckedFile, LostKeys, StoreHealing } from './interface/store-healing.js'
+export type * from './interface/store-history.js'
+export type * from './interface/store-indexes.js'
+export { valueTag } from './interface/value-tag.js'
+export { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
+export { databaseCount, databaseKeys, databaseOfKey, databasePrefixes } from './keys/database-key-format.js'
 export {
   derivedKeys,
   hiddenPrefix,
@@ -93,31 +105,26 @@ export {
   slotMark,
   slotMarkBytes,
   writeSlotMark,
-} from './hidden-key-format.js'
-export { inspectFile } from './inspect/inspect-file.js'
-export { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
-export {
-  type EncryptionKey,
-  type EncryptionOptions,
-  encryptionKeyIds,
-  newEncryptionKey,
-} from './key-ring.js'
+} from './keys/hidden-key-format.js'
+export { isChangeUnder, isDerivedChange, isWithinDerived, keysWithin, scanRange } from './keys/scan-range.js'
+export { isOfCollection, isPageKey, pageKeys } from './keys/spaces.js'
 export { memtableBytesMaxFor } from './lsm/compaction/growth-policy.js'
 export { firstContentOf } from './manifest/empty-directory.js'
 export type { RepairReport } from './manifest/manifest-salvage.js'
 export { MemoryStore } from './memory-store.js'
-export { newCatalog } from './new-ids.js'
+export { checkEncryption, encryptStore, fileKeys } from './offline/encrypt-store.js'
+export { destroyStore, repairStore } from './offline/repair.js'
 export { encryptedCacheBytes, openRecordLog, openStore, storeExists, storeKind } from './open.js'
-export { borrowPlain } from './plain-reads.js'
-export { markedHash, PutMarks } from './put-marks.js'
-export { sleep } from './real-timers.js'
-export * from './record-log.js'
-export { destroyStore, repairStore } from './repair.js'
-export { prepareScan, scanSteps } from './scan-iterator.js'
-export { isChangeUnder, isDerivedChange, isWithinDerived, keysWithin, scanRange } from './scan-range.js'
-export { isOfCollection, isPageKey, pageKeys } from './spaces.js'
-export * from './store.js'
-export type { CheckedFile, LostKeys, StoreHealing } from './store-healing.js'
-export type * from './store-history.js'
-export type * from './store-indexes.js'
-export { valueTag } from './value-tag.js'
+export { borrowPlain } from './store-parts/plain-reads.js'
+export { markedHash, PutMarks } from './store-parts/put-marks.js'
+export { prepareScan, scanSteps } from './store-parts/scan-iterator.js'
+export {
+  checkBoolean,
+  checkOptionsObject,
+  checkSignal,
+  isOptionsObject,
+  isThenable,
+  kindOf,
+} from './tools/argument-types.js'
+export { EventTurn } from './tools/event-turn.js'
+export { sleep } from './tools/real-timers.js'

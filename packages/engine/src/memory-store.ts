@@ -1,6 +1,6 @@
 import { ManifestCatalog } from './database/manifest-catalog.js'
+import type { OpenOptions } from './interface/store.js'
 import { MemoryBackend } from './memory/memory-backend.js'
-import type { OpenOptions } from './store.js'
 
 /**
  * An ordered `Store` that keeps its records in memory only, for use in tests. It does not support `checkpoint`, and its

@@ -1,8 +1,8 @@
-import { checkOptionsObject, describeValue, isSignal, unknownOption } from './argument-types.js'
-import { type EncryptionOptions, keyRingOf } from './key-ring.js'
+import { type EncryptionOptions, keyRingOf } from './interface/key-ring.js'
+import type { RecordLogOptions } from './interface/record-log.js'
+import type { OpenOptions } from './interface/store.js'
 import { segmentBytesMax } from './log/segment-format.js'
-import type { RecordLogOptions } from './record-log.js'
-import type { OpenOptions } from './store.js'
+import { checkOptionsObject, describeValue, isSignal, unknownOption } from './tools/argument-types.js'
 
 interface OptionRule {
   expected: string

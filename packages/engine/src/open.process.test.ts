@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { OpenOptions } from './interface/store.js'
 import { openStore, storeExists } from './open.js'
-import type { OpenOptions } from './store.js'
 
 let directory: string
 beforeEach(() => {

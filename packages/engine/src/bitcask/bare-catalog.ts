@@ -1,7 +1,7 @@
-import type { Catalog } from '../catalog.js'
+import type { Catalog } from '../interface/catalog.js'
+import { newCatalog } from '../interface/new-ids.js'
+import type { Store } from '../interface/store.js'
 import type { LiveFiles } from '../manifest/live-files.js'
-import { newCatalog } from '../new-ids.js'
-import type { Store } from '../store.js'
 
 /**
  * Implements `Store.bareCatalog`, which reads and edits the catalog (the database metadata) that the manifest stores.

@@ -1,6 +1,13 @@
-import { addKeys, type CensusScope, emptyCensus, type KeyCount, scanCensus, scannedRecordsMax } from '../key-census.js'
-import type { Steps } from '../listing.js'
-import type { Store } from '../store.js'
+import type { Store } from '../interface/store.js'
+import {
+  addKeys,
+  type CensusScope,
+  emptyCensus,
+  type KeyCount,
+  scanCensus,
+  scannedRecordsMax,
+} from '../store-parts/key-census.js'
+import type { Steps } from '../store-parts/listing.js'
 import type { DataFile } from './data-file.js'
 
 /**

@@ -1,5 +1,5 @@
+import type { VerifyReport } from '../interface/store.js'
 import type { Job } from '../jobs/job-runner.js'
-import type { VerifyReport } from '../store.js'
 import type { DataSummary } from './data-summary.js'
 import type { DataFileId } from './hint-format.js'
 

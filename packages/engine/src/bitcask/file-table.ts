@@ -1,5 +1,5 @@
-import { CaskadeError } from '../errors.js'
-import type { InvariantGuard } from '../invariant-guard.js'
+import { CaskadeError } from '../errors/errors.js'
+import type { InvariantGuard } from '../errors/invariant-guard.js'
 import type { DataFile } from './data-file.js'
 import { fileIndexCount } from './keydir/keydir.js'
 

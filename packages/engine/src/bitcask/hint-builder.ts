@@ -1,7 +1,7 @@
 import { viewOf } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import {
   align8,
   flagDelete,

@@ -1,6 +1,6 @@
 import { crc32 as nativeCrc32 } from 'node:zlib'
 import { viewOf } from '../bytes/bytes.js'
-import { CorruptionError, NewerFormatError } from '../errors.js'
+import { CorruptionError, NewerFormatError } from '../errors/errors.js'
 import type { DataSummary } from './data-summary.js'
 import { offsetLimit } from './keydir/keydir.js'
 

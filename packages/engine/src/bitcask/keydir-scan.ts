@@ -1,12 +1,12 @@
-import { type AsyncReads, notLoaded } from '../async-reads.js'
 import { compareBytes, compareSlices } from '../bytes/bytes.js'
 import { ownedCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
+import type { StoreClock } from '../interface/store.js'
+import type { KeyInterval } from '../keys/scan-range.js'
 import { RecordView } from '../log/record.js'
 import { readRecord } from '../log/segment-record.js'
-import type { KeyInterval } from '../scan-range.js'
-import type { StoreClock } from '../store.js'
+import { type AsyncReads, notLoaded } from '../store-parts/async-reads.js'
 import {
   entryFile,
   entryFingerprint,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { slotCount } from '../bytes/key-slot.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { SeededRandom } from '../testing/seeded-random.js'
 import { emptySummary } from './data-summary.js'

@@ -1,7 +1,7 @@
 import { crc32 as nativeCrc32 } from 'node:zlib'
 import { viewOf } from '../bytes/bytes.js'
 import { slotCount } from '../bytes/key-slot.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import type { DataSummary } from './data-summary.js'
 import { fileIndexCount, type TableSizes, tableBytes, tableCapacity } from './keydir/keydir.js'
 import { chunkRuns } from './keydir/keydir-memory.js'

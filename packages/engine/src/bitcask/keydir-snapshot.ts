@@ -1,8 +1,8 @@
 import { viewOf } from '../bytes/bytes.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import type { ReadFile, Storage } from '../io/storage.js'
 import type { KeydirEntry } from '../manifest/manifest-state.js'
-import { nextTurn } from '../real-timers.js'
+import { nextTurn } from '../tools/real-timers.js'
 import type { Keydir } from './keydir/keydir.js'
 import {
   checksumBytes,

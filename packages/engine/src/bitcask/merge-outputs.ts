@@ -1,4 +1,4 @@
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import { allocationBytesMin } from '../log/allocation-policy.js'
 import type { RecordView } from '../log/record.js'

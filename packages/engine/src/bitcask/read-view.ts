@@ -1,5 +1,5 @@
 import { viewOf } from '../bytes/bytes.js'
-import { brokenInvariant } from '../invariant.js'
+import { brokenInvariant } from '../errors/invariant.js'
 import type { SegmentBytes } from '../log/segment-record.js'
 import type { ActiveFile } from './active-file.js'
 import type { DataFile } from './data-file.js'

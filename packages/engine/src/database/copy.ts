@@ -1,8 +1,8 @@
-import type { Catalog } from '../catalog.js'
-import { CaskadeError } from '../errors.js'
-import type { Store } from '../store.js'
-import type { StoreHistory } from '../store-history.js'
-import type { IndexStatus, StoreIndexes } from '../store-indexes.js'
+import { CaskadeError } from '../errors/errors.js'
+import type { Catalog } from '../interface/catalog.js'
+import type { Store } from '../interface/store.js'
+import type { StoreHistory } from '../interface/store-history.js'
+import type { IndexStatus, StoreIndexes } from '../interface/store-indexes.js'
 
 /*
  * Defines which metadata each way of copying a database preserves: see

@@ -1,7 +1,7 @@
-import type { Catalog, CatalogIndex } from '../catalog.js'
-import type { Runtime } from '../runtime.js'
-import type { Entry, Store } from '../store.js'
-import type { IndexCheck, IndexStatus } from '../store-indexes.js'
+import type { Catalog, CatalogIndex } from '../interface/catalog.js'
+import type { Entry, Store } from '../interface/store.js'
+import type { IndexCheck, IndexStatus } from '../interface/store-indexes.js'
+import type { Runtime } from '../tools/runtime.js'
 import type { TaskRound, Tasks } from './tasks.js'
 
 /** Limit on the value bytes in one page of range scan results. The record that reaches the limit is the page's last. */

@@ -1,6 +1,6 @@
 import { hashKey } from '../bytes/key-hash.js'
-import { isHiddenKey } from '../hidden-key-format.js'
-import type { Store } from '../store.js'
+import type { Store } from '../interface/store.js'
+import { isHiddenKey } from '../keys/hidden-key-format.js'
 
 /**
  * Array elements in each set (bucket) of the set-associative table. A set holds four pairs of a key hash and a last

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import { SimulatedRuntime } from '../testing/simulated-runtime.js'
 import { type Pace, type TaskRound, Tasks } from './tasks.js'
 

@@ -1,7 +1,7 @@
-import { CaskadeError } from '../errors.js'
-import { InvariantError } from '../invariant.js'
-import { inTurns, type Steps } from '../listing.js'
-import type { Cancel, Runtime } from '../runtime.js'
+import { CaskadeError } from '../errors/errors.js'
+import { InvariantError } from '../errors/invariant.js'
+import { inTurns, type Steps } from '../store-parts/listing.js'
+import type { Cancel, Runtime } from '../tools/runtime.js'
 
 /**
  * How strongly a background task is throttled:

@@ -1,6 +1,6 @@
-import { CorruptionError, WrongKeyError } from '../errors.js'
+import { CorruptionError, WrongKeyError } from '../errors/errors.js'
+import { type EncryptionOptions, keyRingOf } from '../interface/key-ring.js'
 import { newAesGcm } from '../io/aes-gcm.js'
-import { type EncryptionOptions, keyRingOf } from '../key-ring.js'
 import { checkKeyIsGiven, headerBytes, keyIdsIn, newHeader, openHeader, partOverhead } from './encrypted-file-format.js'
 
 /*

@@ -1,8 +1,8 @@
 import { hkdfSync, randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 import { viewOf } from '../bytes/bytes.js'
-import { NewerFormatError, WrongKeyError } from '../errors.js'
+import { NewerFormatError, WrongKeyError } from '../errors/errors.js'
+import type { KeyRing } from '../interface/key-ring.js'
 import { type AesGcm, type NewAesGcm, nonceBytes, tagBytes } from '../io/aes-gcm.js'
-import type { KeyRing } from '../key-ring.js'
 
 /**
  * An encrypted file wraps the bytes of a plaintext file in *parts*, each of which is one AES-GCM message. See

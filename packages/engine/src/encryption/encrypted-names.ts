@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { WrongKeyError } from '../errors.js'
+import { WrongKeyError } from '../errors/errors.js'
 import type { ReadFile } from '../io/storage.js'
 import { parseFileName } from '../manifest/file-names.js'
 import { encodeManifestHeader, encryptedManifestVersion } from '../manifest/manifest-format.js'

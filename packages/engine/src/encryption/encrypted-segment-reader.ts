@@ -1,5 +1,5 @@
 import { viewOf } from '../bytes/bytes.js'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { ReadFile } from '../io/storage.js'
 import { align8, frameHeaderBytes, framesStart } from '../log/segment-format.js'
 import { damagedByte, type OpenedHeader, partOverhead } from './encrypted-file-format.js'

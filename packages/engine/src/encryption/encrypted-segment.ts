@@ -1,4 +1,4 @@
-import { CaskadeError, isDiskFull } from '../errors.js'
+import { CaskadeError, isDiskFull } from '../errors/errors.js'
 import type { SegmentFile } from '../io/storage.js'
 import { framesStart, sealBytes } from '../log/segment-format.js'
 import { newHeader, type PartCipher, partOverhead, type Secrets } from './encrypted-file-format.js'

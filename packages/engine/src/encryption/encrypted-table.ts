@@ -1,5 +1,5 @@
 import { randomFillSync } from 'node:crypto'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { Advice, AppendFile, ReadFile } from '../io/storage.js'
 import {
   headerBytes,

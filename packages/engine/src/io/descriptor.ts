@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import { CaskadeError, CorruptionError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors/errors.js'
 import { attempt, storageError } from './storage-error.js'
 import { unreadableMessage } from './unreadable.js'
 

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { CaskadeError, isPassing, LockedError } from '../errors.js'
+import { CaskadeError, isPassing, LockedError } from '../errors/errors.js'
 import { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 import type { LockMode, StorageLock } from './storage.js'

@@ -1,5 +1,5 @@
 import type { Mapping } from '@caskade/mmap'
-import { isProcessDedicated } from '../dedicated-process.js'
+import { isProcessDedicated } from '../tools/dedicated-process.js'
 import type { Descriptor } from './descriptor.js'
 import type { MmapModule } from './load-mmap.js'
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { available, map } from '@caskade/mmap'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import { Descriptor } from './descriptor.js'
 import { MappedResidency } from './mapped-residency.js'
 

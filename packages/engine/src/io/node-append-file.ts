@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import { Descriptor } from './descriptor.js'
 import type { AppendFile } from './storage.js'
 

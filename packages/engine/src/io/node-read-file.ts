@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import type { Mapping } from '@caskade/mmap'
-import { CaskadeError, CorruptionError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors/errors.js'
 import { type OpenFile, openFiles } from './allocated-bytes.js'
 import { Descriptor, endOfFile } from './descriptor.js'
 import { adviseFile, inReadaheadRequests } from './file-advice.js'

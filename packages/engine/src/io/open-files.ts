@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { devNull } from 'node:os'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 
 /** This process's use of file descriptors, including sockets and those of all its threads. */
 export interface OpenFiles {

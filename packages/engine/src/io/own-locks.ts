@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import { LockedError } from '../errors.js'
+import { LockedError } from '../errors/errors.js'
 import type { StorageLock } from './storage.js'
 
 const registryKey = Symbol.for('caskade.ownLocks')

@@ -1,4 +1,4 @@
-import { CaskadeError, type ErrorCode } from '../errors.js'
+import { CaskadeError, type ErrorCode } from '../errors/errors.js'
 
 const adviceByCode: Record<string, string> = {
   ENOSPC: 'free some space on its disk; what is stored stays readable',

@@ -1,4 +1,4 @@
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import type { ReadFile, Storage } from './storage.js'
 
 /*

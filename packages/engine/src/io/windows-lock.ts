@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import { dirname } from 'node:path'
-import { LockedError } from '../errors.js'
+import { LockedError } from '../errors/errors.js'
 import { Descriptor } from './descriptor.js'
 import { readHolder, writeHolder } from './file-lock.js'
 import type { LockMode, StorageLock } from './storage.js'

@@ -1,4 +1,4 @@
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { Storage } from './storage.js'
 
 /** Writes a new file and fsyncs it. On failure, such as a full disk, the partial file is deleted. */

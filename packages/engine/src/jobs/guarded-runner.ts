@@ -1,5 +1,5 @@
-import { InvariantError } from '../invariant.js'
-import type { InvariantGuard } from '../invariant-guard.js'
+import { InvariantError } from '../errors/invariant.js'
+import type { InvariantGuard } from '../errors/invariant-guard.js'
 import type { JobRunner } from './job-runner.js'
 
 /**

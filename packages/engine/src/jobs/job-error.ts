@@ -1,6 +1,6 @@
 import { threadId } from 'node:worker_threads'
-import { CaskadeError, CorruptionError, type ErrorCode } from '../errors.js'
-import { brokenInvariant, InvariantError } from '../invariant.js'
+import { CaskadeError, CorruptionError, type ErrorCode } from '../errors/errors.js'
+import { brokenInvariant, InvariantError } from '../errors/invariant.js'
 
 /** A job's error as plain data, which can be sent between threads. */
 export interface JobError {

@@ -1,4 +1,4 @@
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 
 /**
  * A unit of background work as plain data, which is posted to a worker thread or run inline. `R` is its result type,

@@ -55,7 +55,7 @@ test('a thread without work ends, and the next job starts another', async () => 
 test('in a server a thread without work stays, and does not keep the process alive', async () => {
   const from = (path: string) => JSON.stringify(new URL(path, import.meta.url).href)
   const program = `
-    import { dedicateProcess } from ${from('../dedicated-process.js')}
+    import { dedicateProcess } from ${from('../tools/dedicated-process.js')}
     import { resultOf } from ${from('./job-runner.js')}
     import { WorkerPool } from ${from('./worker-pool.js')}
     dedicateProcess()

@@ -1,7 +1,7 @@
-import { CaskadeError } from '../errors.js'
-import type { InvariantError } from '../invariant.js'
-import { clearTimeout, setTimeout } from '../real-timers.js'
-import type { StoreEvent } from '../store.js'
+import { CaskadeError } from '../errors/errors.js'
+import type { InvariantError } from '../errors/invariant.js'
+import type { StoreEvent } from '../interface/store.js'
+import { clearTimeout, setTimeout } from '../tools/real-timers.js'
 import type { Background } from './log-store.js'
 
 /**

@@ -1,6 +1,6 @@
-import { closedError } from '../closed-error.js'
-import { nextTurn } from '../real-timers.js'
-import type { Change, Changes, ChangesOptions } from '../store.js'
+import { closedError } from '../errors/closed-error.js'
+import type { Change, Changes, ChangesOptions } from '../interface/store.js'
+import { nextTurn } from '../tools/real-timers.js'
 import { type ChangeListener, ChangeSubscription } from './change-subscription.js'
 
 /** The store or log from which a `ChangeFeed` reads. */

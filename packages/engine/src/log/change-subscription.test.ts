@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { MemoryStore } from '../index.js'
-import type { Change, Store } from '../store.js'
+import type { Change, Store } from '../interface/store.js'
 import { InlineStoreDisk } from '../testing/inline-store.js'
 import { ChangeFeed } from './change-feed.js'
 import { futureChanges } from './change-subscription.js'

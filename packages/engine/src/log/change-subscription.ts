@@ -1,5 +1,5 @@
-import { inNextTurn } from '../real-timers.js'
-import type { Change, Store } from '../store.js'
+import type { Change, Store } from '../interface/store.js'
+import { inNextTurn } from '../tools/real-timers.js'
 import type { ChangeSource, FeedChanges } from './change-feed.js'
 
 /** Receives the changes of a `ChangeSubscription`. It must not call the store. */

@@ -1,11 +1,11 @@
 import { viewOf } from '../bytes/bytes.js'
-import { CaskadeError } from '../errors.js'
-import type { ClockPersistence } from '../expiry-clock.js'
+import { CaskadeError } from '../errors/errors.js'
+import type { StoreEvent } from '../interface/store.js'
 import { readWhole } from '../io/read-whole.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import { writeWhole } from '../io/write-whole.js'
 import { clockPath } from '../manifest/file-names.js'
-import type { StoreEvent } from '../store.js'
+import type { ClockPersistence } from '../store-parts/expiry-clock.js'
 import { clockFileBytes, readSlot, slotBytes, writeSlot } from './clock-format.js'
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { StoreEvent } from '../store.js'
+import type { StoreEvent } from '../interface/store.js'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'
 import { DiskSpace } from './disk-space.js'

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
-import { CaskadeError, isDiskFull } from '../errors.js'
+import { CaskadeError, isDiskFull } from '../errors/errors.js'
+import type { StoreEvent } from '../interface/store.js'
 import type { DiskBytes, Storage } from '../io/storage.js'
 import { reserveName } from '../manifest/file-names.js'
-import type { StoreEvent } from '../store.js'
 import { spaceDelayPerMiB, toleratesShortage } from './space-policy.js'
 
 /**

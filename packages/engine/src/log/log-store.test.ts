@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { SegmentFile } from '../io/storage.js'
 import { openInline } from '../testing/inline-store.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'

@@ -1,23 +1,17 @@
 import { resolve } from 'node:path'
-import { checkBatchType, checkedStamp, checkKey, checkRange, checkValue, checkWriteOptions } from '../arguments.js'
-import { AsyncReads, notLoaded, type PinnedRecords } from '../async-reads.js'
-import type { Batches } from '../batches.js'
 import { ownedCopy } from '../bytes/copy-bytes.js'
-import { closedError } from '../closed-error.js'
-import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors.js'
-import { ExpiryClock } from '../expiry-clock.js'
-import { InvariantError } from '../invariant.js'
-import type { Storage, StorageLock } from '../io/storage.js'
-import { guardedRunner } from '../jobs/guarded-runner.js'
-import { type Job, type JobRunner, resultOf } from '../jobs/job-runner.js'
-import { abortable, checkedSignal, LongOperations } from '../long-operations.js'
-import { writeCheckpoint } from '../manifest/checkpoint-run.js'
-import { clockPath, lockPath } from '../manifest/file-names.js'
-import { LiveFiles } from '../manifest/live-files.js'
-import type { ManifestLog } from '../manifest/manifest-log.js'
-import type { SegmentEntry } from '../manifest/manifest-state.js'
-import { type SequenceJumpInputs, skippedSequences } from '../manifest/sequence-jump-policy.js'
-import { markedHash, PutMarks } from '../put-marks.js'
+import { closedError } from '../errors/closed-error.js'
+import { CaskadeError, FilesLostError, isDiskFull, isPassing } from '../errors/errors.js'
+import { InvariantError } from '../errors/invariant.js'
+import {
+  checkBatchType,
+  checkedStamp,
+  checkKey,
+  checkRange,
+  checkValue,
+  checkWriteOptions,
+} from '../interface/arguments.js'
+import type { Batches } from '../interface/batches.js'
 import type {
   AbortOptions,
   BatchOperation,
@@ -32,8 +26,21 @@ import type {
   StoreEvent,
   VerifyReport,
   WriteOptions,
-} from '../store.js'
-import type { StoreFeatures } from '../store-features.js'
+} from '../interface/store.js'
+import type { Storage, StorageLock } from '../io/storage.js'
+import { guardedRunner } from '../jobs/guarded-runner.js'
+import { type Job, type JobRunner, resultOf } from '../jobs/job-runner.js'
+import { writeCheckpoint } from '../manifest/checkpoint-run.js'
+import { clockPath, lockPath } from '../manifest/file-names.js'
+import { LiveFiles } from '../manifest/live-files.js'
+import type { ManifestLog } from '../manifest/manifest-log.js'
+import type { SegmentEntry } from '../manifest/manifest-state.js'
+import { type SequenceJumpInputs, skippedSequences } from '../manifest/sequence-jump-policy.js'
+import { AsyncReads, notLoaded, type PinnedRecords } from '../store-parts/async-reads.js'
+import { ExpiryClock } from '../store-parts/expiry-clock.js'
+import { abortable, checkedSignal, LongOperations } from '../store-parts/long-operations.js'
+import { markedHash, PutMarks } from '../store-parts/put-marks.js'
+import type { StoreFeatures } from '../store-parts/store-features.js'
 import { type StartOptions, transientErrorEvents } from './background-work.js'
 import { type ClockFile, writeClockFile } from './clock-file.js'
 import { DiskSpace, releaseReserve, type SpaceConsumer } from './disk-space.js'

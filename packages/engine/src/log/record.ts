@@ -1,7 +1,7 @@
 import { keptCopy, noBytes, ownedCopy } from '../bytes/copy-bytes.js'
 import { stampOf, writtenAtOf } from '../bytes/hybrid-time.js'
-import { entryOf } from '../entry.js'
-import type { BorrowedEntry, BorrowedRecord, Entry } from '../store.js'
+import { entryOf } from '../interface/entry.js'
+import type { BorrowedEntry, BorrowedRecord, Entry } from '../interface/store.js'
 
 export const kindPut = 0
 export const kindDelete = 1

@@ -1,5 +1,5 @@
 import { crc32 } from '../bytes/checksum.js'
-import { CorruptionError, NewerFormatError } from '../errors.js'
+import { CorruptionError, NewerFormatError } from '../errors/errors.js'
 
 /**
  * The format of a log segment, which serves as both write-ahead log and memtable. See

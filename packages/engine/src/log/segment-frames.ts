@@ -1,4 +1,4 @@
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import { type Kernel, withKernel } from '../kernel/kernel.js'
 import { FrameWindows } from './frame-windows.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'

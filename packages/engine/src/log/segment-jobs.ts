@@ -1,11 +1,11 @@
 import { basename, dirname } from 'node:path'
 import { viewOf } from '../bytes/bytes.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
+import type { VerifyReport } from '../interface/store.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import type { Job } from '../jobs/job-runner.js'
 import { parseFileName } from '../manifest/file-names.js'
-import type { VerifyReport } from '../store.js'
 import { openSynced } from './replay.js'
 import { walkFrames } from './segment-frames.js'
 

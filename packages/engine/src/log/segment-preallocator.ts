@@ -1,4 +1,4 @@
-import { CaskadeError, isDiskFull } from '../errors.js'
+import { CaskadeError, isDiskFull } from '../errors/errors.js'
 import type { SegmentFile, Storage } from '../io/storage.js'
 import type { JobRunner } from '../jobs/job-runner.js'
 import { segmentPath } from '../manifest/file-names.js'

@@ -1,8 +1,8 @@
 import { compareSlices } from '../bytes/bytes.js'
-import { requireResident } from '../disk-miss.js'
-import { spaceOf } from '../hidden-key-format.js'
 import type { ReadFile } from '../io/storage.js'
 import { pageBytes } from '../io/unreadable.js'
+import { spaceOf } from '../keys/hidden-key-format.js'
+import { requireResident } from '../store-parts/disk-miss.js'
 import { kindDelete, kindDeleteRange, kindPut, type RecordFields } from './record.js'
 import {
   flagDelete,

@@ -1,8 +1,8 @@
 import { viewOf } from '../bytes/bytes.js'
 import { copySlice, SliceCopier } from '../bytes/copy-bytes.js'
-import { isDiskFull } from '../errors.js'
+import { isDiskFull } from '../errors/errors.js'
 import type { SegmentFile } from '../io/storage.js'
-import type { PutRun } from '../put-run.js'
+import type { PutRun } from '../store-parts/put-run.js'
 import { nextAllocation } from './allocation-policy.js'
 import type { RecordFields } from './record.js'
 import {

@@ -1,4 +1,4 @@
-import { invariant } from '../invariant.js'
+import { invariant } from '../errors/invariant.js'
 import {
   allowedGarbageFor,
   defaultSizingLimits,

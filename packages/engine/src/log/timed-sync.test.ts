@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import type { Store, StoreEvent } from '../interface/store.js'
 import type { SegmentFile } from '../io/storage.js'
-import type { Store, StoreEvent } from '../store.js'
 import { type BackendOptions, bitcask, encryptedLsm, lsm } from '../testing/backends.js'
 import { FaultStorage } from '../testing/fault-storage.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'

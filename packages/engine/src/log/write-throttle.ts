@@ -1,4 +1,4 @@
-import { sleep } from '../real-timers.js'
+import { sleep } from '../tools/real-timers.js'
 
 /** Minimum accumulated delay that causes a pause. Timers are too coarse for shorter pauses. */
 const owedPauseMsMin = 1

@@ -1,4 +1,4 @@
-import type { Scan } from '../store.js'
+import type { Scan } from '../interface/store.js'
 
 /** The resources that a scan holds until it ends. */
 interface ScanResources {

@@ -1,8 +1,8 @@
 import { noBytes } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
+import type { Store } from '../interface/store.js'
 import { kindDelete, kindPut } from '../log/record.js'
-import type { Store } from '../store.js'
-import type { PlainWrites } from '../store-features.js'
+import type { PlainWrites } from '../store-parts/store-features.js'
 import type { MemtableLog } from './memtable-log.js'
 
 export const lsmPlainWrites = (store: Pick<Store, 'borrow' | 'borrowRange'>, log: MemtableLog): PlainWrites => ({

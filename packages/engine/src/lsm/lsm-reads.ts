@@ -1,17 +1,8 @@
-import { checkedSnapshot, checkKey, checkKeyLength, checkRange, checkScan } from '../arguments.js'
-import type { PinnedRecords } from '../async-reads.js'
-import type { BatchReads, FoundValue } from '../batch-reads.js'
 import { keptCopy } from '../bytes/copy-bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
-import { diskReads } from '../disk-miss.js'
-import { CaskadeError, CorruptionError } from '../errors.js'
-import type { EvictionSampler } from '../eviction-sampler.js'
-import { hiddenSpace } from '../hidden-key-format.js'
-import { kindPut, newBorrowed, type RecordFields, RecordView } from '../log/record.js'
-import { OpenSnapshots } from '../open-snapshots.js'
-import { reads } from '../plain-reads.js'
-import { scanFromIterator } from '../scan-iterator.js'
-import { isWithinDerived, type KeyInterval, keysWithin, scanRange, spaceContaining, successor } from '../scan-range.js'
+import { CaskadeError, CorruptionError } from '../errors/errors.js'
+import { checkedSnapshot, checkKey, checkKeyLength, checkRange, checkScan } from '../interface/arguments.js'
+import type { BatchReads, FoundValue } from '../interface/batch-reads.js'
 import type {
   BorrowedEntry,
   BorrowedRecord,
@@ -22,7 +13,23 @@ import type {
   ScanOptions,
   Snapshot,
   StoreClock,
-} from '../store.js'
+} from '../interface/store.js'
+import { hiddenSpace } from '../keys/hidden-key-format.js'
+import {
+  isWithinDerived,
+  type KeyInterval,
+  keysWithin,
+  scanRange,
+  spaceContaining,
+  successor,
+} from '../keys/scan-range.js'
+import { kindPut, newBorrowed, type RecordFields, RecordView } from '../log/record.js'
+import type { PinnedRecords } from '../store-parts/async-reads.js'
+import { diskReads } from '../store-parts/disk-miss.js'
+import type { EvictionSampler } from '../store-parts/eviction-sampler.js'
+import { OpenSnapshots } from '../store-parts/open-snapshots.js'
+import { reads } from '../store-parts/plain-reads.js'
+import { scanFromIterator } from '../store-parts/scan-iterator.js'
 import type { SkippedKeys } from './garbage/skipped-keys.js'
 import { LazyScan } from './lazy-scan.js'
 import { BatchLookup } from './lookup/batch-lookup.js'

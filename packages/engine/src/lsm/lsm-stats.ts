@@ -1,5 +1,5 @@
+import type { StoreStats } from '../interface/store.js'
 import type { WriteThrottle } from '../log/write-throttle.js'
-import type { StoreStats } from '../store.js'
 import { debtOfSizes } from './compaction/compaction-policy.js'
 import type { PolicyOptions } from './compaction/policy-tables.js'
 import type { LsmBackground } from './lsm-background.js'

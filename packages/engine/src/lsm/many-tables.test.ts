@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import type { IngestRecord } from '../store.js'
+import type { IngestRecord } from '../interface/store.js'
 import { InlineStoreDisk, storeDirectory } from '../testing/inline-store.js'
 import { LsmBackground } from './lsm-background.js'
 import { TableReader } from './table/table-reader.js'

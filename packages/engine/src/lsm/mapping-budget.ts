@@ -1,4 +1,4 @@
-import { invariant } from '../invariant.js'
+import { invariant } from '../errors/invariant.js'
 
 /** The mapping budgets of all open stores, grouped by the `OpenOptions.memoryGroup` whose limit they share. */
 const groups = new WeakMap<object, Set<MappingBudget>>()

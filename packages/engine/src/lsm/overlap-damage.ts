@@ -1,4 +1,4 @@
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
 import { tablePath } from '../manifest/file-names.js'
 import type { TableMeta } from '../manifest/manifest-state.js'
 import { findOverlap } from './compaction/compaction-invariants.js'

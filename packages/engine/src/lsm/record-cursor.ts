@@ -1,5 +1,5 @@
+import type { BorrowedEntry, Entry } from '../interface/store.js'
 import type { RecordFields } from '../log/record.js'
-import type { BorrowedEntry, Entry } from '../store.js'
 import type { ScanLoads } from './scan-loads.js'
 
 /**

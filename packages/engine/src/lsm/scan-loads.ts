@@ -1,4 +1,4 @@
-import type { EvictionSampler } from '../eviction-sampler.js'
+import type { EvictionSampler } from '../store-parts/eviction-sampler.js'
 
 /**
  * The loads that the table cursors of one asynchronous scan have started. Each cursor loads the block after the one

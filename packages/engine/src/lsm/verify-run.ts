@@ -1,6 +1,6 @@
+import type { VerifyReport } from '../interface/store.js'
 import type { Storage } from '../io/storage.js'
 import { verifyFile, verifySegment } from '../log/segment-jobs.js'
-import type { VerifyReport } from '../store.js'
 import type { VerifyJob } from './lsm-jobs.js'
 import { openTable } from './open-table.js'
 import { BlockCache } from './table/block-cache.js'

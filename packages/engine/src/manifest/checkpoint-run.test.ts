@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { newCatalog } from '../new-ids.js'
+import { newCatalog } from '../interface/new-ids.js'
 import { RecordedDisk, stateOf, tableEntryOf } from '../testing/recorded-disk.js'
 import { writeCheckpoint } from './checkpoint-run.js'
 import { type CopyJob, runCopy } from './copy-run.js'

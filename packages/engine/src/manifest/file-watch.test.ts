@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import { RecordedDisk, stateOf, tableEntryOf } from '../testing/recorded-disk.js'
 import { FileWatch } from './file-watch.js'
 

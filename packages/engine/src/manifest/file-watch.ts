@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CaskadeError, FilesLostError } from '../errors.js'
+import { CaskadeError, FilesLostError } from '../errors/errors.js'
 import type { Storage } from '../io/storage.js'
 import { dataPath, lockPath, segmentPath, tablePath } from './file-names.js'
 import { currentName } from './manifest-format.js'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { CaskadeError, type ErrorCode } from '../errors.js'
-import { InvariantError } from '../invariant.js'
+import { CaskadeError, type ErrorCode } from '../errors/errors.js'
+import { InvariantError } from '../errors/invariant.js'
 import type { Job, JobCallback, JobRunner } from '../jobs/job-runner.js'
 import { InlineJobs } from '../testing/inline-jobs.js'
 import { PowerCutStorage } from '../testing/power-cut-storage.js'

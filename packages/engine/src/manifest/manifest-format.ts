@@ -1,6 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
 import { crc32 } from '../bytes/checksum.js'
-import { CorruptionError, NewerFormatError, WrongKeyError } from '../errors.js'
+import { CorruptionError, NewerFormatError, WrongKeyError } from '../errors/errors.js'
 import type { ManifestEdit } from './manifest-state.js'
 
 /**

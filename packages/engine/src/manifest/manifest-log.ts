@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { CaskadeError, CorruptionError, FilesLostError, NewerFormatError, WrongKeyError } from '../errors.js'
-import { InvariantError, invariant } from '../invariant.js'
+import { CaskadeError, CorruptionError, FilesLostError, NewerFormatError, WrongKeyError } from '../errors/errors.js'
+import { InvariantError, invariant } from '../errors/invariant.js'
 import { readWhole } from '../io/read-whole.js'
 import type { AppendFile, Storage } from '../io/storage.js'
 import { removeQuietly, writeWhole } from '../io/write-whole.js'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { newCatalog } from '../new-ids.js'
+import { newCatalog } from '../interface/new-ids.js'
 import { RecordedDisk, stateOf, tableEntryOf } from '../testing/recorded-disk.js'
 import { encodeManifestHeader } from './manifest-format.js'
 import { ManifestLog } from './manifest-log.js'

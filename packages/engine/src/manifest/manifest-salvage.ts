@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { CaskadeError, CorruptionError } from '../errors.js'
+import { CaskadeError, CorruptionError } from '../errors/errors.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { dataPath, parseFileName, tablePath } from './file-names.js'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { newCatalog } from '../new-ids.js'
+import { newCatalog } from '../interface/new-ids.js'
 import { keyOf } from '../testing/policy-table.js'
 import { stateOf, tableEntryOf } from '../testing/recorded-disk.js'
 import { applyEdit, emptyState, type ManifestEdit, snapshotEdit, tableEntry } from './manifest-state.js'

@@ -1,4 +1,4 @@
-import type { Catalog } from '../catalog.js'
+import type { Catalog } from '../interface/catalog.js'
 
 /** A table's properties, which are available without opening the file. */
 export interface TableSummary {

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { Storage } from '../io/storage.js'
 import { currentName } from './manifest-format.js'
 

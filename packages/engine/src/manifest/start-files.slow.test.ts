@@ -2,8 +2,8 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, trunc
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import type { OpenOptions, Store } from '../interface/store.js'
 import { openStore } from '../open.js'
-import type { OpenOptions, Store } from '../store.js'
 
 const key = Buffer.from('key')
 

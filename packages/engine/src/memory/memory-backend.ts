@@ -1,4 +1,6 @@
-import { applySync } from '../apply-sync.js'
+import { compareBytes } from '../bytes/bytes.js'
+import { writtenAtOf } from '../bytes/hybrid-time.js'
+import { closedError } from '../errors/closed-error.js'
 import {
   checkBatchType,
   checkChanges,
@@ -16,22 +18,8 @@ import {
   checkValue,
   checkValueLength,
   checkWriteOptions,
-} from '../arguments.js'
-import { compareBytes } from '../bytes/bytes.js'
-import { writtenAtOf } from '../bytes/hybrid-time.js'
-import { closedError } from '../closed-error.js'
-import { entryOf } from '../entry.js'
-import { ExpiryClock } from '../expiry-clock.js'
-import { derivedKeys } from '../hidden-key-format.js'
-import { ChangeFeed } from '../log/change-feed.js'
-import { newBorrowed, RecordView } from '../log/record.js'
-import { checkedSignal } from '../long-operations.js'
-import { checkKnownOptions } from '../open-options.js'
-import { OpenSnapshots } from '../open-snapshots.js'
-import { markedHash, PutMarks } from '../put-marks.js'
-import { systemClock } from '../real-timers.js'
-import { scanFromIterator } from '../scan-iterator.js'
-import { isWithinDerived, type KeyInterval, keysWithin, scanRange } from '../scan-range.js'
+} from '../interface/arguments.js'
+import { entryOf } from '../interface/entry.js'
 import type {
   AbortOptions,
   BatchOperation,
@@ -55,8 +43,20 @@ import type {
   StoreStats,
   VerifyReport,
   WriteOptions,
-} from '../store.js'
-import type { AddFeatures, CommitHook, StoreFeatures } from '../store-features.js'
+} from '../interface/store.js'
+import { derivedKeys } from '../keys/hidden-key-format.js'
+import { isWithinDerived, type KeyInterval, keysWithin, scanRange } from '../keys/scan-range.js'
+import { ChangeFeed } from '../log/change-feed.js'
+import { newBorrowed, RecordView } from '../log/record.js'
+import { checkKnownOptions } from '../open-options.js'
+import { ExpiryClock } from '../store-parts/expiry-clock.js'
+import { checkedSignal } from '../store-parts/long-operations.js'
+import { OpenSnapshots } from '../store-parts/open-snapshots.js'
+import { markedHash, PutMarks } from '../store-parts/put-marks.js'
+import { scanFromIterator } from '../store-parts/scan-iterator.js'
+import type { AddFeatures, CommitHook, StoreFeatures } from '../store-parts/store-features.js'
+import { applySync } from '../tools/apply-sync.js'
+import { systemClock } from '../tools/real-timers.js'
 import { RetainedChanges } from './retained-changes.js'
 
 interface StoredRecord {

@@ -1,5 +1,5 @@
-import { TooOldError } from '../errors.js'
-import type { Change } from '../store.js'
+import { TooOldError } from '../errors/errors.js'
+import type { Change } from '../interface/store.js'
 
 /**
  * Buffers a memory store's newest changes for `changes`. It trims them to `bytesMax` bytes of keys and values whenever

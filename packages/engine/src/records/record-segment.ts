@@ -1,10 +1,10 @@
 import { noBytes } from '../bytes/copy-bytes.js'
+import { valueBytesMax } from '../interface/store.js'
 import type { SegmentFile } from '../io/storage.js'
 import { kindPut } from '../log/record.js'
 import { frameBytes } from '../log/segment-format.js'
 import type { ReadWindow } from '../log/segment-reader.js'
 import { SegmentWriter } from '../log/segment-writer.js'
-import { valueBytesMax } from '../store.js'
 import { RecordFile } from './record-file.js'
 
 /** A writable record log segment, with a reader for the same file. */

@@ -1,5 +1,6 @@
 import { viewOf } from '../bytes/bytes.js'
-import { CorruptionError } from '../errors.js'
+import { CorruptionError } from '../errors/errors.js'
+import type { StoreEvent } from '../interface/store.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
@@ -11,7 +12,6 @@ import { nextFrame, walkReadable } from '../log/segment-salvage.js'
 import { segmentPath } from '../manifest/file-names.js'
 import type { ManifestLog } from '../manifest/manifest-log.js'
 import { beginManifest, readDirectory, segmentsWithoutEnd } from '../manifest/store-directory.js'
-import type { StoreEvent } from '../store.js'
 import { RecordFile } from './record-file.js'
 
 export interface RecoveredLog {

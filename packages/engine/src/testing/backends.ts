@@ -1,5 +1,5 @@
+import type { Durability, Store, StoreEvent } from '../interface/store.js'
 import type { Storage } from '../io/storage.js'
-import type { Durability, Store, StoreEvent } from '../store.js'
 import { type CipherName, encryptedOn } from './encrypted-disk.js'
 import { inKeyOrder } from './in-key-order.js'
 import { openInlineBitcask } from './inline-bitcask.js'

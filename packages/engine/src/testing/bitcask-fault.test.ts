@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { BitcaskOptions } from '../bitcask/bitcask-store.js'
-import type { StoreEvent } from '../store.js'
+import type { StoreEvent } from '../interface/store.js'
 import { FaultStorage } from './fault-storage.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { PowerCutStorage } from './power-cut-storage.js'

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { BitcaskOptions, BitcaskStore } from '../bitcask/bitcask-store.js'
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import { framesStart } from '../log/segment-format.js'
 import { reserveName } from '../manifest/file-names.js'
 import { openInlineBitcask } from './inline-bitcask.js'

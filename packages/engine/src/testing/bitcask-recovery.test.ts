@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
-import type { StoreEvent } from '../store.js'
+import type { StoreEvent } from '../interface/store.js'
 import { bitcask } from './backends.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { bytes, copyOf, type IntactStore, makeIntact, usedBytes } from './intact-store.js'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { slotOfPrefix } from '../bytes/key-slot.js'
-import type { ScanOptions } from '../store.js'
+import type { ScanOptions } from '../interface/store.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 

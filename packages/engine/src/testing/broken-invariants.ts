@@ -1,4 +1,4 @@
-import { type InvariantError, onBrokenInvariant } from '../invariant.js'
+import { type InvariantError, onBrokenInvariant } from '../errors/invariant.js'
 
 /** Bounds the memory of programs that import this module and never take the errors. */
 const errorsMax = 100

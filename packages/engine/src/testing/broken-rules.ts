@@ -1,4 +1,4 @@
-import { InvariantError } from '../invariant.js'
+import { InvariantError } from '../errors/invariant.js'
 import { takeBrokenInvariants } from './broken-invariants.js'
 
 /** Takes the invariants that have broken, like `takeBrokenInvariants`, and returns their rules. */

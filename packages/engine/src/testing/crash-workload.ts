@@ -1,5 +1,5 @@
 import { hybridTimeOf, stampOf } from '../bytes/hybrid-time.js'
-import type { Snapshot, Store } from '../store.js'
+import type { Snapshot, Store } from '../interface/store.js'
 import { SeededRandom } from './seeded-random.js'
 import { stampOptions } from './stamp-options.js'
 

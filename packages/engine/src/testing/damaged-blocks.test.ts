@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import type { KeyRange, Store } from '../interface/store.js'
 import type { LsmOptions } from '../lsm/lsm-store.js'
-import type { KeyRange, Store } from '../store.js'
 import { openInline } from './inline-store.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { tableDataEnd } from './table-data-end.js'

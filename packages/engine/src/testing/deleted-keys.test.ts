@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import type { Snapshot, Store } from '../interface/store.js'
 import { MemoryStore } from '../memory-store.js'
-import type { Snapshot, Store } from '../store.js'
 import { openInline } from './inline-store.js'
 import { plain } from './operations.js'
 import { PowerCutStorage } from './power-cut-storage.js'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { crc32 } from 'node:zlib'
 import { withEncryption } from '../encryption/encrypted-storage.js'
+import { type KeyRing, keyRingOf } from '../interface/key-ring.js'
 import { type NewAesGcm, newAesGcm, PortableAesGcm } from '../io/aes-gcm.js'
 import type { Storage } from '../io/storage.js'
-import { type KeyRing, keyRingOf } from '../key-ring.js'
 
 export const testKey = '5c'.repeat(32)
 export const otherTestKey = 'a7'.repeat(32)

@@ -1,7 +1,7 @@
-import { checkScan } from '../arguments.js'
 import { compareBytes } from '../bytes/bytes.js'
-import { scanFromIterator } from '../scan-iterator.js'
-import type { Entry, ReadOptions, Scan, ScanOptions, Store } from '../store.js'
+import { checkScan } from '../interface/arguments.js'
+import type { Entry, ReadOptions, Scan, ScanOptions, Store } from '../interface/store.js'
+import { scanFromIterator } from '../store-parts/scan-iterator.js'
 
 /** Sorts the scans of an unordered store, so that the same tests run on ordered and unordered stores. */
 export function inKeyOrder<T extends Store>(store: T): T {

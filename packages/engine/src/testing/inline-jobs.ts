@@ -1,4 +1,4 @@
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { Storage } from '../io/storage.js'
 import { runJob, type StoreJob } from '../job-run.js'
 import { packError, unpackError } from '../jobs/job-error.js'

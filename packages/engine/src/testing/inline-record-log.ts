@@ -1,5 +1,5 @@
+import type { RecordLog } from '../interface/record-log.js'
 import type { Storage } from '../io/storage.js'
-import type { RecordLog } from '../record-log.js'
 import { StoredRecordLog, type StoredRecordLogOptions } from '../records/stored-record-log.js'
 import { encryptedOn } from './encrypted-disk.js'
 import { inlineRunners } from './inline-jobs.js'

@@ -1,8 +1,8 @@
 import { ManifestCatalog } from '../database/manifest-catalog.js'
+import type { OpenOptions, StoreEvent } from '../interface/store.js'
 import type { Storage } from '../io/storage.js'
 import type { StoreRunners } from '../log/log-store.js'
 import { type LsmOptions, LsmStore, lsmDefaults } from '../lsm/lsm-store.js'
-import type { OpenOptions, StoreEvent } from '../store.js'
 import { inlineRunners } from './inline-jobs.js'
 import { type PowerCutOptions, PowerCutStorage } from './power-cut-storage.js'
 

@@ -1,4 +1,4 @@
-import type { BorrowedBytes, PlacedRecord, RecordLog } from '../record-log.js'
+import type { BorrowedBytes, PlacedRecord, RecordLog } from '../interface/record-log.js'
 
 /**
  * Detects use of borrowed bytes (views that are valid only temporarily) after their lifetime. It hands out copies, and

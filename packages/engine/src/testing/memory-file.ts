@@ -1,4 +1,4 @@
-import { CaskadeError } from '../errors.js'
+import { CaskadeError } from '../errors/errors.js'
 import type { AppendFile, ReadFile } from '../io/storage.js'
 
 /** An append-only file in memory. */

@@ -6,7 +6,7 @@
  * - `die` kills the process right after a commit to a segment file.
  * - `sync` prints, as JSON, the result of each step around an fsync that the test makes fail.
  */
-import type { CaskadeError } from '../errors.js'
+import type { CaskadeError } from '../errors/errors.js'
 import { openNodeStorage } from '../io/node-storage.js'
 
 const [scenario, path = '', mmap] = process.argv.slice(2)

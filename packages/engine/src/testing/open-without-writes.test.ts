@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Store } from '../store.js'
+import type { Store } from '../interface/store.js'
 import { backends } from './backends.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 

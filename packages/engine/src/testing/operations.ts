@@ -1,8 +1,8 @@
 import * as fc from 'fast-check'
 import { compareBytes } from '../bytes/bytes.js'
 import { versionMin } from '../bytes/hybrid-time.js'
-import { PutRun } from '../put-run.js'
-import type { BatchOperation, Entry, KeyRange, ScanOptions, Snapshot, Store } from '../store.js'
+import type { BatchOperation, Entry, KeyRange, ScanOptions, Snapshot, Store } from '../interface/store.js'
+import { PutRun } from '../store-parts/put-run.js'
 import { Lender } from './lender.js'
 import { stampOptions } from './stamp-options.js'
 

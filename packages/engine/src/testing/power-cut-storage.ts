@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { CaskadeError, LockedError } from '../errors.js'
+import { CaskadeError, LockedError } from '../errors/errors.js'
 import { endOfFile } from '../io/descriptor.js'
 import type { AppendFile, DiskBytes, LockMode, ReadFile, SegmentFile, Storage, StorageLock } from '../io/storage.js'
 import { storageError } from '../io/storage-error.js'

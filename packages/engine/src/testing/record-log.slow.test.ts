@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { RecordLog } from '../record-log.js'
+import type { RecordLog } from '../interface/record-log.js'
 import { openInlineRecordLog, recordLogCases } from './inline-record-log.js'
 import { PowerCutStorage } from './power-cut-storage.js'
 import { rounds } from './rounds.js'

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
+import type { Store, StoreEvent, StoreKind } from '../interface/store.js'
 import type { Job, JobCallback } from '../jobs/job-runner.js'
 import { policyFor } from '../lsm/compaction/growth-policy.js'
-import type { Store, StoreEvent, StoreKind } from '../store.js'
 import { openInlineBitcask } from './inline-bitcask.js'
 import { InlineJobs, inlineRunners } from './inline-jobs.js'
 import { openInline, storeDirectory } from './inline-store.js'

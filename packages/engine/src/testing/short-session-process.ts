@@ -1,7 +1,8 @@
 // Child process that increments a counter in a store, and then closes, exits, is killed or throws, as its third
 // argument says.
+
+import type { StoreKind } from '../interface/store.js'
 import { openStore } from '../open.js'
-import type { StoreKind } from '../store.js'
 
 const [directory, kind, ending] = process.argv.slice(2)
 const store = await openStore(directory!, { store: kind as StoreKind })

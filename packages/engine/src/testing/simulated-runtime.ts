@@ -1,4 +1,4 @@
-import type { Cancel, Runtime } from '../runtime.js'
+import type { Cancel, Runtime } from '../tools/runtime.js'
 import { SeededRandom } from './seeded-random.js'
 
 /**

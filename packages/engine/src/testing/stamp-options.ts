@@ -1,5 +1,5 @@
 import { versionMin } from '../bytes/hybrid-time.js'
-import type { WriteOptions } from '../store.js'
+import type { WriteOptions } from '../interface/store.js'
 
 /**
  * Returns the write options that store `stamp` with a record: as its write time if below `versionMin`, and otherwise as

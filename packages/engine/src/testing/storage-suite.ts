@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { CaskadeError } from '../errors.js'
+import type { CaskadeError } from '../errors/errors.js'
 import type { Storage } from '../io/storage.js'
 
 /** Defines the tests that every `Storage` implementation must pass. They run in a temporary directory. */

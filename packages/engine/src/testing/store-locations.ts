@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { OpenOptions } from '../interface/store.js'
 import { openStore } from '../open.js'
-import type { OpenOptions } from '../store.js'
 import { inKeyOrder } from './in-key-order.js'
 import { memoryDirectory } from './memory-directory.js'
 import type { StoreLocation } from './suite/suite-store.js'

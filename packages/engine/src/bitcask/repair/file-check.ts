@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { readWhole } from '../../io/read-whole.js'
 import type { Storage } from '../../io/storage.js'
 import { align8, framesStart, readSegmentHeader, readWatermark } from '../../log/segment-format.js'

@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer'
 import { u32At, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, FastBuffer } from '../../bytes/copy-bytes.js'
 import { slotOfKey } from '../../bytes/key-slot.js'
-import { CaskadeError } from '../../errors.js'
+import { CaskadeError } from '../../errors/errors.js'
 import {
   hiddenPrefix,
   hiddenPrefixBytes,
@@ -11,7 +11,7 @@ import {
   slotMark,
   slotMarkBytes,
   writeSlotMark,
-} from '../../hidden-key-format.js'
+} from '../../keys/hidden-key-format.js'
 
 /*
  * Binary format of a collection (hash, list, set, sorted set or stream): its head record, which is stored under the

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { BorrowedRecord } from '../../store.js'
+import type { BorrowedRecord } from '../../interface/store.js'
 import { type Collection, type CollectionRecords, collectionTypeOf } from './collection.js'
 import { decodeHead } from './collection-format.js'
 import { scoreJson } from './member-preview.js'

@@ -1,5 +1,5 @@
-import type { Batches } from '../../batches.js'
-import type { Store } from '../../store.js'
+import type { Batches } from '../../interface/batches.js'
+import type { Store } from '../../interface/store.js'
 import type { PageCache } from './page-cache.js'
 
 /**

@@ -1,7 +1,7 @@
 import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
 import { versionOf } from '../../bytes/hybrid-time.js'
-import type { BorrowedRecord } from '../../store.js'
-import { valueTag } from '../../value-tag.js'
+import type { BorrowedRecord } from '../../interface/store.js'
+import { valueTag } from '../../interface/value-tag.js'
 import {
   copyOf,
   damagedCollection,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { hiddenPrefix, hiddenSpace } from '../../hidden-key-format.js'
-import type { Store } from '../../store.js'
+import type { Store } from '../../interface/store.js'
+import { hiddenPrefix, hiddenSpace } from '../../keys/hidden-key-format.js'
 import { openInlineBitcask } from '../../testing/inline-bitcask.js'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'

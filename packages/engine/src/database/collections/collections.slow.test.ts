@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hiddenSpace, hiddenSpaceOf } from '../../hidden-key-format.js'
+import { hiddenSpace, hiddenSpaceOf } from '../../keys/hidden-key-format.js'
 import { MemoryStore } from '../../memory-store.js'
 import { rounds, SeededRandom } from '../../testing/index.js'
 import { Collection, type CollectionPlace, type CollectionType } from './collection.js'

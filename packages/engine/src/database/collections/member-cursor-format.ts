@@ -1,4 +1,4 @@
-import { CaskadeError } from '../../errors.js'
+import { CaskadeError } from '../../errors/errors.js'
 import { collectionTypeOf } from './collection.js'
 
 /*

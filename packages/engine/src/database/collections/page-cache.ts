@@ -1,5 +1,5 @@
-import type { Batches } from '../../batches.js'
 import { u32At } from '../../bytes/bytes.js'
+import type { Batches } from '../../interface/batches.js'
 import { idInHead } from './collection-format.js'
 import { PageLoads } from './page-loads.js'
 import { PageMemory } from './page-memory.js'

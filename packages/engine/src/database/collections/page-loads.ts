@@ -1,4 +1,4 @@
-import type { RecordLoader } from '../../store.js'
+import type { RecordLoader } from '../../interface/store.js'
 
 /**
  * Thrown when a request needs a page that is still being loaded from disk. The request must be aborted without effect

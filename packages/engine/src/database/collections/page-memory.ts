@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { LimitError } from '../../errors.js'
+import { LimitError } from '../../errors/errors.js'
 import { entryParts, firstWordOf, readEntry } from './collection-format.js'
 
 /*

@@ -1,9 +1,9 @@
 import { copyBytes, wideBytes } from '../../bytes/copy-bytes.js'
-import { hiddenSpace } from '../../hidden-key-format.js'
-import { borrowPlain } from '../../plain-reads.js'
-import { kindOf } from '../../spaces.js'
-import type { BorrowedRecord } from '../../store.js'
-import { valueTag } from '../../value-tag.js'
+import type { BorrowedRecord } from '../../interface/store.js'
+import { valueTag } from '../../interface/value-tag.js'
+import { hiddenSpace } from '../../keys/hidden-key-format.js'
+import { kindOf } from '../../keys/spaces.js'
+import { borrowPlain } from '../../store-parts/plain-reads.js'
 import {
   copyOf,
   damagedCollection,

@@ -1,4 +1,4 @@
-import { primeObjectLayout } from '../../object-layout.js'
+import { primeObjectLayout } from '../../tools/object-layout.js'
 import { childBefore, copyOf, countBefore, damagedCollection, noPage, type TreeRoot } from './collection-format.js'
 import { boundsOf } from './page-split.js'
 import type { Pages } from './pages.js'

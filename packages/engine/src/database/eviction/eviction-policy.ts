@@ -1,4 +1,4 @@
-import type { EvictionSettings } from '../../catalog.js'
+import type { EvictionSettings } from '../../interface/catalog.js'
 import { ranksByUse } from './eviction-settings.js'
 
 /*

@@ -1,4 +1,4 @@
-import type { EvictionPolicy, EvictionSettings } from '../../catalog.js'
+import type { EvictionPolicy, EvictionSettings } from '../../interface/catalog.js'
 
 export const evictionPolicies: readonly EvictionPolicy[] = [
   'volatile-lru',

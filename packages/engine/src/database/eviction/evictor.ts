@@ -1,4 +1,4 @@
-import type { EvictionSettings } from '../../catalog.js'
+import type { EvictionSettings } from '../../interface/catalog.js'
 import type { DatabaseEnv } from '../database-env.js'
 import { withoutReadTracking } from '../recent-reads.js'
 import type { Task, TaskHandle, TaskRound, Tasks } from '../tasks.js'

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import type { HistoryChange } from '../../store-history.js'
+import type { HistoryChange } from '../../interface/store-history.js'
 import { indexesUnder } from './change-index.js'
 import { ChangeSelection } from './change-selection.js'
 

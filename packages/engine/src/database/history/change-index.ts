@@ -1,5 +1,5 @@
 import { compareBytes, compareSlices } from '../../bytes/bytes.js'
-import type { HistoryChange } from '../../store-history.js'
+import type { HistoryChange } from '../../interface/store-history.js'
 
 /** Sorting the changes costs about as much as this many scans of them. */
 const scansBeforeSort = 16

@@ -1,5 +1,5 @@
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
-import type { CatalogHistory, TimeSpan } from '../../catalog.js'
+import type { CatalogHistory, TimeSpan } from '../../interface/catalog.js'
 
 /*
  * Tracks the periods in which commit timestamps run ahead of the clock, which can happen because timestamps never

@@ -1,6 +1,6 @@
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
-import { CaskadeError } from '../../errors.js'
-import type { HistoryPosition } from '../../store-history.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { HistoryPosition } from '../../interface/store-history.js'
 
 /*
  * A history (change log) cursor has the form of a Redis stream id, and sorts like one. See

@@ -1,10 +1,10 @@
 import { writeU32 } from '../../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
-import type { Catalog } from '../../catalog.js'
-import { isDerivedKey, isTransactionKey } from '../../hidden-key-format.js'
-import { valueBytesMax } from '../../store.js'
-import type { PlainWrites } from '../../store-features.js'
-import { valueTag } from '../../value-tag.js'
+import type { Catalog } from '../../interface/catalog.js'
+import { valueBytesMax } from '../../interface/store.js'
+import { valueTag } from '../../interface/value-tag.js'
+import { isDerivedKey, isTransactionKey } from '../../keys/hidden-key-format.js'
+import type { PlainWrites } from '../../store-parts/store-features.js'
 import { IndexWrites } from '../indexes/index-writes.js'
 import {
   asDeletion,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { expect, test } from 'vitest'
 import { hybridTimeOf } from '../../bytes/hybrid-time.js'
-import type { HistoryChange, HistoryPage, HistoryRequest, HistoryStatus } from '../../store-history.js'
+import type { HistoryChange, HistoryPage, HistoryRequest, HistoryStatus } from '../../interface/store-history.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
 import { SimulatedRuntime } from '../../testing/simulated-runtime.js'
 import { ChangeSelection } from './change-selection.js'

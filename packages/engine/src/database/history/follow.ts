@@ -1,6 +1,6 @@
-import { type Runtime, realRuntime } from '../../runtime.js'
-import { isOfCollection } from '../../spaces.js'
-import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../store-history.js'
+import type { HistoryChange, HistoryPage, HistoryRequest, StoreHistory } from '../../interface/store-history.js'
+import { isOfCollection } from '../../keys/spaces.js'
+import { type Runtime, realRuntime } from '../../tools/runtime.js'
 import { cursorOf, isBetweenCommits } from './cursor-format.js'
 import { type ListedRecord, SnapshotRun } from './snapshot-run.js'
 

@@ -1,8 +1,14 @@
 import { Buffer } from 'node:buffer'
 import { u32At, viewOf, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes, noBytes } from '../../bytes/copy-bytes.js'
-import { hiddenPrefix, hiddenPrefixBytes, hiddenSpace, slotMarkBytes, writeSlotMark } from '../../hidden-key-format.js'
-import type { HistoryChange, HistoryPage, HistoryPosition, MultiMasterState } from '../../store-history.js'
+import type { HistoryChange, HistoryPage, HistoryPosition, MultiMasterState } from '../../interface/store-history.js'
+import {
+  hiddenPrefix,
+  hiddenPrefixBytes,
+  hiddenSpace,
+  slotMarkBytes,
+  writeSlotMark,
+} from '../../keys/hidden-key-format.js'
 import { ordersPerCommit } from './cursor-format.js'
 import { decodeMultiMasterState, encodeMultiMasterState, multiMasterStateBytes } from './multi-master-format.js'
 

@@ -1,6 +1,6 @@
-import { CaskadeError } from '../../errors.js'
-import type { Store } from '../../store.js'
-import type { StoreHistory } from '../../store-history.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { Store } from '../../interface/store.js'
+import type { StoreHistory } from '../../interface/store-history.js'
 
 async function refuse(): Promise<never> {
   throw new CaskadeError(

@@ -1,8 +1,8 @@
-import { checkOptionsObject, describeValue, unknownOption } from '../../argument-types.js'
 import { hybridTimeOf, wallMsOf } from '../../bytes/hybrid-time.js'
-import type { Catalog, CatalogHistory, HistorySettings } from '../../catalog.js'
-import { CaskadeError } from '../../errors.js'
-import type { HistoryStatus } from '../../store-history.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { Catalog, CatalogHistory, HistorySettings } from '../../interface/catalog.js'
+import type { HistoryStatus } from '../../interface/store-history.js'
+import { checkOptionsObject, describeValue, unknownOption } from '../../tools/argument-types.js'
 import { cursorAfter } from './timeline-format.js'
 
 const defaults: HistorySettings = { keepMs: 86_400_000, bytesMax: 4 * 2 ** 30 }

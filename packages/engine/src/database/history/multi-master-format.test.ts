@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HistoryChange } from '../../store-history.js'
+import type { HistoryChange } from '../../interface/store-history.js'
 import { ChangeSelection } from './change-selection.js'
 import {
   asMultiMaster,

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { u32At, writeU32 } from '../../bytes/bytes.js'
 import { copyBytes } from '../../bytes/copy-bytes.js'
-import type { HistorySibling, MultiMasterState } from '../../store-history.js'
+import type { HistorySibling, MultiMasterState } from '../../interface/store-history.js'
 
 /*
  * The state of a multi-master key, as the value of a write in the history. See

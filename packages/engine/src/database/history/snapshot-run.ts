@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer'
-import type { Runtime } from '../../runtime.js'
-import type { HistoryChange, HistoryPage, HistoryStatus } from '../../store-history.js'
+import type { HistoryChange, HistoryPage, HistoryStatus } from '../../interface/store-history.js'
+import type { Runtime } from '../../tools/runtime.js'
 import { cursorOf, positionBefore } from './cursor-format.js'
 import { bytesOfChange } from './history-format.js'
 

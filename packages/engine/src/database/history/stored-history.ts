@@ -1,9 +1,15 @@
-import type { Catalog, HistorySettings, StoreCatalog } from '../../catalog.js'
-import { newTimelineId } from '../../new-ids.js'
-import { prepareScan } from '../../scan-iterator.js'
-import type { KeyInterval } from '../../scan-range.js'
-import type { FeatureHost } from '../../store-features.js'
-import type { HistoryPage, HistoryPosition, HistoryRequest, HistoryStatus, StoreHistory } from '../../store-history.js'
+import type { Catalog, HistorySettings, StoreCatalog } from '../../interface/catalog.js'
+import { newTimelineId } from '../../interface/new-ids.js'
+import type {
+  HistoryPage,
+  HistoryPosition,
+  HistoryRequest,
+  HistoryStatus,
+  StoreHistory,
+} from '../../interface/store-history.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
+import { prepareScan } from '../../store-parts/scan-iterator.js'
+import type { FeatureHost } from '../../store-parts/store-features.js'
 import type { DatabaseEnv } from '../database-env.js'
 import type { TaskHandle, TaskRound } from '../tasks.js'
 import { slotMarkOfTime } from './commits.js'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Catalog } from '../../catalog.js'
+import type { Catalog } from '../../interface/catalog.js'
 import { withHistory } from './history-policy.js'
 import { temporaryKeepMs, withSwitch } from './switch-policy.js'
 

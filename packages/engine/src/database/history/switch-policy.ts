@@ -1,4 +1,4 @@
-import type { Catalog, HistorySettings } from '../../catalog.js'
+import type { Catalog, HistorySettings } from '../../interface/catalog.js'
 import { withHistory } from './history-policy.js'
 
 /**

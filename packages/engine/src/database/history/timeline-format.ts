@@ -1,5 +1,5 @@
-import type { Catalog, CatalogHistory, Timeline } from '../../catalog.js'
-import type { HistoryPosition } from '../../store-history.js'
+import type { Catalog, CatalogHistory, Timeline } from '../../interface/catalog.js'
+import type { HistoryPosition } from '../../interface/store-history.js'
 import { cursorOf, endOfTime, isBetweenCommits, ordersPerCommit, positionBefore } from './cursor-format.js'
 import { isDowntime, timelineAt } from './timeline-policy.js'
 

@@ -1,4 +1,4 @@
-import type { CatalogHistory, Timeline } from '../../catalog.js'
+import type { CatalogHistory, Timeline } from '../../interface/catalog.js'
 
 /*
  * A copied or restored database may reuse timestamps at which its original made different writes. To tell the two

@@ -1,4 +1,4 @@
-import type { Catalog, CatalogHistory } from '../../catalog.js'
+import type { Catalog, CatalogHistory } from '../../interface/catalog.js'
 import type { DatabaseEnv } from '../database-env.js'
 import type { Task, TaskRound } from '../tasks.js'
 import type { HistorySpace } from './history-records.js'

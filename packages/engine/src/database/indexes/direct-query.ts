@@ -1,5 +1,5 @@
-import { type QueryStepSink, queryStep } from '../../query-step.js'
-import type { IndexQuery } from '../../store-indexes.js'
+import { type QueryStepSink, queryStep } from '../../interface/query-step.js'
+import type { IndexQuery } from '../../interface/store-indexes.js'
 import { type DatabaseEnv, pageBytesMax } from '../database-env.js'
 import { indexNamed } from './index-policy.js'
 import { IndexRange } from './index-query.js'

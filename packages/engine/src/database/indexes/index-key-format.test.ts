@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { slotOfKey } from '../../bytes/key-slot.js'
-import type { IndexValue } from '../../store-indexes.js'
+import type { IndexValue } from '../../interface/store-indexes.js'
 import {
   encodeValue,
   indexPrefix,

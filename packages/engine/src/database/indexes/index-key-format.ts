@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer'
 import { slotOfKey } from '../../bytes/key-slot.js'
+import type { IndexValue } from '../../interface/store-indexes.js'
 import {
   afterSlotMark,
   hiddenPrefix,
@@ -9,8 +10,7 @@ import {
   slotMark,
   slotMarkBytes,
   writeSlotMark,
-} from '../../hidden-key-format.js'
-import type { IndexValue } from '../../store-indexes.js'
+} from '../../keys/hidden-key-format.js'
 
 /*
  * Key format of index entries. See docs/internals/engine/indexes.md#index-key-format.

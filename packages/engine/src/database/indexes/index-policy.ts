@@ -1,8 +1,8 @@
-import { checkOptionsObject, typeError, unknownOption } from '../../argument-types.js'
 import { compareBytes } from '../../bytes/bytes.js'
-import type { Catalog, CatalogIndex } from '../../catalog.js'
-import { CaskadeError } from '../../errors.js'
-import type { IndexDefinition } from '../../store-indexes.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { Catalog, CatalogIndex } from '../../interface/catalog.js'
+import type { IndexDefinition } from '../../interface/store-indexes.js'
+import { checkOptionsObject, typeError, unknownOption } from '../../tools/argument-types.js'
 import { IndexShape } from './index-shape.js'
 
 const indexesMax = 32

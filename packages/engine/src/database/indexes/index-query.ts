@@ -1,9 +1,9 @@
 import { crc32 } from 'node:zlib'
-import { checkBoolean, checkOptionsObject, kindOf, typeError, unknownOption } from '../../argument-types.js'
-import type { CatalogIndex } from '../../catalog.js'
-import { CaskadeError } from '../../errors.js'
-import type { Entry } from '../../store.js'
-import type { IndexQuery, IndexValue } from '../../store-indexes.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { CatalogIndex } from '../../interface/catalog.js'
+import type { Entry } from '../../interface/store.js'
+import type { IndexQuery, IndexValue } from '../../interface/store-indexes.js'
+import { checkBoolean, checkOptionsObject, kindOf, typeError, unknownOption } from '../../tools/argument-types.js'
 import {
   bufferOf,
   bytesOf,

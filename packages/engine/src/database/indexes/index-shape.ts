@@ -1,11 +1,11 @@
 import { type Buffer, isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
-import type { CatalogIndex } from '../../catalog.js'
-import { databaseOfKey } from '../../database-key-format.js'
-import { isTransactionKey } from '../../hidden-key-format.js'
-import { JsonScanner, type JsonSlice, JsonSyntaxError, storedDepthMax, textOf } from '../../json-scanner.js'
-import { valueTag } from '../../value-tag.js'
+import type { CatalogIndex } from '../../interface/catalog.js'
+import { valueTag } from '../../interface/value-tag.js'
+import { databaseOfKey } from '../../keys/database-key-format.js'
+import { isTransactionKey } from '../../keys/hidden-key-format.js'
+import { JsonScanner, type JsonSlice, JsonSyntaxError, storedDepthMax, textOf } from '../../tools/json-scanner.js'
 import {
   encodeString,
   encodeValue,

@@ -1,8 +1,7 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
-import type { CatalogIndex } from '../../catalog.js'
-import { CaskadeError } from '../../errors.js'
-import { realRuntime } from '../../runtime.js'
-import type { Entry, Store } from '../../store.js'
+import { CaskadeError } from '../../errors/errors.js'
+import type { CatalogIndex } from '../../interface/catalog.js'
+import type { Entry, Store } from '../../interface/store.js'
 import type {
   IndexCheck,
   IndexDefinition,
@@ -10,7 +9,8 @@ import type {
   IndexQuery,
   IndexStatus,
   StoreIndexes,
-} from '../../store-indexes.js'
+} from '../../interface/store-indexes.js'
+import { realRuntime } from '../../tools/runtime.js'
 import { type DatabaseEnv, pageBytesMax, pagesOf } from '../database-env.js'
 import { diagnoseEmptyIndex } from './empty-index.js'
 import { bytesOf, recordKeyOf, skipMarker } from './index-key-format.js'

@@ -1,4 +1,4 @@
-import type { IndexQuery, IndexValue, StoreIndexes } from '../../store-indexes.js'
+import type { IndexQuery, IndexValue, StoreIndexes } from '../../interface/store-indexes.js'
 
 const rangeOfType = {
   nulls: { lte: null },

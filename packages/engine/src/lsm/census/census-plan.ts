@@ -1,7 +1,7 @@
 import { hashKey } from '../../bytes/key-hash.js'
-import { isHiddenKey } from '../../hidden-key-format.js'
-import type { CensusScope } from '../../key-census.js'
+import { isHiddenKey } from '../../keys/hidden-key-format.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
+import type { CensusScope } from '../../store-parts/key-census.js'
 
 export interface CensusLimits {
   readonly tablesMax: number

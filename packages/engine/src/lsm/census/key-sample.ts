@@ -1,8 +1,8 @@
 import { hashKey } from '../../bytes/key-hash.js'
-import { databaseOfKey } from '../../database-key-format.js'
-import type { CensusScope } from '../../key-census.js'
+import { databaseOfKey } from '../../keys/database-key-format.js'
+import { tagIs } from '../../keys/spaces.js'
 import { kindPut, type RecordFields } from '../../log/record.js'
-import { tagIs } from '../../spaces.js'
+import type { CensusScope } from '../../store-parts/key-census.js'
 
 export interface SampledKey {
   readonly key: Uint8Array

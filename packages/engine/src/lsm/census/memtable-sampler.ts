@@ -1,9 +1,9 @@
-import { CorruptionError } from '../../errors.js'
-import type { CensusScope } from '../../key-census.js'
-import { Pause, type Steps } from '../../listing.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { RecordView } from '../../log/record.js'
 import { align8, frameHeaderBytes, framesStart, previousAt } from '../../log/segment-format.js'
 import { readRecord, recordEnd } from '../../log/segment-record.js'
+import type { CensusScope } from '../../store-parts/key-census.js'
+import { Pause, type Steps } from '../../store-parts/listing.js'
 import type { Memtable } from '../memtable/memtable.js'
 import { type KeySamples, sampleFor } from './key-sample.js'
 

@@ -3,7 +3,7 @@
  * them. See docs/internals/engine/durability.md#invariants.
  */
 import { compareBytes } from '../../bytes/bytes.js'
-import { invariant } from '../../invariant.js'
+import { invariant } from '../../errors/invariant.js'
 import type { CompactionChoice, Levels } from './policy-tables.js'
 import {
   contains,

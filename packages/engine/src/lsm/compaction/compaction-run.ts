@@ -1,6 +1,6 @@
 import { hashKey } from '../../bytes/key-hash.js'
-import { CaskadeError, CorruptionError } from '../../errors.js'
-import { invariant } from '../../invariant.js'
+import { CaskadeError, CorruptionError } from '../../errors/errors.js'
+import { invariant } from '../../errors/invariant.js'
 import type { Storage } from '../../io/storage.js'
 import { kindDelete, kindPut, type RecordFields } from '../../log/record.js'
 import type { CompactJob, WrittenTable } from '../lsm-jobs.js'

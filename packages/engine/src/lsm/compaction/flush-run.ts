@@ -1,6 +1,6 @@
 import { viewOf } from '../../bytes/bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { Storage } from '../../io/storage.js'
 import { forSalvage } from '../../io/unreadable.js'
 import { align8, previousAt, readSegmentHeader } from '../../log/segment-format.js'

@@ -1,6 +1,6 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { noBytes } from '../../bytes/copy-bytes.js'
-import { type KeyInterval, successor } from '../../scan-range.js'
+import { type KeyInterval, successor } from '../../keys/scan-range.js'
 import { chooseLevel0ForManualCompaction, chooseManualCompaction, isSliced, sliceBytesOf } from './compaction-policy.js'
 import { bytesOf, type CompactionChoice, type Levels, type PolicyOptions, type PolicyTable } from './policy-tables.js'
 import { slicesOf, splitKeysOf } from './slice-policy.js'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { hashKey } from '../../bytes/key-hash.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { AppendFile } from '../../io/storage.js'
 import { asRecordFields, defaultOptions, put } from '../../testing/memory-table.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'

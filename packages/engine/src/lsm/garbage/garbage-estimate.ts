@@ -1,4 +1,4 @@
-import type { KeyInterval } from '../../scan-range.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
 import { expiresSoon } from '../compaction/compaction-policy.js'
 import type { Levels, PolicyTable } from '../compaction/policy-tables.js'
 import { overlappingInRun, spanOf } from '../compaction/table-span.js'

@@ -3,7 +3,7 @@
  * justify a compaction. See docs/internals/engine/lsm.md#reclaiming-deleted-records.
  */
 import { compareBytes } from '../../bytes/bytes.js'
-import type { KeyInterval } from '../../scan-range.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
 import { owedBytesMax } from '../compaction/owed-policy.js'
 import type { SampledRecord } from '../lsm-jobs.js'
 

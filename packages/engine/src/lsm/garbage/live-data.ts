@@ -1,6 +1,6 @@
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { kindPut, RecordView } from '../../log/record.js'
 import { largeBytesFor, type SizingLimits } from '../../log/sizing-policy.js'
 import type { StoreUsage } from '../../log/store-sizer.js'

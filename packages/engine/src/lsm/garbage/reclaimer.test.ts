@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { nextTurn } from '../../real-timers.js'
-import type { Store } from '../../store.js'
+import type { Store } from '../../interface/store.js'
 import { openInlineBitcask } from '../../testing/inline-bitcask.js'
 import { openInline } from '../../testing/inline-store.js'
 import { PowerCutStorage } from '../../testing/power-cut-storage.js'
 import { SeededRandom } from '../../testing/seeded-random.js'
+import { nextTurn } from '../../tools/real-timers.js'
 import type { LsmOptions, LsmStore } from '../lsm-store.js'
 
 const count = 1000

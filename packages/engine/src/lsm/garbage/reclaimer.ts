@@ -1,5 +1,5 @@
-import type { KeyInterval } from '../../scan-range.js'
-import type { StoreEvent } from '../../store.js'
+import type { StoreEvent } from '../../interface/store.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
 import type { LsmBackground } from '../lsm-background.js'
 import { estimateGarbage } from './garbage-estimate.js'
 import {

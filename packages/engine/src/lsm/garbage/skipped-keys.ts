@@ -1,6 +1,6 @@
 import { compareBytes } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
-import type { KeyInterval } from '../../scan-range.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
 import { bytesPerSkippedKey, type GarbageSample } from './garbage-policy.js'
 
 /** Maximum number of skipped keys that are kept as samples. The oldest are discarded first. */

@@ -1,4 +1,4 @@
-import { keyBytesMax } from '../../store.js'
+import { keyBytesMax } from '../../interface/store.js'
 
 /**
  * Checks that the keys of an ingest are strictly ascending. Keeps a copy of the previous key, because callers may reuse

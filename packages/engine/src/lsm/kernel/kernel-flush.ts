@@ -1,5 +1,5 @@
 import { copyWithViews } from '../../bytes/copy-bytes.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { Kernel } from '../../kernel/kernel.js'
 import { areFramesValid } from '../../log/frame-windows.js'
 import { keyLengthAt, valueLengthAt } from '../../log/segment-format.js'

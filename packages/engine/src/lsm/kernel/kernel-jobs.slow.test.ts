@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { viewOf } from '../../bytes/bytes.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { readWhole } from '../../io/read-whole.js'
 import type { Storage } from '../../io/storage.js'
 import { previousAt } from '../../log/segment-format.js'

@@ -1,4 +1,4 @@
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { type Kernel, KernelBuffer } from '../../kernel/kernel.js'
 import { RecordView } from '../../log/record.js'

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { openStore, type Store } from '../../index.js'
-import { borrowPlain } from '../../plain-reads.js'
+import { borrowPlain } from '../../store-parts/plain-reads.js'
 import { BatchLookup } from './batch-lookup.js'
 
 const count = 32

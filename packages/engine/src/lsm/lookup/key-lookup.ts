@@ -1,6 +1,6 @@
-import type { FoundValue } from '../../batch-reads.js'
 import { copyWide } from '../../bytes/copy-bytes.js'
 import { GroupSearch } from '../../bytes/key-layers.js'
+import type { FoundValue } from '../../interface/batch-reads.js'
 import { RecordView } from '../../log/record.js'
 import { newBlockRef } from '../table/block-memory.js'
 import type { TableReader } from '../table/table-reader.js'

@@ -1,4 +1,4 @@
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { JobRunner } from '../../jobs/job-runner.js'
 import { tablePath } from '../../manifest/file-names.js'
 import type { HashIndexJob } from '../lsm-jobs.js'

@@ -1,4 +1,4 @@
-import { hiddenSpace } from '../../hidden-key-format.js'
+import { hiddenSpace } from '../../keys/hidden-key-format.js'
 import { align8, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { isRangeRecord, recordEnd, recordSequence, recordSpace } from '../../log/segment-record.js'
 import type { MemtableBytes } from './memtable-verifier.js'

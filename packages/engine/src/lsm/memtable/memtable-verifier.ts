@@ -1,5 +1,5 @@
 import { crc32 } from '../../bytes/checksum.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart } from '../../log/segment-format.js'
 import { recordEnd, type SegmentBytes } from '../../log/segment-record.js'
 import type { SegmentWriter } from '../../log/segment-writer.js'

@@ -1,4 +1,4 @@
-import { isProcessDedicated } from '../../dedicated-process.js'
+import { isProcessDedicated } from '../../tools/dedicated-process.js'
 
 /** Each chunk holds the checksums for 256 KiB of a segment. */
 const chunkShift = 18

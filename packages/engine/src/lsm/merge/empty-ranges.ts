@@ -1,6 +1,6 @@
 import { compareBytes, compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
-import { type KeyInterval, successor } from '../../scan-range.js'
+import { type KeyInterval, successor } from '../../keys/scan-range.js'
 
 /** A key range `[lower, upper)` that contains only deleted or expired keys. */
 export interface EmptyRange {

@@ -1,5 +1,5 @@
 import { compareBytes, compareSlices } from '../../bytes/bytes.js'
-import type { KeyInterval } from '../../scan-range.js'
+import type { KeyInterval } from '../../keys/scan-range.js'
 
 /** An unreadable block, described by the bounds of the keys and sequences that it may contain. */
 export interface DamagedBlock {

@@ -1,5 +1,5 @@
 import { compareBytes } from '../../bytes/bytes.js'
-import type { LostKeys, LostRange } from '../../store-healing.js'
+import type { LostKeys, LostRange } from '../../interface/store-healing.js'
 
 /** Sorts the lost key ranges and merges the overlapping ones. */
 export function lostKeysOf(lost: readonly LostRange[]): LostKeys {

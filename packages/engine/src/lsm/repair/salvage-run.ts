@@ -1,7 +1,7 @@
 import { hashKey } from '../../bytes/key-hash.js'
+import type { LostRange } from '../../interface/store-healing.js'
 import type { Storage } from '../../io/storage.js'
 import { forSalvage } from '../../io/unreadable.js'
-import type { LostRange } from '../../store-healing.js'
 import { TableOutput } from '../compaction/table-output.js'
 import type { SalvageJob, SalvageResult } from '../lsm-jobs.js'
 import { RangeTombstones } from '../range/range-tombstones.js'

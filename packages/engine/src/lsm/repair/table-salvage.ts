@@ -1,7 +1,7 @@
 import { viewOf } from '../../bytes/bytes.js'
+import type { LostRange } from '../../interface/store-healing.js'
 import type { ReadFile } from '../../io/storage.js'
 import { RecordView } from '../../log/record.js'
-import type { LostRange } from '../../store-healing.js'
 import type { TableOutline } from '../lsm-jobs.js'
 import { noRangeTombstones, type RangeTombstones } from '../range/range-tombstones.js'
 import { blockHeaderBytes, checkBlock, decodeRecord, getUint48, offsetAt } from '../table/block-layout.js'

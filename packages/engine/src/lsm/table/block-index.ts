@@ -1,6 +1,6 @@
 import { compareSlices, sameSlices } from '../../bytes/bytes.js'
 import { type BuiltLayers, buildLayers, type GroupSearch, KeyLayers } from '../../bytes/key-layers.js'
-import { type KeyInterval, successor } from '../../scan-range.js'
+import { type KeyInterval, successor } from '../../keys/scan-range.js'
 import { blockEntries, blockOffset, hasFlag } from './block-entries.js'
 import { blockContinues, type IndexColumns } from './index-section.js'
 

@@ -1,4 +1,4 @@
-import { CaskadeError, CorruptionError } from '../../errors.js'
+import { CaskadeError, CorruptionError } from '../../errors/errors.js'
 import type { ReadFile } from '../../io/storage.js'
 import { covers, type FileRange, type Readahead } from './readahead.js'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { CorruptionError, NewerFormatError } from '../../errors.js'
+import { CorruptionError, NewerFormatError } from '../../errors/errors.js'
 import { buildTable, fileNumber, find, openTable, put, sameRecord, scan } from '../../testing/memory-table.js'
 import { rounds } from '../../testing/rounds.js'
 import { PartChecksum } from './checksum.js'

@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { CorruptionError, NewerFormatError } from '../../errors.js'
+import { CorruptionError, NewerFormatError } from '../../errors/errors.js'
 import type { RangeSpan, TableSummary } from '../../manifest/manifest-state.js'
 import { decodeRangeTombstones, encodeRangeTombstones } from '../range/range-section.js'
 import type { RangeTombstones } from '../range/range-tombstones.js'

@@ -1,5 +1,5 @@
 import { viewOf } from '../../bytes/bytes.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { ReadFile } from '../../io/storage.js'
 import { checkReadable } from '../../io/unreadable.js'
 import { filterLineBytes } from './bloom-filter.js'

@@ -1,7 +1,7 @@
 import { compareSlices } from '../../bytes/bytes.js'
 import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
-import { CorruptionError } from '../../errors.js'
+import { CorruptionError } from '../../errors/errors.js'
 import type { ReadFile } from '../../io/storage.js'
 import { kindDelete } from '../../log/record.js'
 import type { BlockIndex } from './block-index.js'

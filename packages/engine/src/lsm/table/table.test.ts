@@ -2,8 +2,8 @@ import * as fc from 'fast-check'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { versionMax, versionMin } from '../../bytes/hybrid-time.js'
+import { keyBytesMax } from '../../interface/store.js'
 import { kindDelete, kindPut } from '../../log/record.js'
-import { keyBytesMax } from '../../store.js'
 import { MemoryAppendFile, MemoryReadFile } from '../../testing/memory-file.js'
 import {
   asRecordFields,

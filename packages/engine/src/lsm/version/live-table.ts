@@ -1,4 +1,4 @@
-import { invariant } from '../../invariant.js'
+import { invariant } from '../../errors/invariant.js'
 import type { TableMeta } from '../../manifest/manifest-state.js'
 import type { TableReader } from '../table/table-reader.js'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Entry } from '../../store.js'
+import type { Entry } from '../../interface/store.js'
 import { bytes, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
 export function atomicSuite(fixture: SuiteStore): void {

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { versionMin, wallMsOf } from '../../bytes/hybrid-time.js'
-import type { Change, KeyRange } from '../../store.js'
+import type { Change, KeyRange } from '../../interface/store.js'
 import { bytes, collect, numbered, type SuiteStore, text } from './suite-store.js'
 
 const rangeText = ({ gte, lt }: KeyRange) => `[${text(gte)}, ${text(lt) ?? ''})`

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type KeyRange, keyBytesMax } from '../../store.js'
+import { type KeyRange, keyBytesMax } from '../../interface/store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { versionMin } from '../../bytes/hybrid-time.js'
-import type { IngestRecord } from '../../store.js'
+import type { IngestRecord } from '../../interface/store.js'
 import { bytes, collect, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 
 function* records(count: number, value: (i: number) => string, every = 1): Generator<IngestRecord> {

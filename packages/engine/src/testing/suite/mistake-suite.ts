@@ -1,7 +1,7 @@
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { versionMax, versionMin } from '../../bytes/hybrid-time.js'
-import { type BatchOperation, keyBytesMax, valueBytesMax } from '../../store.js'
+import { type BatchOperation, keyBytesMax, valueBytesMax } from '../../interface/store.js'
 import { bytes, keysOf, type SuiteStore } from './suite-store.js'
 
 export function mistakeSuite(fixture: SuiteStore): void {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { compareBytes } from '../../bytes/bytes.js'
 import { hybridTimeOf, versionMax, versionMin, versionOf, wallMsOf, writtenAtOf } from '../../bytes/hybrid-time.js'
-import { keyBytesMax, writtenAtMax } from '../../store.js'
+import { keyBytesMax, writtenAtMax } from '../../interface/store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { stampOptions } from '../stamp-options.js'
 import { bytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Entry, ScanOptions } from '../../store.js'
+import type { Entry, ScanOptions } from '../../interface/store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, collect, numbered, type SuiteStore, text, texts } from './suite-store.js'
 

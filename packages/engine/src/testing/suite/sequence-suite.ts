@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { BatchOperation } from '../../store.js'
+import type { BatchOperation } from '../../interface/store.js'
 import { bytes, type SuiteStore } from './suite-store.js'
 
 export function sequenceSuite(fixture: SuiteStore): void {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import type { Snapshot } from '../../interface/store.js'
 import { MemoryStore } from '../../memory-store.js'
-import type { Snapshot } from '../../store.js'
 import { SeededRandom } from '../seeded-random.js'
 import { bytes, dataBytes, keysOf, numbered, type SuiteStore, text, texts } from './suite-store.js'
 

@@ -1,4 +1,4 @@
-import type { Entry, Store, StoreStats } from '../../store.js'
+import type { Entry, Store, StoreStats } from '../../interface/store.js'
 
 /**
  * The location of a test's store, which outlives each open. `open` should use small memtables (64 KiB), so that the
