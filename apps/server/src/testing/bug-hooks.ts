@@ -5,7 +5,7 @@ import type { InitializeHook, LoadHook, ResolveHook } from 'node:module'
 export type DeliberateBug = readonly [file: string, text: string, instead: string]
 
 /** A patch for tests of checkers, which must get to see a bug that an invariant would stop. */
-export const withoutInvariants: DeliberateBug = ['dist/invariant.js', 'if (!holds)', 'if (false)']
+export const withoutInvariants: DeliberateBug = ['dist/errors/invariant.js', 'if (!holds)', 'if (false)']
 
 let bug: DeliberateBug
 
