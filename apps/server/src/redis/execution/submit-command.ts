@@ -66,7 +66,7 @@ export function submitCommand(
   if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
   if (isScriptMissing(node, command, args)) return false
   if (destination === atQuorum) return submitToQuorum(session, request, replies)
-  const isInLane = command.script !== undefined && request.writes && node.localMember!.hasTopology
+  const isInLane = command.script !== undefined && request.writes && node.localMember!.hasLanes
   if (!isInLane) replies.scripts?.overtake(destination)
   if (destination === severalPartitions || hasOtherKeys(node, command, args))
     return submitMultiPartition(session, request, replies)
