@@ -203,16 +203,7 @@ test('both go on after each interruption, also if advertised addresses are silen
   await expectAgreement(from, to, records)
 })
 
-test('both work through a client of version 0.2, which takes only arrays of arguments', async () => {
-  const target = scratch()('target')
-  const [from, to] = [await serve(1), await serve(1)]
-  await fill(from, 50)
-  const older = ({ client }: Served) => ({
-    history: client.history.bind(client),
-    indexes: client.indexes.bind(client),
-    rawCommand: (args: string[]) => client.rawCommand([...args], call),
-    close: () => client.close(),
-  })
-  await backup(older(from), target, options)
-  await expectAgreement(from, to, (await restore(target, older(to), { key })).records)
+test('a client that would skip multi-master changes is refused', async () => {
+  const older = { rawCommand() {}, async close() {} }
+  await expect(backup(older, scratch()('target'), options)).rejects.toThrow('too old for "@caskade/backup"')
 })

@@ -1,4 +1,3 @@
-import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import * as presentBackup from '@caskade/backup'
@@ -6,17 +5,18 @@ import * as presentClient from '@caskade/client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { pollOptions } from '../operations/machines.js'
 import { present, threeNodes } from '../operations/three-nodes.js'
-import { builtRelease, whyNotBuildable } from '../support/released-program.js'
+import { builtRelease, releases, whyNotBuildable } from '../support/released-program.js'
 import { restoreKey, scratch, writeKey } from './runner.js'
 import { clusterOf, urlOf } from './served.js'
 
-const whyNot = whyNotBuildable('78dd70a2')
+const latest = releases.at(-1)!.commit
+const whyNot = whyNotBuildable(latest)
 
 test.skipIf(whyNot !== undefined)(
-  whyNot ?? 'runners and restores of 0.4.0 share a target with new ones, before and after the upgrade is finished',
+  whyNot ?? 'runners and restores of the last release and of this one share a target, with the nodes of both',
   { timeout: 900_000 },
   async () => {
-    const server = await builtRelease('78dd70a2')
+    const server = await builtRelease(latest)
     const load = (name: string) => import(pathToFileURL(join(server, '../../packages', name, 'dist/index.js')).href)
     const current = { ...presentBackup, connect: presentClient.connect }
     const released: typeof current = { ...(await load('backup')), ...(await load('client')) }
@@ -63,50 +63,34 @@ test.skipIf(whyNot !== undefined)(
     for (const node of nodes) await node.start()
     await complete()
     await createBucket('lww')
-    await writeAll('first base')
-    await (await startRunner(released)).stop()
+    await writeAll('in the base')
 
-    // A new runner continues the target, and writes nothing new until the upgrade is finished.
-    let runner = await startRunner(current)
+    /** Lets a runner continue the target with one write, which both releases must restore. */
+    async function backUp(program: typeof current, value: string, bases = 0) {
+      const runner = await startRunner(program)
+      await writeAll(value)
+      await runner.reach('multiMasterAt')
+      await runner.stop()
+      expect([runner.count('gap'), runner.count('base') >= bases], value).toEqual([0, true])
+      expect([await restoredBy(current), await restoredBy(released)]).toEqual([value, value])
+    }
+
+    await backUp(current, 'new runner, old nodes', 1)
     for (const node of nodes) {
       await node.stop()
       node.installed = present
       await node.start()
       await complete()
     }
-    await writeAll('before the finish')
-    await runner.reach('at')
-    expect(readdirSync(target)).not.toContain('multi-master')
-    expect(await restoredBy(current)).toBe('first base')
-
+    await backUp(released, 'old runner, new nodes')
     await vi.waitFor(async () => expect(await caskade('upgrade finish')).toContain('uses protocol'), pollOptions)
-    // Each node publishes a reset, and a base follows the last one.
-    await expect.poll(() => caskade('history status'), pollOptions).toMatch('all changes are published')
-    await runner.reach('multiMasterAt')
-    await writeAll('in a piece')
-    await runner.reach('multiMasterAt')
-    await runner.stop()
-    expect([runner.count('multi-master-gap') > 0, runner.count('gap')]).toEqual([true, 0])
-    expect([await restoredBy(current), await restoredBy(released)]).toEqual(['in a piece', 'before the finish'])
+    await backUp({ ...released, connect: current.connect }, 'old runner, new client')
+    await backUp({ ...current, connect: released.connect }, 'new runner, old client')
 
-    // Neither the old runner nor a new one with the old client gets the changes.
-    for (const program of [released, { ...current, connect: released.connect }]) {
-      runner = await startRunner(program)
-      await writeAll(`missed ${written.length}`)
-      await runner.reach('at')
-      await runner.stop()
-      expect(['base', 'gap', 'failure'].map(runner.count)).toEqual([0, 0, 0])
-      expect(await restoredBy(current)).toBe('in a piece')
-    }
-
-    runner = await startRunner(current)
-    await runner.reach('multiMasterAt')
-    await runner.stop()
-    expect(['multi-master-gap', 'base'].map(runner.count)).toEqual([1, 1])
     for (const { verifyBackup } of [current, released])
       expect((await verifyBackup(target, { key: restoreKey })).problems).toEqual([])
     await released.pruneBackup(target, { key: restoreKey, keepMs: 0 })
     expect((await current.verifyBackup(target, { key: restoreKey })).problems).toEqual([])
-    expect([await restoredBy(current), await restoredBy(released)]).toEqual(['missed 4', 'missed 4'])
+    expect(await restoredBy(current)).toBe('new runner, old client')
   },
 )

@@ -51,7 +51,9 @@ test('what needs a strong bucket is refused', async () => {
   expect(await db.getMany(['x', 'cart:x'])).toEqual([undefined, undefined])
   // `watch` would need the advertised addresses.
   const redis = new Redis(cluster.port)
-  await expect(redis.call('CASKADE.WATCH', 'cart:', 0).finally(() => redis.disconnect())).rejects.toThrow('WRONGBUCKET')
+  await expect(redis.call('CASKADE.WATCH', 'cart:', 0, 1).finally(() => redis.disconnect())).rejects.toThrow(
+    'WRONGBUCKET',
+  )
 })
 
 test('concurrent updates retry beyond siblingsMax and lose nothing', async () => {

@@ -6,7 +6,6 @@ import { caskadePath } from '@caskade/server/processes'
 import { open } from 'caskade'
 import { expect, test } from 'vitest'
 import { scratch } from '../backup/runner.js'
-import { builtRelease, whyNotBuildable } from '../support/released-program.js'
 import { filesWith, fingerprintOf } from './files.js'
 
 function run(program: string, args: readonly string[]): Promise<{ code: unknown; text: string }> {
@@ -101,19 +100,3 @@ test('a Bitcask store is refused, and converted to an encrypted one', async () =
   expect(await caskade('convert', data, inside('lsm'), ...withKey)).toEqual(ended(0, '300 records'))
   expect(filesWith(inside('lsm'), 'known-key', 'known-value')).toEqual([])
 })
-
-const reason = whyNotBuildable('8381557')
-
-test.skipIf(reason !== undefined)(
-  `release 8381557 refuses an encrypted directory, and changes no file${reason === undefined ? '' : `: ${reason}`}`,
-  async () => {
-    const program = join(await builtRelease('8381557'), 'dist/bin/caskade.js')
-    const { data } = await prepared()
-    const before = fingerprintOf(data)
-    const server = ['server', '--data-dir', data, '--resp-port', '0', '--http-port', '0', '--peer-port', '0']
-    for (const command of [server, ['check', data], ['repair', data]])
-      expect(await run(program, command), command[0]).toEqual(ended(1, 'CASKADE_NEWER_FORMAT'))
-    expect(fingerprintOf(data)).toEqual(before)
-  },
-  600_000,
-)

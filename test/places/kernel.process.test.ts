@@ -3,7 +3,6 @@ import { dirname } from 'node:path'
 import { promisify } from 'node:util'
 import { caskadePath } from '@caskade/server/processes'
 import { expect, test } from 'vitest'
-import { builtRelease, whyNotBuildable } from '../support/released-program.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 
 const opens = `const { historyOf, indexesOf, openStore, valueTag } = await import('@caskade/engine')
@@ -24,9 +23,9 @@ const reads = `${opens}
   console.log(right, (await store.verify()).records > 6000)
   await store.close()`
 
-async function run(program: string, directory: string, flags: string[] = [], cwd = dirname(caskadePath)) {
+async function run(program: string, directory: string, flags: string[] = []) {
   const args = [...flags, '--input-type=module', '-e', program, directory]
-  return (await promisify(execFile)(process.execPath, args, { cwd })).stdout.trim()
+  return (await promisify(execFile)(process.execPath, args, { cwd: dirname(caskadePath) })).stdout.trim()
 }
 
 test.each([
@@ -43,12 +42,4 @@ test.runIf(process.platform === 'linux')('the kernel leaves a limited address sp
   const args = ['-c', 'ulimit -v 13000000; exec "$@"', 'sh', process.execPath, '--input-type=module', '-e', writes]
   const { stdout } = await promisify(execFile)('sh', [...args, directory.path], { cwd: dirname(caskadePath) })
   expect(stdout).toBe('0\n')
-})
-
-const whyNot = whyNotBuildable('62fa0fa2')
-
-test.runIf(whyNot === undefined)(whyNot ?? "62fa0fa2 reads the kernel's tables", { timeout: 900_000 }, async () => {
-  using directory = new TemporaryDirectory()
-  expect(await run(writes, directory.path)).toBe('1')
-  expect(await run(reads, directory.path, [], await builtRelease('62fa0fa2'))).toBe('3000 true')
 })

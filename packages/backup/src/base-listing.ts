@@ -72,11 +72,11 @@ function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (strin
   return cursors.fill(null, 0, partition)
 }
 
-/** Whether a node rejected the arguments of `CASKADE.DUMP`. Earlier releases support only the plain command. */
-const isUnsupportedCommand = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
+/** Whether a node refused to dump a bucket, as it does once the bucket is deleted. */
+const isUnknownBucket = (error: unknown): boolean => codeOf(error) === 'CASKADE_BAD_REQUEST'
 
 /**
- * Scans all records after `start` for a base backup, reading from all leaders in parallel if the nodes support it.
+ * Scans all records after `start` for a base backup, reading from all leaders of a cluster in parallel.
  * Records outside multi-master buckets come in key order.
  */
 export async function* scanWindows(
@@ -84,7 +84,6 @@ export async function* scanWindows(
   start: Uint8Array,
   options: ListingOptions,
 ): AsyncGenerator<ScannedWindow, undefined> {
-  let after: Uint8Array | undefined = start
   const cluster = source.cluster?.leaders().length ? source.cluster : undefined
   if (hasEnclosingBucket(options.buckets)) {
     // The parallel scan and the scan through one node have different orders, so each resumes only its own positions.
@@ -92,16 +91,8 @@ export async function* scanWindows(
       return yield* new ClusterScan(cluster, options).nestedWindows(start)
     if (options.bucket !== undefined)
       throw new BackupError('CASKADE_UNAVAILABLE', 'the partition leaders are not known yet: try again')
-  } else if (cluster !== undefined)
-    try {
-      for await (const listed of new ClusterScan(cluster, options).windows(start)) {
-        after = listed.after
-        yield listed
-      }
-    } catch (error) {
-      if (!isUnsupportedCommand(error)) throw error
-    }
-  while (after !== undefined) {
+  } else if (cluster !== undefined) return yield* new ClusterScan(cluster, options).windows(start)
+  for (let after: Uint8Array | undefined = start; after !== undefined;) {
     const page: DumpPage = await source.dump(after)
     await options.pace(page.records.length, 1)
     after = page.last
@@ -135,8 +126,8 @@ class ClusterScan {
       try {
         yield* this.#scanBucket(after, prefix)
       } catch (error) {
-        if (!isUnsupportedCommand(error)) throw error
-        after = yield* this.#scanBucketAtOneNode(after, prefix)
+        if (!isUnknownBucket(error)) throw error
+        after = yield* this.#scanDeletedBucket(after, prefix)
       }
     }
     yield* this.#scanStrong(after, undefined, this.#prefixes)
@@ -147,7 +138,7 @@ class ClusterScan {
     try {
       for (const prefix of this.#prefixes) if (!this.#isScanned(prefix)) yield* this.#scanBucket(start, prefix)
     } catch (error) {
-      if (!isUnsupportedCommand(error)) throw error
+      if (!isUnknownBucket(error)) throw error
       throw new BackupError(
         'CASKADE_UNAVAILABLE',
         'the base backup must start over, because a multi-master bucket was deleted while it ran',
@@ -229,11 +220,8 @@ class ClusterScan {
     }
   }
 
-  /**
-   * Scans a multi-master bucket through a single node, as cluster protocol versions before 9 require. Returns the key
-   * reached.
-   */
-  async *#scanBucketAtOneNode(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, Uint8Array> {
+  /** Scans the prefix of a bucket that was deleted meanwhile, whatever its keys are now. Returns the key reached. */
+  async *#scanDeletedBucket(start: Uint8Array, prefix: Uint8Array): AsyncGenerator<ScannedWindow, Uint8Array> {
     for (let after = start; ;) {
       const page = await this.#dump(0, 1, after)
       if (page.last === undefined || compareToPrefix(page.last, prefix) > 0) return after
@@ -242,20 +230,10 @@ class ClusterScan {
     }
   }
 
-  /**
-   * Fetches a page of records from the leader of hash slot `slot`. If that leader runs an older release that rejects
-   * the arguments, the request goes to the other leaders in turn, which fetch the page on the caller's behalf.
-   */
+  /** Fetches a page of records from the leader of hash slot `slot`. */
   async #dump(slot: number, leaders: number, ...args: (string | Uint8Array)[]): Promise<DumpPage> {
-    let others: number[] | undefined
-    for (let at = slot; ; at = others.pop()!)
-      try {
-        const page = await this.#cluster.dump(at, args)
-        await this.#options.pace(page.records.length, leaders)
-        return page
-      } catch (error) {
-        others ??= groupsOf(this.#cluster.leaders()).map((group) => group.slot)
-        if (!isUnsupportedCommand(error) || others.length === 0) throw error
-      }
+    const page = await this.#cluster.dump(slot, args)
+    await this.#options.pace(page.records.length, leaders)
+    return page
   }
 }

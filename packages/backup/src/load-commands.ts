@@ -66,19 +66,6 @@ export function loadCommands(list: Uint8Array, leaders: readonly number[]): Rest
   return { bytes: writer.bytes, commands }
 }
 
-/** Decodes a command from `loadCommands` into its arguments. */
-export function argumentsOf(command: Uint8Array): Uint8Array[] {
-  const bytes = Buffer.from(command.buffer, command.byteOffset, command.length)
-  const args: Uint8Array[] = []
-  for (let at = bytes.indexOf('\n') + 1; at < bytes.length;) {
-    const start = bytes.indexOf('\n', at) + 1
-    const end = start + Number(bytes.toString('latin1', at + 1, start))
-    args.push(bytes.subarray(start, end))
-    at = end + 2
-  }
-  return args
-}
-
 /** Encodes `CASKADE.LOAD` commands in RESP into one preallocated buffer. */
 class CommandWriter {
   readonly #cursor: RecordCursor

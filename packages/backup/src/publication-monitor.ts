@@ -8,7 +8,7 @@ const waitMsMax = 500
 
 /** Measures how far a cluster has published the writes to multi-master buckets into its history. */
 export class PublicationMonitor {
-  /** Whether the history has multi-master changes, which needs a cluster at protocol 10. It never reverts. */
+  /** Whether the history has multi-master changes. It never reverts. */
   isPublished: boolean
   readonly #source: Source
   /** The measurements, oldest first. Each holds for the history up to `time`, or up to any later time. */

@@ -2,9 +2,7 @@ import { Buffer } from 'node:buffer'
 import { type CatalogUser, historyOf, type Store, type StoreHistory, type StoreIndexes } from '@caskade/engine'
 import { inTurns, realRuntime, recordIs, visitRecords, withoutUsers } from '@caskade/engine/internal'
 import { type BackupRecord, bytesOfRecord, encodeRecords, recordOf } from './backup-record-format.js'
-import { codeOf } from './errors.js'
 import { listedFraction } from './listed-fraction.js'
-import { argumentsOf } from './load-commands.js'
 import type { DatabaseSettings } from './repository.js'
 import { loginsOf } from './users-format.js'
 
@@ -35,7 +33,7 @@ export interface RawClient {
   ): Promise<unknown>
   rawLeaders(): number[]
   rawReadsMultiMaster?(): boolean
-  /** Absent in release 0.6.0 and earlier ones. */
+  /** Absent in release 0.6.0. */
   rawConnect?(greeting: readonly string[], call: CallOptions): Promise<RawClient & Database>
 }
 
@@ -96,16 +94,11 @@ const pageBytes = 1 << 20
 export function clientOf(database: Database): RawClient | undefined {
   const client =
     'rawCommand' in database ? (database as unknown as RawClient) : (database as { rawClient?: RawClient }).rawClient
-  return client !== undefined && client.rawLeaders === undefined ? adaptedClient(client) : client
+  // Such a client would silently skip multi-master changes.
+  if (client !== undefined && client.rawReadsMultiMaster === undefined)
+    throw new TypeError('the package "caskade" or "@caskade/client" is too old for "@caskade/backup": update it')
+  return client
 }
-
-/** Adapts a client of release 0.2, which does not expose the leaders and cannot send pre-encoded commands. */
-const adaptedClient = (client: RawClient): RawClient => ({
-  history: (call) => client.history(call),
-  indexes: (call) => client.indexes(call),
-  rawCommand: (args, call) => client.rawCommand(args instanceof Uint8Array ? argumentsOf(args) : args, call),
-  rawLeaders: () => [],
-})
 
 export function sourceOf(database: Database, signal: AbortSignal | undefined): Source {
   const isObject = typeof database === 'object' && database !== null
@@ -116,38 +109,16 @@ export function sourceOf(database: Database, signal: AbortSignal | undefined): S
   throw new TypeError('the source of a backup must be a database that was opened with the package "caskade"')
 }
 
-/**
- * A client of release 0.4.0 or earlier passes on a status that promises multi-master changes, but never asks for them.
- * This hides the promise, so that the backup does not claim to have them.
- */
-const withoutMultiMaster = (history: StoreHistory): StoreHistory => ({
-  set: (settings) => history.set(settings),
-  read: (request) => history.read(request),
-  status: async () => ({ ...(await history.status()), multiMaster: undefined }),
-})
-
 export function clientSource(client: RawClient, signal: AbortSignal | undefined): Source {
   const call = callOptionsWith(signal)
   async function dump(slot: number | undefined, args: readonly (string | Uint8Array)[]): Promise<DumpPage> {
     const [last, records] = (await client.rawCommand(['CASKADE.DUMP', ...args], call, slot)) as [Buffer, Buffer]
     return { records, last: last.length === 0 ? undefined : Buffer.from(last) }
   }
-  let knowsNesting: string[] = []
-  /** A cluster with nested buckets refuses the plain request, and releases up to 0.4.0 refuse the word `NESTED`. */
-  async function settings(): ReturnType<Source['settings']> {
-    const words = knowsNesting
-    try {
-      return JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', ...words], call)))
-    } catch (error) {
-      if (codeOf(error) !== 'CASKADE_UPGRADE_NEEDED' || words.length > 0) throw error
-      knowsNesting = ['NESTED']
-      return settings()
-    }
-  }
   return {
-    history: client.rawReadsMultiMaster?.() ? client.history(call) : withoutMultiMaster(client.history(call)),
+    history: client.history(call),
     clockMs: () => Date.now(),
-    settings,
+    settings: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'SETTINGS', 'NESTED'], call))),
     users: async () => JSON.parse(String(await client.rawCommand(['CASKADE.BACKUP', 'USERS'], call))),
     dump: (after) => dump(undefined, [after]),
     fractionAt: (after) =>
@@ -157,14 +128,7 @@ export function clientSource(client: RawClient, signal: AbortSignal | undefined)
       ),
     cluster: { leaders: () => client.rawLeaders(), dump },
     async report({ restorableAt, provenAt, ...health }) {
-      const args = ['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt]
-      if (health.failures + health.problems.length === 0 && health.multiMasterAt === undefined)
-        return void (await client.rawCommand(args, call))
-      await client.rawCommand([...args, JSON.stringify(health)], call).catch((error: unknown) => {
-        // Retry without the health argument, because nodes of older releases accept only the two times.
-        if (codeOf(error) === 'CASKADE_BAD_REQUEST') return client.rawCommand(args, call)
-        throw error
-      })
+      await client.rawCommand(['CASKADE.BACKUP', 'REPORT', restorableAt, provenAt, JSON.stringify(health)], call)
     },
   }
 }

@@ -208,10 +208,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     return Boolean(await this.#client.write([withContext(deleteOf(key, options), options)], this.#call))
   }
 
-  /**
-   * Reads the record, and rewrites it with the new expiry if it is unchanged. This needs no dedicated command, so it
-   * also works with nodes of earlier releases.
-   */
+  /** Reads the record, and rewrites it with the new expiry if it is unchanged. */
   async expire(key: Key, ttl: number | null, options?: Pick<Condition, 'ifVersion'>): Promise<number | undefined> {
     checkExpire(ttl, options)
     const ttlMs = ttlOf(ttl ?? undefined)

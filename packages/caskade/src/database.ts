@@ -534,7 +534,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * Writes a record only if the conditions hold (compare-and-set). Resolves to the record's new version, or to
    * `undefined` if a condition fails.
    * @throws `TypeError` or `RangeError` if the key, the value or an option is invalid, or a condition is `undefined`.
-   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until the cluster has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -564,7 +563,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * the expiry. Resolves to the record's new version, or to `undefined` if the key does not exist or `ifVersion` does
    * not match.
    * @throws `TypeError` or `RangeError` if the key, `ttl` or an option is invalid, or the record has siblings.
-   * @throws `CASKADE_UPGRADE_NEEDED` in a multi-master bucket, until the cluster has finished its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -605,8 +603,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `TypeError` if the new value is invalid, the key holds a Redis collection, or the record has siblings and
    * the `merge` option is not set.
    * @throws `CASKADE_TOO_MANY_CONFLICTS` after a minute of conflicts. Nothing was written.
-   * @throws `CASKADE_UPGRADE_NEEDED` for `conditional: true` in a multi-master bucket, until a cluster of 0.4.0 has finished
-   * its upgrade.
    * @throws `CASKADE_READ_ONLY`, `CASKADE_DISK_FULL`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is
    * read-only, full, unreachable or closed. Nothing was written.
    * @throws `CASKADE_UNCERTAIN` if the outcome is unknown, as after a server timeout or a failed fsync.
@@ -708,8 +704,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * total order, and keeps the events of a commit together. The stream survives leader changes and lost connections,
    * and ends when the database is closed. It requires the history: see `history`. For multi-master buckets, see
    * `StreamOptions.multiMaster`.
-   * @throws `CASKADE_UPGRADE_NEEDED` from the iteration for multi-master keys, until a cluster of 0.4.0 has finished its
-   * upgrade.
    * @throws `CASKADE_HISTORY_OFF` from the iteration if the history is off.
    * @throws `CASKADE_BAD_CURSOR` from the iteration if the cursor is malformed or from another database.
    * @throws `CASKADE_TOO_OLD` from the iteration if the next change is no longer retained. Restart from `'snapshot'`.
@@ -818,7 +812,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `CASKADE_IO` if the directory cannot be read.
    * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if a node is unreachable, or the database is closed.
    * @throws `CASKADE_FORBIDDEN` if a server's user may not run `INFO`.
-   * @throws `CASKADE_UPGRADE_NEEDED` if a node has yet to be upgraded for this call.
    * @example
    * ```ts
    * const { diskBytes, liveBytes } = await db.diskUsage()
@@ -838,7 +831,6 @@ export interface Database<V = unknown, K extends Key = string> extends AsyncDisp
    * @throws `CASKADE_READ_ONLY`, `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if the database is read-only, a node is
    * unreachable, or the database is closed.
    * @throws `CASKADE_FORBIDDEN` if a server's user may not run `CASKADE.COMPACT`.
-   * @throws `CASKADE_UPGRADE_NEEDED` if the server has yet to be upgraded for this call.
    * @example
    * ```ts
    * await db.clear({ prefix: 'import:' })

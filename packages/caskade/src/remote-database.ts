@@ -56,7 +56,6 @@ export interface RemoteDatabase<V = unknown, K extends Key = string> extends Dat
    * that is live data. The totals count a record once for each replica, and `nodes` has the figures of each node.
    * @throws `CASKADE_UNAVAILABLE` or `CASKADE_CLOSED` if a node is unreachable, or the database is closed.
    * @throws `CASKADE_FORBIDDEN` if the user may not run `INFO`.
-   * @throws `CASKADE_UPGRADE_NEEDED` if a node has yet to be upgraded for this call.
    * @example
    * ```ts
    * import { open } from 'caskade'

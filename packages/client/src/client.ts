@@ -169,8 +169,6 @@ export class Client implements AsyncDisposable {
    * 200,000 operations.
    * @throws `CASKADE_WRONG_BUCKET_KIND` if the write uses a multi-master bucket, and has several operations or a
    * `check`.
-   * @throws `CASKADE_UPGRADE_NEEDED` for `ifVersion` in a multi-master bucket, until a cluster of 0.4.0 has finished
-   * its upgrade.
    * @throws `CASKADE_DISK_FULL` or `CASKADE_READ_ONLY` if the node cannot store the write.
    * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
@@ -199,18 +197,13 @@ export class Client implements AsyncDisposable {
 
   /**
    * Writes the result of a read-modify-write, for the `update` of the `caskade` package. In a multi-master bucket, it
-   * is conditional on the version of `put.replaces` too, unless the call's or the bucket's quorums need no majority, the
-   * caller `merges` the bucket's siblings, or the node cannot run conditional writes.
+   * is conditional on the version of `put.replaces` too, unless the call's or the bucket's quorums need no majority, or
+   * the caller `merges` the bucket's siblings.
    */
   async rawUpdate(put: Operation, merges: boolean, call: CallOptions = {}): Promise<number | undefined> {
     if (put.replaces === null || put.replaces?.context !== undefined) {
       const level = `${levelOf(call)} IFVERSION ${put.replaces?.version ?? 0}${merges ? ' MERGES' : ''}`
-      try {
-        return await this.#write([put], call, this.#lanes, level)
-      } catch (error) {
-        // A node of release 0.5.0 or earlier rejects that level.
-        if (!hasCode(error, 'CASKADE_BAD_REQUEST') || !(error as Error).message.includes(' IFVERSION ')) throw error
-      }
+      return this.#write([put], call, this.#lanes, level)
     }
     return this.write([put], call)
   }
@@ -344,7 +337,7 @@ export class Client implements AsyncDisposable {
     return new Client(map, {})
   }
 
-  /** Tells `@caskade/backup` that history reads honour `multiMaster`, which earlier releases ignore. */
+  /** Tells `@caskade/backup` that history reads honour `multiMaster`. Without it, release 0.6.0 skips those changes. */
   rawReadsMultiMaster(): boolean {
     return true
   }
@@ -428,7 +421,6 @@ export class Client implements AsyncDisposable {
    * Measures the data directory of every node, as `du` does, and estimates how much of it is live data.
    * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
-   * @throws `CASKADE_UPGRADE_NEEDED` if a node has yet to be upgraded for this call.
    * @example
    * ```ts
    * const { diskBytes, liveBytes, nodes } = await client.diskUsage()
@@ -447,7 +439,6 @@ export class Client implements AsyncDisposable {
    * @throws `CASKADE_UNAVAILABLE` if a node does not respond within `timeoutMs`, or restarts during its compaction.
    * @throws `CASKADE_DISK_FULL`, `CASKADE_READ_ONLY` or `CASKADE_CORRUPTION` if a node cannot rewrite its files.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
-   * @throws `CASKADE_UPGRADE_NEEDED` if the server has yet to be upgraded for this call.
    * @example
    * ```ts
    * await client.compact({ signal: AbortSignal.timeout(3_600_000) })

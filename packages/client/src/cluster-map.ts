@@ -18,7 +18,7 @@ interface Hello {
    * topology of this epoch.
    */
   readonly owners?: readonly (readonly number[])[]
-  /** Whether the cluster has multi-master buckets. Absent in release 0.5.0 and earlier. */
+  /** Whether the cluster has multi-master buckets. */
   readonly hasMultiMaster?: boolean
 }
 

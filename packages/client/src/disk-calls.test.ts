@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { compactNodes, requestDiskUsage } from './disk-calls.js'
+import { compactNodes } from './disk-calls.js'
 import { errorOf } from './errors.js'
 import { type Argument, ErrorReply, type Reply } from './resp.js'
 
@@ -15,14 +15,6 @@ function scripted(...steps: [command: string, reply: string | object][]) {
 }
 
 const none = 'ERR CASKADE_NOT_FOUND node 1 has not started a compaction since its last restart'
-
-test('a server of release 0.4.0, which has neither command, causes CASKADE_UPGRADE_NEEDED', async () => {
-  const unknown = "ERR unknown command 'CASKADE.COMPACT', with args beginning with: "
-  const { send } = scripted(['DISKUSAGE', unknown], ['COMPACT NODES', unknown], ['DISKUSAGE', 'ERR other'])
-  await expect(requestDiskUsage(send)).rejects.toMatchObject({ code: 'CASKADE_UPGRADE_NEEDED' })
-  await expect(compactNodes(send)).rejects.toMatchObject({ code: 'CASKADE_UPGRADE_NEEDED' })
-  await expect(requestDiskUsage(send)).rejects.toMatchObject({ code: 'CASKADE_BAD_REQUEST' })
-})
 
 test.each<[string, string | object, string, string]>([
   ['restarts', none, 'UNAVAILABLE', 'the node restarted during its compaction'],

@@ -30,7 +30,6 @@ type SendCommand = (args: readonly Argument[]) => Promise<Reply>
 interface CompactionReport {
   readonly state: 'running' | 'done' | 'failed'
   readonly failure?: string
-  /** Absent if the compacted node runs release 0.4.0 or an earlier one. */
   readonly failureCode?: ErrorCode
 }
 
@@ -41,13 +40,7 @@ const pollMsMax = 250
 const nodeErrors: readonly ErrorCode[] = ['CASKADE_UNAVAILABLE', 'CASKADE_BAD_REQUEST']
 
 async function requestJson<T>(send: SendCommand, ...args: Argument[]): Promise<T> {
-  try {
-    return JSON.parse(String(await send(args)))
-  } catch (cause) {
-    if (!hasCode(cause, 'CASKADE_BAD_REQUEST') || !(cause as Error).message.startsWith('unknown command')) throw cause
-    const message = `the server has no command ${args[0]}: upgrade all its nodes to a release after 0.4.0, or use "caskade status" and "caskade compact"`
-    throw new CaskadeError('CASKADE_UPGRADE_NEEDED', message, { cause })
-  }
+  return JSON.parse(String(await send(args)))
 }
 
 export const requestDiskUsage = (send: SendCommand): Promise<ServerDiskUsage> => requestJson(send, 'CASKADE.DISKUSAGE')

@@ -14,16 +14,7 @@ const codes: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^ERR internal/, 'CASKADE_INTERNAL'],
 ]
 
-/** The reply with which release 0.4.0 and earlier ones reject a conditional write to a multi-master bucket. */
-const oldConditionRefusal = /^ERR CASKADE_WRONG_BUCKET_KIND a condition needs a strong bucket/
-
 export function errorOf({ text }: ErrorReply): CaskadeError {
-  if (oldConditionRefusal.test(text))
-    return new CaskadeError(
-      'CASKADE_UPGRADE_NEEDED',
-      'conditional writes in multi-master buckets need a release after 0.4.0: ' +
-        'upgrade all nodes, then run "caskade upgrade finish"',
-    )
   const [, named, message = text] = /^\S+ (?:(CASKADE_\w+) )?(.*)$/s.exec(text) ?? []
   const code = (named as ErrorCode | undefined) ?? codes.find(([pattern]) => pattern.test(text))?.[1]
   return new CaskadeError(code ?? 'CASKADE_BAD_REQUEST', message)
@@ -31,10 +22,6 @@ export function errorOf({ text }: ErrorReply): CaskadeError {
 
 export const hasCode = (error: unknown, code: ErrorCode): boolean =>
   error instanceof CaskadeError && error.code === code
-
-/** Whether a node of an earlier release has rejected an optional argument that it does not know. */
-export const isUnknownForm = (error: unknown): boolean =>
-  /^(wrong number of arguments|syntax error|CASKADE.HISTORY takes)/.test((error as Error).message)
 
 export const unavailable = (message: string, cause?: unknown): CaskadeError =>
   new CaskadeError('CASKADE_UNAVAILABLE', message, cause === undefined ? undefined : { cause })

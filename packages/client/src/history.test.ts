@@ -1,7 +1,6 @@
 import { encodeHistoryPage } from '@caskade/engine'
 import { expect, test, vi } from 'vitest'
 import type { ClusterMap } from './cluster-map.js'
-import { errorOf } from './errors.js'
 import { HistoryRequests } from './history.js'
 import { type Argument, ErrorReply } from './resp.js'
 
@@ -12,32 +11,17 @@ function historyWith(request: (name: string, ...args: Argument[]) => Promise<unk
   return new HistoryRequests(map as unknown as ClusterMap).with({})
 }
 
-/** Returns the history of a node that replies to the form with MULTIMASTER with an error, and its received commands. */
-function historyOfNode(refusal: string) {
+test('a read names its multi-master mode, and a status its prefix', async () => {
   const commands: string[] = []
-  const request = async (...args: Argument[]) => {
+  const history = historyWith(async (_, ...args) => {
     commands.push(args.join(' '))
-    if (args.length > 7) throw errorOf(new ErrorReply(refusal))
-    return Buffer.from(encodeHistoryPage(page))
-  }
-  return { commands, history: historyWith(request) }
-}
-
-test('a node of release 0.4.0 is asked again without multi-master changes, except for a change stream', async () => {
-  const { commands, history } = historyOfNode("ERR wrong number of arguments for 'caskade.history|read' command")
+    return args[0] === 'STATUS' ? '{"isOn":false}' : Buffer.from(encodeHistoryPage(page))
+  })
   expect(await history.read({ since: 1, multiMaster: true })).toEqual(page)
   expect(await history.read({ since: 2, database: 0 })).toEqual(page)
   expect(await history.read({ since: 3, database: 0, multiMaster: false })).toEqual(page)
-  expect(commands.map((command) => command.replace('CASKADE.HISTORY READ ', ''))).toEqual([
-    '1    0 MULTIMASTER',
-    '1    0',
-    '2  0  0 AUTO',
-    '2  0  0',
-    '3  0  0',
-  ])
-  await expect(history.read({ database: 0, multiMaster: true })).rejects.toMatchObject({
-    code: 'CASKADE_UPGRADE_NEEDED',
-  })
+  for (const prefix of ['a:', '']) expect(await history.status(Buffer.from(prefix))).toEqual({ isOn: false })
+  expect(commands).toEqual(['READ 1    0 MULTIMASTER', 'READ 2  0  0 AUTO', 'READ 3  0  0', 'STATUS a:', 'STATUS'])
 })
 
 test('a node of release 0.6.0 that omits a nested bucket is asked again for it', async () => {
@@ -48,28 +32,6 @@ test('a node of release 0.6.0 that omits a nested bucket is asked again for it',
       : Buffer.from(encodeHistoryPage(all)),
   )
   expect(await history.read({ since: 1, database: 0 })).toEqual({ ...all, hasMultiMaster: true })
-})
-
-test('other errors do not make the client go on without multi-master changes', async () => {
-  const { history } = historyOfNode('NOPERM no permissions to access a key')
-  await expect(history.read({ multiMaster: true })).rejects.toMatchObject({ code: 'CASKADE_FORBIDDEN' })
-})
-
-test.each([
-  ['takes a prefix', undefined, ['STATUS a:']],
-  ['runs release 0.5.0', "ERR wrong number of arguments for 'caskade.history|status' command", ['STATUS a:', 'STATUS']],
-  ['refuses the user', 'NOPERM no permissions to run the command', ['STATUS a:']],
-])('status() with a prefix, at a node that %s', async (_, refusal, expected) => {
-  const commands: string[] = []
-  const request = async (__: string, ...args: Argument[]) => {
-    commands.push(args.join(' '))
-    if (refusal !== undefined && args.length > 1) throw errorOf(new ErrorReply(refusal))
-    return '{"isOn":false}'
-  }
-  const status = await historyWith(request)
-    .status(Buffer.from('a:'))
-    .catch(({ code }) => code)
-  expect([status, commands]).toEqual([refusal?.startsWith('NOPERM') ? 'CASKADE_FORBIDDEN' : { isOn: false }, expected])
 })
 
 /** Returns the history of fake nodes, on which each command waits until the test answers it. */
@@ -126,19 +88,15 @@ test('after four reads, further ones share a connection, and each gets its own r
   expect(await Promise.all([...waiting, reads[3]])).toEqual(Array(5).fill('CASKADE_CLOSED'))
 })
 
-test('shared reads move to a new connection if their node is unavailable, and to their own if it is too old', async () => {
-  const { requests, sent, read, next } = historyWithConnections()
+test('shared reads move to a new connection if their node is unavailable', async () => {
+  const { requests, read, next } = historyWithConnections()
   const reads = [read('e'), read('f')]
   ;(await next('5: e DEFER')).resolve(1)
   ;(await next('5: f DEFER')).resolve(2)
   ;(await next('5: DEFERRED')).resolve([[1, new ErrorReply('TRYAGAIN no leader')]])
-  await next('6: e DEFER')
-  ;(await next('6: f DEFER')).reject(errorOf(new ErrorReply('ERR syntax error, expected CASKADE.HISTORY STATUS')))
-  const own = await vi.waitUntil(
-    () => sent.filter(({ name }) => /^[78]: [ef]$/.test(name)).length === 2 && sent.slice(-2),
-    { timeout: 30_000 },
-  )
-  for (const { resolve } of own) resolve(encoded)
+  ;(await next('6: e DEFER')).resolve(1)
+  ;(await next('6: f DEFER')).resolve(2)
+  ;(await next('6: DEFERRED')).resolve([1, 2].map((id) => [id, encoded]))
   expect(await Promise.all(reads)).toEqual([page, page])
   requests.close()
 })

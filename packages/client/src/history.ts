@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
-  CaskadeError,
+  type CaskadeError,
   CursorTooOldError,
   checkHistorySettings,
   decodeHistoryPage,
@@ -10,7 +10,7 @@ import {
 import { onAbort } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { type Connection, keepProcessAlive, replyTimeoutMs } from './connection.js'
-import { closed, hasCode, isUnknownForm } from './errors.js'
+import { closed, hasCode } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Argument, Reply } from './resp.js'
 import { SharedReads } from './shared-reads.js'
@@ -20,8 +20,6 @@ const retryMs = 100
 const waitMsMax = 5000
 /** How many requests get a connection of their own. Further ones share one. */
 const ownMax = 4
-/** How long all requests get their own connection, after a node could not share one. */
-const unsharedMs = 60_000
 
 type Channel = Pick<Connection, 'request'>
 type Send = (connection: Channel) => Promise<Reply>
@@ -30,43 +28,6 @@ const sending =
   (args: readonly Argument[]): Send =>
   (connection) =>
     connection.request('CASKADE.HISTORY', ...args)
-
-/** A node of release 0.5.0 or earlier takes no prefix. It is asked again without, and reports the lag of all buckets. */
-async function statusOf(connection: Channel, prefix: Uint8Array | undefined): Promise<Reply> {
-  try {
-    if (prefix?.length) return await sending(['STATUS', prefix])(connection)
-  } catch (error) {
-    if (!isUnknownForm(error)) throw error
-  }
-  return sending(['STATUS'])(connection)
-}
-
-/**
- * Sends a read that includes multi-master changes. A node of release 0.4.0 or earlier rejects that form, and its history
- * has no such changes. It is asked again without them, except for a change stream that would silently miss keys.
- */
-async function readMultiMaster(connection: Channel, args: Argument[], database: Argument): Promise<Reply> {
-  try {
-    return await sending([...args, 'MULTIMASTER'])(connection)
-  } catch (error) {
-    if (!isUnknownForm(error)) throw error
-    if (database !== 0) return sending(args)(connection)
-    throw new CaskadeError(
-      'CASKADE_UPGRADE_NEEDED',
-      'change streams over multi-master buckets need a release after 0.4.0: upgrade all nodes, then run "caskade upgrade finish"',
-    )
-  }
-}
-
-/** Sends a read for which the node decides whether it includes multi-master changes. One of 0.5.0 or earlier does not. */
-async function readAuto(connection: Channel, args: Argument[]): Promise<Reply> {
-  try {
-    return await sending([...args, 'AUTO'])(connection)
-  } catch (error) {
-    if (!isUnknownForm(error)) throw error
-    return sending(args)(connection)
-  }
-}
 
 /**
  * Sends the commands that configure and read the change history to any node. A read may long-poll, so each in-flight
@@ -77,7 +38,6 @@ export class HistoryRequests {
   readonly #idle: Connection[] = []
   readonly #busy = new Set<Connection>()
   #shared: SharedReads | undefined
-  #sharesFromMs = 0
   #isClosed = false
 
   constructor(map: ClusterMap) {
@@ -92,7 +52,7 @@ export class HistoryRequests {
         await this.#request(sending(args), call)
       },
       status: async (prefix) =>
-        JSON.parse(String(await this.#request((connection) => statusOf(connection, prefix), call))),
+        JSON.parse(String(await this.#request(sending(prefix?.length ? ['STATUS', prefix] : ['STATUS']), call))),
       read: async ({
         since,
         prefix = '',
@@ -106,11 +66,9 @@ export class HistoryRequests {
         // cursor.
         const args = ['READ', since === '' ? ' ' : (since ?? ''), prefix, database, limit, Math.min(waitMs, waitMsMax)]
         const ask = (send: Send) => this.#request(send, { ...call, signal }).catch(withOldest)
-        const readAll: Send = (connection) => readMultiMaster(connection, args, database)
+        const readAll = sending([...args, 'MULTIMASTER'])
         const isAuto = multiMaster === undefined && database === 0
-        const reply = await ask(
-          multiMaster ? readAll : isAuto ? (connection) => readAuto(connection, args) : sending(args),
-        )
+        const reply = await ask(multiMaster ? readAll : sending(isAuto ? [...args, 'AUTO'] : args))
         if (!Array.isArray(reply)) return decodeHistoryPage(reply as Buffer)
         const [page, hasMultiMaster, omittedBucket] = reply as [Buffer, number, Buffer?]
         // A node of release 0.6.0 omits nested buckets, and names them.
@@ -130,7 +88,7 @@ export class HistoryRequests {
       signal?.throwIfAborted()
       if (this.#isClosed) throw closed()
       this.#map.refreshIfDue(performance.now())
-      const isShared = this.#busy.size >= ownMax && performance.now() >= this.#sharesFromMs
+      const isShared = this.#busy.size >= ownMax
       try {
         return await keepProcessAlive(isShared ? this.#sendShared(send, signal) : this.#sendAlone(send, signal))
       } catch (error) {
@@ -168,7 +126,6 @@ export class HistoryRequests {
       })
     } finally {
       stopListening()
-      if (shared.isUnsupported) this.#sharesFromMs = performance.now() + unsharedMs
     }
   }
 

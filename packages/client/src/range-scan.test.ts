@@ -6,7 +6,6 @@ import type { Argument, Reply } from './resp.js'
 import { Session } from './session.js'
 
 const cluster = { owners: [[1], [2], [1], [2]], hasMultiMaster: true }
-const unknownForm = new CaskadeError('CASKADE_BAD_REQUEST', 'syntax error')
 const refusal = new CaskadeError('CASKADE_WRONG_BUCKET_KIND', 'cannot be listed in reverse')
 
 /** Parses a page such as `a b* >`: its keys, with `*` if multi-master, and `>` if another page follows. */
@@ -97,14 +96,14 @@ test('in reverse, a refusal starts the selection, and the bound rises', async ()
   expect(await scan({ reverse: true, limit: 1 }, replies, { owners: [[1]] })).toEqual(['e*'])
 })
 
-test('a node that cannot select sends all keys, and other errors end the scan', async () => {
+test('without known leaders, one node sends all keys, and an error ends the scan', async () => {
   const repliesWith = (error: Error) => ({
     'a - - 1 forward values': 'c* >',
     'a - - 1 forward values STRONG': error,
     '@0 a - - 1 forward values MULTIMASTER 1 - -': '',
   })
   const all = { 'a - - 1000 forward values': 'c* b* d*' }
-  expect(await scan({ gte: a, limit: 1 }, { ...repliesWith(unknownForm), ...all }, { owners: [[1]] })).toEqual(['b*'])
+  expect(await scan({ gte: a, limit: 1 }, { 'a - - 1 forward values': 'c* >', ...all }, {})).toEqual(['b*'])
   const down = new CaskadeError('CASKADE_UNAVAILABLE', 'down')
   await expect(scan({ gte: a, limit: 1 }, repliesWith(down), { owners: [[1]] })).rejects.toBe(down)
   await expect(scan({ gte: a, limit: 1 }, { 'a - - 1 forward values': down })).rejects.toBe(down)

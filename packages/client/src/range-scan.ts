@@ -10,7 +10,7 @@ import {
   slotOfKey,
 } from '@caskade/engine'
 import type { ClusterMap } from './cluster-map.js'
-import { hasCode, isUnknownForm } from './errors.js'
+import { hasCode } from './errors.js'
 import { FirstRecords } from './first-records.js'
 import { recordOf, type StoredRecord } from './records.js'
 import type { Argument, Reply } from './resp.js'
@@ -20,7 +20,6 @@ import type { Session } from './session.js'
 export interface PageOptions extends Omit<ScanOptions, 'after' | 'onDamage'> {
   /**
    * Reads multi-master buckets at a majority or more, and so sees every state that a change stream has delivered.
-   * It needs nodes of a release after 0.4.0.
    * @default false
    */
   readonly atMajority?: boolean | undefined
@@ -132,13 +131,9 @@ export class RangeScan {
         const slot = Math.ceil((leaders.indexOf(leader) * slotCount) / leaders.length)
         return { range, slot, pageLimit: limit, selection: () => ['MULTIMASTER', digits, ...within()] }
       })
-      try {
-        return await this.#collect(first, [{ range, reverse, limit, selection: () => ['STRONG'] }, ...atLeaders])
-      } catch (error) {
-        if (!isUnknownForm(error)) throw error
-      }
+      return this.#collect(first, [{ range, reverse, limit, selection: () => ['STRONG'] }, ...atLeaders])
     }
-    // A node of release 0.5.0 or earlier sends all keys of the range.
+    // The client has yet to learn that its node has become a cluster.
     return this.#collect(new FirstRecords(limit, reverse), [{ range }])
   }
 

@@ -1,6 +1,6 @@
 import type { CaskadeError } from '@caskade/engine'
 import type { Connection } from './connection.js'
-import { errorOf, isUnknownForm, unavailable } from './errors.js'
+import { errorOf } from './errors.js'
 import { type Argument, ErrorReply, type Reply } from './resp.js'
 
 /**
@@ -9,8 +9,6 @@ import { type Argument, ErrorReply, type Reply } from './resp.js'
  */
 export class SharedReads {
   readonly connection: Connection
-  /** Set when the node turns out to run release 0.5.0 or earlier, which defers no read. */
-  isUnsupported = false
   readonly #waiting = new Map<number, { resolve(reply: Reply): void; reject(error: unknown): void }>()
   #isPolling = false
 
@@ -20,14 +18,7 @@ export class SharedReads {
 
   async request(...args: Argument[]): Promise<Reply> {
     if (args[1] !== 'READ') return this.connection.request(...args)
-    let id: number
-    try {
-      id = (await this.connection.request(...args, 'DEFER')) as number
-    } catch (error) {
-      if (!isUnknownForm(error)) throw error
-      this.isUnsupported = true
-      throw unavailable('the node needs a connection for each change stream')
-    }
+    const id = (await this.connection.request(...args, 'DEFER')) as number
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, { resolve, reject })
       if (!this.#isPolling) void this.#poll()

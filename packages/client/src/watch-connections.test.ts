@@ -8,7 +8,7 @@ const settled = () => new Promise(setImmediate)
 const deletion = (key: string, ...ids: number[][]) => ['delete', Buffer.from(key), 1, ...ids]
 
 /** Two leaders that accept each CASKADE.WATCH at once. `log` has the commands of the first, and what readers get. */
-function rig(isShared: boolean) {
+function rig() {
   const log: string[] = []
   const polls: { resolve(items: unknown[]): void; reject(error: Error): void }[] = []
   const leaders = [0, 1].map((leader) => ({
@@ -19,7 +19,7 @@ function rig(isShared: boolean) {
     },
     close: () => leader === 0 && log.push('closed'),
   }))
-  const connections = new WatchConnections(leaders as unknown as Connection[], isShared)
+  const connections = new WatchConnections(leaders as unknown as Connection[])
   async function add(name: string, isAuto: boolean) {
     const queue: WatchQueue<Change> = new WatchQueue(undefined, () => watcher.leave())
     const watcher: Watcher = { prefix: Buffer.from(name), isAuto, queue, isReady: false, leave() {} }
@@ -34,7 +34,7 @@ function rig(isShared: boolean) {
 }
 
 test('shared connections deliver by id, end watchers one by one, and close with the last', async () => {
-  const { connections, polls, add, logged } = rig(true)
+  const { connections, polls, add, logged } = rig()
   const [, b] = [await add('a', true), await add('b', false), await add('c', false)]
   expect(await logged()).toEqual([
     'CASKADE.CHANGES',
@@ -51,7 +51,7 @@ test('shared connections deliver by id, end watchers one by one, and close with 
 })
 
 test('a bucket that a node of release 0.6.0 omits ends the watchers that want its keys', async () => {
-  const { polls, add, logged } = rig(true)
+  const { polls, add, logged } = rig()
   for (const [prefix, isAuto] of [
     ['a', true],
     ['a:', false],
@@ -64,11 +64,11 @@ test('a bucket that a node of release 0.6.0 omits ends the watchers that want it
   expect(await logged()).toEqual(['CASKADE.WATCH a  1 OFF', 'a: CASKADE_WRONG_BUCKET_KIND'])
 })
 
-test('the connections of one watcher use no ids, and the failure of one ends it', async () => {
-  const { polls, add, logged } = rig(false)
+test('the failure of one connection ends the watchers', async () => {
+  const { polls, add, logged } = rig()
   await add('a', true)
-  polls[1]!.resolve([deletion('x')])
-  expect(await logged()).toEqual(['CASKADE.CHANGES', 'CASKADE.WATCH a 7', 'a got x'])
+  polls[1]!.resolve([deletion('x', [1])])
+  expect(await logged()).toEqual(['CASKADE.CHANGES', 'CASKADE.WATCH a 7 1 AUTO', 'a got x'])
   polls[1]!.reject(new Error('lost'))
   expect(new Set(await logged())).toEqual(new Set(['a: lost', 'closed']))
 })

@@ -22,17 +22,14 @@ export interface Watcher {
  */
 export class WatchConnections {
   readonly #connections: readonly Connection[]
-  /** Whether the commands and replies name watchers by id. Otherwise there is only one. */
-  readonly #isShared: boolean
   readonly #watchers = new Map<number, Watcher>()
   readonly #polled = new Set<Connection>()
   #lastId = 0
   #replies = 0
   isOpen = true
 
-  constructor(connections: readonly Connection[], isShared: boolean) {
+  constructor(connections: readonly Connection[]) {
     this.#connections = connections
-    this.#isShared = isShared
   }
 
   /** Resolves once all leaders collect the watcher's changes. After a failure, the watcher must `leave`. */
@@ -40,7 +37,7 @@ export class WatchConnections {
     const id = ++this.#lastId
     this.#watchers.set(id, watcher)
     watcher.leave = () => this.#remove(id)
-    const form = this.#isShared ? [id, ...(watcher.isAuto ? ['AUTO'] : [])] : []
+    const form = watcher.isAuto ? [id, 'AUTO'] : [id]
     await Promise.all(
       this.#connections.map(async (connection) => {
         await connection.request('CASKADE.WATCH', watcher.prefix, epoch, ...form)
@@ -80,9 +77,7 @@ export class WatchConnections {
     const [type, subject, reason] = item
     if (type === 'omitted') this.#endWatchersOver(subject as Buffer)
     else if (type === 'end') this.#fail(subject as number, String(reason))
-    else
-      for (const id of this.#isShared ? (item.at(-1) as number[]) : [this.#lastId])
-        this.#watchers.get(id)?.queue.push(changeOf(item), this.#replies)
+    else for (const id of item.at(-1) as number[]) this.#watchers.get(id)?.queue.push(changeOf(item), this.#replies)
   }
 
   /** A node of release 0.6.0 names a nested multi-master bucket, instead of refusing the watchers that would omit it. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { WatchQueue } from '@caskade/engine/internal'
 import type { ClusterMap } from './cluster-map.js'
 import { keepProcessAlive, replyTimeoutMs } from './connection.js'
-import { hasCode, isUnknownForm, unavailable } from './errors.js'
+import { hasCode, unavailable } from './errors.js'
 import { type CallOptions, defaultTimeoutMs } from './options.js'
 import type { Change } from './records.js'
 import { WatchConnections, type Watcher } from './watch-connections.js'
@@ -51,34 +51,29 @@ export class Watches {
 
   async #begin(watcher: Watcher, timeoutMs: number): Promise<void> {
     const deadlineMs = performance.now() + timeoutMs
-    for (let isShared = true; !watcher.queue.hasEnded;) {
+    while (!watcher.queue.hasEnded) {
       try {
-        await this.#connections(isShared, timeoutMs).add(watcher, this.#map.hello.epoch)
+        await this.#connections(timeoutMs).add(watcher, this.#map.hello.epoch)
         return
       } catch (error) {
         watcher.leave()
         // The changes that some leaders have sent would be followed by a gap.
         watcher.queue.clear()
         if (watcher.queue.hasEnded) return
-        if (isShared && isUnknownForm(error)) isShared = false
-        else if (!hasCode(error, 'CASKADE_UNAVAILABLE') || performance.now() >= deadlineMs) throw error
-        else {
-          this.#map.refreshIfDue(performance.now())
-          await sleep(retryMs)
-        }
+        if (!hasCode(error, 'CASKADE_UNAVAILABLE') || performance.now() >= deadlineMs) throw error
+        this.#map.refreshIfDue(performance.now())
+        await sleep(retryMs)
       }
     }
   }
 
-  /** A node of release 0.5.0 or earlier takes one watcher on a connection, so that needs its own. */
-  #connections(isShared: boolean, timeoutMs: number): WatchConnections {
-    if (isShared && this.#shared?.isOpen) return this.#shared
+  #connections(timeoutMs: number): WatchConnections {
+    if (this.#shared?.isOpen) return this.#shared
     const { leaders } = this.#map
     if (leaders.includes(undefined)) throw unavailable('the address of a partition leader is not known yet')
     const opened = leaders.map((pool) => pool!.open(Math.max(timeoutMs, replyTimeoutMs)))
-    const connections = new WatchConnections(opened, isShared)
-    if (isShared) this.#shared = connections
-    return connections
+    this.#shared = new WatchConnections(opened)
+    return this.#shared
   }
 
   close(): void {

@@ -28,11 +28,11 @@ export interface Checkup {
   /** Why the node refuses data requests, as during a restore, with advice. */
   closure?: string | undefined
   userRisks?: UserRisk[]
-  /** Warnings about unsafe connection settings. Earlier releases omit this field. */
+  /** Warnings about unsafe connection settings. */
   transit?: TransitWarning[]
   /**
    * The client usage patterns that this node has seen and that a cluster with several partitions would reject or run
-   * slowly. Absent if the node can never have several partitions, and in earlier releases.
+   * slowly. Absent if the node can never have several partitions.
    */
   partitionNotes?: NodeNotes | undefined
   /** When rueidis or valkey-go last got the slot map on the Redis port by default, if that was within a week. */
@@ -50,7 +50,7 @@ export interface Checkup {
   maxClients: number
   /**
    * The connections on all client ports, the most that the open-file limit allows, and the files that the node uses for
-   * itself. Absent without such a limit, and in earlier releases.
+   * itself. Absent without such a limit.
    */
   connections?: { open: number; max: number; ownFiles: number } | undefined
   /** Number of CPU cores available to this process. `memoryBytes` is its memory limit. */

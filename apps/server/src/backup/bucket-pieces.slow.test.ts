@@ -30,7 +30,7 @@ import {
 } from '../testing/nested-buckets.js'
 import { temporaryDirectory } from '../testing/test-node.js'
 
-/* Tests how continuous backups follow multi-master buckets. For release 0.4.0, see test/backup/released.cluster.test.ts. */
+/* Tests how continuous backups follow multi-master buckets. */
 
 const { writeKey, restoreKey: key } = newKeys()
 const pollOptions = { timeout: 60_000, interval: 20 }

@@ -1,10 +1,7 @@
 import type { BackupState } from '@caskade/backup/node-side'
 import type { LocalMember } from '../routing/member/local-member.js'
 
-/**
- * A status report of a continuous backup. In older releases, `caskade backup run` and the nodes send only
- * `restorableAt` and `provenAt`.
- */
+/** A status report of a continuous backup. A runner of release 0.6.0 sends only the two times while all is well. */
 export type TargetReport = Pick<BackupState, 'restorableAt' | 'provenAt'> & Partial<BackupState>
 
 const problemsMax = 10

@@ -400,12 +400,13 @@ test('the polls of our own client are not slow either', async () => {
   const { newest } = (await (await fetch(`http://127.0.0.1:${node.http.port}/api/v1/history`)).json()) as {
     newest: string
   }
-  expect(await client.last('CASKADE.WATCH c 0')).toBe('+OK')
+  expect(await client.last('CASKADE.WATCH c 0 1')).toBe('+OK')
   for (const [poll, name, key] of [
     [`CASKADE.HISTORY READ ${newest} d 0 1 30000`, 'caskade.history|read', 'd'],
     ['CASKADE.CHANGES', 'caskade.changes', 'c'],
   ] as const) {
-    const replies = client.all(poll, 'GET a')
+    // A further command would end the wait of CASKADE.CHANGES.
+    const replies = key === 'c' ? client.all(poll) : client.all(poll, 'GET a')
     await vi.waitFor(async () => expect(await admin.last('CLIENT LIST')).toContain(`cmd=${name} `), 30_000)
     clock.work(delayMs)
     await admin.last(`SET ${key} 1`)

@@ -143,7 +143,7 @@ export class GenerationExchange implements ColdReceiver, Handshake {
     return this.#peers.get(member)?.hasConfirmed === true
   }
 
-  provenMs(member: MemberNumber, repairedMs: number): number | undefined {
+  provenMs(member: MemberNumber, repairedMs: number): number {
     if (this.isConfirmedBy(member)) return repairedMs
     return Math.min(repairedMs, earliestMs(this.#unfenced.unacknowledgedBy(this.#peerOf(member))) - 1)
   }

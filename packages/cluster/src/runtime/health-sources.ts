@@ -9,9 +9,7 @@ export function healthSources(
   let [started, synced] = [0, 0]
   return {
     cpuMs() {
-      // Older Node versions report only the CPU time of all threads together.
-      const { user, system } =
-        (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.() ?? process.cpuUsage()
+      const { user, system } = process.threadCpuUsage()
       return (user + system) / 1000
     },
     stateSync: {

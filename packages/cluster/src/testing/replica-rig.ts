@@ -82,8 +82,6 @@ export class ReplicaRig {
   readonly store = new ModelReplicaStore()
   readonly verdicts = new Map<number, Verdict>()
   readonly unreachable = new Set<number>()
-  /** The members that run release 0.4.0. */
-  readonly oldReleases = new Set<number>()
   readonly events: string[] = []
   /** The answers to clients: the request's id, the status or error code, and any values. */
   readonly answers: string[] = []
@@ -121,10 +119,7 @@ export class ReplicaRig {
     const loads = new RecordLoads(store)
     const merges = new Map()
     const unverified = new UnverifiedPartitions(store, claim.length)
-    const handshake = {
-      ...alwaysConfirmed,
-      provenMs: (member: number, ms: number) => (this.oldReleases.has(member) ? undefined : ms),
-    }
+    const handshake = { ...alwaysConfirmed }
     const random = () => 0
     this.deps = {
       self,

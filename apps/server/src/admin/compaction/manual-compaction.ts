@@ -46,8 +46,7 @@ export class ManualCompaction {
    */
   async request(node: number, begins: boolean): Promise<CompactionReport> {
     const response = await this.#callNode(node, { about: 'compaction', begins })
-    if (response === undefined)
-      throw new RequestError('CASKADE_UNAVAILABLE', `node ${node} does not answer, or runs a version before 0.3.0`)
+    if (response === undefined) throw new RequestError('CASKADE_UNAVAILABLE', `node ${node} does not answer`)
     if (response.report === undefined)
       throw new RequestError('CASKADE_NOT_FOUND', `node ${node} has not started a compaction since its last restart`)
     return response.report

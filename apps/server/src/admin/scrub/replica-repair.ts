@@ -88,7 +88,7 @@ export class ReplicaRepair {
     const request = { beganAt: this.#beganAt, step: ++this.#steps, keys }
     for (const untilMs = runtime.nowMs() + saveTimeoutMs; runtime.nowMs() < untilMs; await runtime.sleep(10)) {
       const progress = await callNode(node, 'keep', request)
-      if (progress === undefined) return { failure: 'it does not answer, or runs an older release' }
+      if (progress === undefined) return { failure: 'it does not answer' }
       if (progress.isDone) return progress
     }
     return { failure: 'its disk is too slow' }

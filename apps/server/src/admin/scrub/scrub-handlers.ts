@@ -67,11 +67,9 @@ export interface HealingStatus {
   /** Number of partitions that the node is refetching after corruption. */
   readonly healing: number
   readonly hasLastingDamage: boolean
-  /** Whether the node has reported possible write loss since it started. Earlier releases omit this field. */
+  /** Whether the node has reported possible write loss since it started. */
   readonly hasLosses?: boolean
-  /**
-   * Whether the cluster has multi-master buckets. Earlier releases, which do not compare such buckets, omit this field.
-   */
+  /** Whether the cluster has multi-master buckets. */
   readonly hasBuckets?: boolean
   readonly records: number
 }

@@ -60,7 +60,7 @@ async function* redisAddresses(http: NodeClient): AsyncGenerator<string, undefin
 /**
  * Checks that the HTTP client and the Redis client reach the same database. Behind port forwarding, the port number
  * that a node reports may lead to another database. Behind a load balancer, it may lead to another node of the same
- * cluster, which is accepted. A cluster that reports no node ids, as in earlier releases, is trusted.
+ * cluster, which is accepted.
  */
 async function isSameDatabase(http: NodeClient, client: Client): Promise<boolean> {
   const hello: { epoch: number; nodes: { id: string }[] } = JSON.parse(
@@ -73,7 +73,5 @@ async function isSameDatabase(http: NodeClient, client: Client): Promise<boolean
   }
   const slots = await http.json<SlotsReport>('/api/v1/cluster/slots').catch(() => undefined)
   if (slots === undefined) return true
-  return (
-    slots.epoch !== 0 && slots.nodes.some(({ id }) => id === undefined || hello.nodes.some((node) => node.id === id))
-  )
+  return slots.epoch !== 0 && slots.nodes.some(({ id }) => hello.nodes.some((node) => node.id === id))
 }

@@ -37,12 +37,6 @@ import { escapingOutput, warn } from '../output/terminal-text.js'
 import { stopSignal } from '../stop-signals.js'
 import { expiredLines, pendingBucketsLine } from './restore-text.js'
 
-/**
- * `omittedBuckets` is sent only by nodes of earlier releases. It lists the multi-master buckets, which their backups
- * leave out.
- */
-type BackupResponse = Backup & { omittedBuckets?: string[] }
-
 export const backup: Command = async ({ config, args, out, err }) => {
   const request: BackupRequest = { name: args[0], keep: config.optionalNumber('keep') }
   const isFlag = (name: 'data-dir' | 'backup-dir') => config.resolved.get(name)?.source === 'flag'
@@ -55,20 +49,14 @@ export const backup: Command = async ({ config, args, out, err }) => {
       '--backup-dir cannot be changed for a running node: ' +
         'restart the node with that flag, or stop it and back up its directory with --data-dir',
     )
-  const { name, path, removed, omittedBuckets }: BackupResponse = await (offline
+  const { name, path, removed }: Backup = await (offline
     ? backUpDirectory(config, request, err)
     : backUpNode(config, request))
-  for (const prefix of omittedBuckets ?? [])
-    escapingOutput(err).write(
-      `warning: the multi-master bucket ${prefix} is not in the backup: use caskade export --prefix ${prefix}\n`,
-    )
-  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed, omittedBuckets })}\n`)
+  if (config.text('output') !== 'table') out.write(`${JSON.stringify({ name, path, removed })}\n`)
   else {
     out.write(`the backup is in ${path}\n`)
     for (const old of removed) out.write(`removed: ${old}\n`)
   }
-  if (omittedBuckets?.length && !config.boolean('partial'))
-    throw new CliError(exitCode.failed, 'the backup is incomplete: upgrade the node, or accept that with --partial')
   return exitCode.ok
 }
 

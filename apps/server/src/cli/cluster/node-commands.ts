@@ -89,7 +89,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
       const liveNodes = nodes.filter(({ state }) => state === 'alive')
       const members = liveNodes.map(({ peers }) => peers)
       for (const [i, newNode] of newNodes.entries()) {
-        // A node of release 0.4.0 reports no disk, and rejects the field.
+        // The plan has checked the space, unless the node reports no disk.
         const isPlanned = change.join![i]!.disk && true
         const { node } = await newNode.json<{ node: number }>('/api/v1/cluster/join', { members, replaces, isPlanned })
         print(`${newNode.url.host} has joined as node ${node}.\n`)
@@ -111,13 +111,7 @@ async function run(context: CommandContext, request: ChangeRequest) {
  * Asks each new node for its machine and zone, and builds the membership change. Nodes that have already joined are
  * skipped, so the command can be repeated.
  */
-async function resolve(
-  { addresses = [], ...request }: ChangeRequest,
-  { node: asked, nodes }: ClusterReport,
-  connect: Connect,
-) {
-  // A node of release 0.4.0 reports no disk, and rejects a plan that has one.
-  const checksDisks = nodes.some(({ node, disk }) => node === asked && disk !== undefined)
+async function resolve({ addresses = [], ...request }: ChangeRequest, { nodes }: ClusterReport, connect: Connect) {
   const join = [...(request.join ?? [])]
   const newNodes: NodeClient[] = []
   for (const client of [...new Set(addresses)].map(connect)) {
@@ -129,7 +123,7 @@ async function resolve(
     if (isMember && report.nodes.length > 1 && report.node !== request.replaces) continue
     if (self === undefined || report.nodes.length > 1)
       throw new CliError(exitCode.failed, `${client.url.host} is already in a cluster, or is joining one`)
-    join.push({ machine: self.machine, zone: self.zone, ...(checksDisks && self.disk && { disk: self.disk }) })
+    join.push({ machine: self.machine, zone: self.zone, ...(self.disk && { disk: self.disk }) })
     newNodes.push(client)
   }
   const change: MemberChange =

@@ -20,8 +20,7 @@ export const replicas: Command = async (context) => {
       exitCode.usage,
       '--raise-buckets needs the replication factor: caskade replicas 5 --raise-buckets',
     )
-  // Nodes of earlier releases reject fields that they do not know.
-  const change = { replicas: requested, ...(raiseBuckets && { raiseBuckets }) }
+  const change = { replicas: requested, raiseBuckets }
   const print = (text: string) => isTable && out.write(text)
   const client = await NodeClient.from(config)
   try {

@@ -17,8 +17,7 @@ async function run(
 ): Promise<ExitCode> {
   const client = await NodeClient.from(config)
   try {
-    const { status, body } = await client.ask({ ...request, accept: [404] })
-    if (status === 404) throw oldReleaseError(client)
+    const { body } = await client.ask(request)
     const report: UpgradeReport = JSON.parse(body.toString())
     out.write(config.text('output') === 'table' ? textOf(report) : `${body}\n`)
     // A node of an older release does not know this release's cluster protocol version. It may therefore report success

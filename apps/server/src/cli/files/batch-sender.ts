@@ -9,17 +9,11 @@ import { type BadLine, type ImportWrite, splitIntoLines } from './line-writes.js
 export interface SenderOptions extends RequestLimits {
   failover: Failover
   nodeClockMs: number
-  /**
-   * Key prefixes, as latin1, of the multi-master buckets that keep concurrent values as siblings. In these buckets,
-   * a node that cannot replace values would store a retried put twice.
-   */
-  siblingPrefixes: readonly string[]
   /** Maximum request body size that the node accepts. */
   bodyBytesMax: number
   /** Returns the maximum number of concurrent requests when they are spread over `nodes` nodes. */
   inFlightMax(nodes: number): number
   start: InputPosition
-  warn(message: string): void
   /** Called for each line that the node rejects. If `undefined`, a rejected line ends the import. */
   onRefused: ((bad: BadLine) => void) | undefined
   /**
@@ -89,11 +83,7 @@ export class BatchSender {
   constructor(options: SenderOptions) {
     this.#options = options
     this.#window = new ImportWindow(options.inFlightMax(1), options.start)
-    this.#writer = new LeaderWriter(
-      options.failover,
-      options.nodeClockMs,
-      options.siblingPrefixes.length > 0 ? options.warn : undefined,
-    )
+    this.#writer = new LeaderWriter(options.failover, options.nodeClockMs)
     this.#queuedEnd = options.start
     this.#end = options.start
   }
@@ -216,14 +206,13 @@ export class BatchSender {
   }
 
   async #send(writes: readonly PackedLine[], kind: RequestKind): Promise<void> {
-    const { failover, siblingPrefixes, onRefused, onStored } = this.#options
+    const { failover, onRefused, onStored } = this.#options
     if (kind === 'continued' && this.#splitLines.get(writes[0]!.line) === 'skipped') return
     const before = this.acknowledged
     const body = bodyOf(writes)
     const { slot, bytes, start, end } = writes.at(-1)!
-    const hasSiblingKeys = siblingPrefixes.some((prefix) => writes.some(({ key }) => key.startsWith(prefix)))
     const response = await (kind === 'repeatable' || kind === 'siblings'
-      ? this.#writer.writeWithRetry(body, slot, hasSiblingKeys)
+      ? this.#writer.writeWithRetry(body, slot)
       : this.#writer.writeOnce(body, kind !== 'continued'))
     if (response.status === 200) return onStored(bytes.subarray(start, end), before)
     const message = failover.leaders.fallback.refusal(response)

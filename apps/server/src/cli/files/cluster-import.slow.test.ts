@@ -74,31 +74,6 @@ test.for(['1', '1000'])('a condition sees the earlier lines, in batches of %s', 
   expect(await exported(cluster.url)).toBe('{"key": "a", "value": 1}\n')
 })
 
-/** Makes all nodes reject the parameter `replace`, as those of 0.3.0 do. */
-function rejectReplace(): void {
-  const { writeLines } = NodeClient.prototype
-  const message = 'unknown query parameter "replace": this path takes consistency, w, atomic'
-  const refusal = { status: 400, headers: {}, body: Buffer.from(JSON.stringify({ error: { message } })) }
-  const spy = vi.spyOn(NodeClient.prototype, 'writeLines').mockImplementation(async function (
-    this: NodeClient,
-    ...args
-  ) {
-    return args[2] === 'replace=true' ? refusal : writeLines.apply(this, args)
-  })
-  onTestFinished(() => spy.mockRestore())
-}
-
-test('a node of 0.3.0 gets the lines without the parameter replace, with one warning', async () => {
-  await using cluster = await createTestCluster()
-  await caskade(['bucket', 'put', 's:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
-  rejectReplace()
-  const { code, err } = await caskade(['import', '-', '--batch-records', '1', '--url', cluster.url], {
-    input: linesOf(3, 1),
-  })
-  expect([code, err.match(/older release/g)?.length]).toEqual([0, 1])
-  expect(await exported(cluster.url)).toBe(linesOf(3, 1))
-})
-
 test('a delayed attempt cannot overwrite a later line', { timeout: 120_000 }, async () => {
   await using cluster = await createTestCluster({ nodes: 2, partitions: 4 })
   const attempts: (() => Promise<HttpResponse>)[] = []
@@ -109,15 +84,13 @@ test('a delayed attempt cannot overwrite a later line', { timeout: 120_000 }, as
   expect(await exported(cluster.url)).toBe(linesOf(1, 2))
 })
 
-test('conditions and puts that add siblings are not repeated', async () => {
+test('conditions are not repeated', async () => {
   await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
-  await caskade(['bucket', 'put', 'é:', '--kind', 'multi-master', '--rule', 'siblings', '--url', cluster.url])
   const onWrite = vi.fn(() => 504)
   const url = await proxyTo(cluster.url, onWrite)
-  rejectReplace()
-  for (const input of ['{"key": "é:1", "value": 1}', '{"key": "a", "value": 1, "condition": "ifNotExists"}'])
-    expect((await caskade(['import', '-', '--url', url], { input })).code).toBe(1)
-  expect(onWrite).toHaveBeenCalledTimes(2)
+  const input = '{"key": "a", "value": 1, "condition": "ifNotExists"}'
+  expect((await caskade(['import', '-', '--url', url], { input })).code).toBe(1)
+  expect(onWrite).toHaveBeenCalledTimes(1)
 })
 
 test('an import into a siblings bucket goes on when the node at --url dies', { timeout: 120_000 }, async () => {

@@ -1,4 +1,3 @@
-import { hasEnclosingBucket } from '@caskade/backup/node-side'
 import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/data/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
@@ -126,22 +125,20 @@ export class ExportPages {
     if (bucket?.kind !== 'multi-master' || this.#tried.has(bucket.prefix)) return undefined
     this.#tried.add(bucket.prefix)
     const prefix = this.#prefix?.startsWith(bucket.prefix) ? this.#prefix : bucket.prefix
-    // Test whether the bucket can be read by hash slot range, by requesting one record. A cluster rejects the `slots`
-    // parameter until it is upgraded (400), and the user may lack permission to list the entire bucket (403).
+    // Test whether the bucket can be read by hash slot range, by requesting one record. The bucket may have been
+    // deleted (400), and the user may lack permission to list the entire bucket (403).
     const { status } = await this.#failover.read({ path: this.#pathOf(prefix, 0, cursor, 1), accept: [400, 403] })
     const ranges = Array.from({ length: rangeCount }, () => ({ cursor, isDone: false }))
     return status === 200 ? { prefix, ranges, turn: 0 } : undefined
   }
 
   async #fetchBuckets(): Promise<BucketResponse[]> {
-    const { status, body } = await this.#failover.read({ path: '/api/v1/buckets', accept: [403, 404] })
+    const { status, body } = await this.#failover.read({ path: '/api/v1/buckets', accept: [403] })
     return status === 200 ? JSON.parse(body.toString()).buckets : []
   }
 
   #pathOf(prefix: string, range: number, cursor: string, limit = pageRecords): string {
-    // Nodes up to 0.4.0 reject this parameter, and have no nested buckets.
-    const own = hasEnclosingBucket(this.#buckets!) ? '&nested=false' : ''
-    return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}${own}`
+    return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}&nested=false`
   }
 
   #read(path: string, slot?: number): Promise<HttpResponse> {

@@ -52,7 +52,7 @@ export class Failover implements Disposable {
   static async of(seed: NodeClient, timeoutMs: number): Promise<Failover> {
     const { status, body } = await seed.ask({
       path: '/api/v1/cluster/slots',
-      accept: [403, 404, ...transientStatuses],
+      accept: [403, ...transientStatuses],
     })
     return new Failover(seed, timeoutMs, status !== 200 || (JSON.parse(body.toString()) as SlotsReport).epoch !== 0)
   }

@@ -101,11 +101,6 @@ export class ImportLayout {
     return new ImportLayout(options, options.identity === '' ? [] : await fetchBuckets(options.failover))
   }
 
-  /** The key prefixes, as latin1, of the buckets that keep siblings. */
-  get siblingPrefixes(): string[] {
-    return this.#rules.filter((each) => each.keepsSiblings).map(({ prefix }) => prefix.toString('latin1'))
-  }
-
   /** Compares a header with the destination, and changes nothing there. Throws if a bucket or an index differs. */
   async plan(header: ExportHeader): Promise<void> {
     const { identity, path, isDryRun } = this.#options

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { jobsOf } from '@caskade/backup/node-side'
-import { valueBytesMax as storeValueBytesMax } from '@caskade/engine'
 import type { Config } from '../../config/resolve-config.js'
 import { settingNamed } from '../../config/settings.js'
 import { jsonBytesMaxOf } from '../../http/input/write-decoder.js'
@@ -173,7 +172,7 @@ async function importRecords(
   const keepsSiblings = config.boolean('siblings')
   const keyFields = keyFieldsOf(config)
   const keyPrefix = config.optionalText('key-prefix') ?? ''
-  const { valueBytesMax = storeValueBytesMax } = serverInfo
+  const { valueBytesMax } = serverInfo
   // Accept records of at least 64 MiB, because an export may write that much JSON-escaped text for one value. Escaping
   // can make a value six times as long.
   const recordBytesMax = Math.max(64 << 20, recordTextBytesMax(valueBytesMax)) + (1 << 20)
@@ -210,14 +209,12 @@ async function importRecords(
   const bodyBytesMax = jsonBytesMaxOf(valueBytesMax)
   const sender = new BatchSender({
     failover,
-    siblingPrefixes: layout.siblingPrefixes,
     nodeClockMs: serverInfo.clockMs + performance.now() - infoAtMs,
     recordsMax: config.number('batch-records'),
     bytesMax: Math.min(config.number('batch-bytes'), bodyBytesMax),
     bodyBytesMax,
     inFlightMax: (nodes) => inFlightMaxOf(config, nodes),
     start,
-    warn,
     onRefused: skips
       ? (bad) => {
           refused++
@@ -350,7 +347,7 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
 async function importServer(context: CommandContext): Promise<ExitCode> {
   const client = await NodeClient.from(context.config)
   try {
-    const { valueBytesMax = storeValueBytesMax } = await serverInfoOf(context, client)
+    const { valueBytesMax } = await serverInfoOf(context, client)
     return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
   } finally {
     client.close()
@@ -358,7 +355,7 @@ async function importServer(context: CommandContext): Promise<ExitCode> {
 }
 
 async function importRdbFile(context: CommandContext, text: InputText, destination: Destination): Promise<ExitCode> {
-  const { valueBytesMax = storeValueBytesMax } = destination.serverInfo
+  const { valueBytesMax } = destination.serverInfo
   const importLines = (lines: InputText) =>
     importRecords(context, lines, destination, 'ndjson', context.config.boolean('skip'))
   const { importRdb } = await import('../move-in/import-rdb.js')

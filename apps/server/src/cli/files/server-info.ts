@@ -10,8 +10,7 @@ export interface ServerInfo {
   /** Identifies the node by host and data directory, so it survives a restart and a change of port. */
   identity: string
   clockMs: number
-  /** Maximum value size, or `undefined` if the node runs an earlier release that does not report it. */
-  valueBytesMax: number | undefined
+  valueBytesMax: number
   keysEstimate: number
   /** Whether the store keeps keys in order, which makes listing by prefix cheap. */
   isOrdered: boolean
@@ -22,8 +21,8 @@ export interface ServerInfo {
 export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
   const { directory, clockMs, valueBytesMax, store, eviction } = await client.json<{
     directory: string
-    clockMs?: number
-    valueBytesMax?: number
+    clockMs: number
+    valueBytesMax: number
     eviction?: EvictionSettings
     store: { keysEstimate: number; details: object }
   }>('/api/v1/status')
@@ -32,7 +31,7 @@ export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
   const isCache = eviction !== undefined && evicts(eviction)
   return {
     identity,
-    clockMs: clockMs ?? Date.now(),
+    clockMs,
     valueBytesMax,
     keysEstimate: store.keysEstimate,
     isOrdered,
@@ -41,13 +40,13 @@ export async function fetchServerInfo(client: NodeClient): Promise<ServerInfo> {
 }
 
 export async function fetchBuckets(failover: Failover): Promise<ExportedBucket[]> {
-  const { status, body } = await failover.read({ path: '/api/v1/buckets', accept: [404, 409] })
+  const { status, body } = await failover.read({ path: '/api/v1/buckets', accept: [409] })
   return status === 200 ? exportedBuckets(JSON.parse(body.toString()).buckets) : []
 }
 
 /** Fetches the buckets and indexes. Throws if the user may not list them. */
 export async function fetchLayout(failover: Failover): Promise<DatabaseLayout> {
-  const response = await failover.read({ path: '/api/v1/indexes', accept: [403, 404, 409] })
+  const response = await failover.read({ path: '/api/v1/indexes', accept: [403, 409] })
   if (response.status === 403)
     throw new CliError(
       exitCode.failed,
@@ -61,12 +60,12 @@ export async function fetchLayout(failover: Failover): Promise<DatabaseLayout> {
 /** Fetches what the database holds that no export can carry, as far as this user may see it. */
 export async function fetchProtections(client: NodeClient): Promise<SourceContents> {
   /**
-   * Fetches one field of an API endpoint's response. Returns `undefined` on 404 (an earlier release) or 409 (a store
-   * without the feature), and `'unknown'` on other failures.
+   * Fetches one field of an API endpoint's response. Returns `undefined` on 409 (a store without the feature),
+   * and `'unknown'` on other failures.
    */
   async function field<T>(route: string, name = route): Promise<T | 'unknown' | undefined> {
     return client
-      .ask({ path: `/api/v1/${route}`, accept: [404, 409] })
+      .ask({ path: `/api/v1/${route}`, accept: [409] })
       .then(({ body }) => JSON.parse(body.toString())[name])
       .catch(() => 'unknown')
   }

@@ -21,7 +21,7 @@ const shortBytes = 1 << 20
 async function valueBytesMaxOf(config: Config): Promise<number> {
   const client = await NodeClient.from(config)
   try {
-    return (await fetchServerInfo(client)).valueBytesMax ?? storeValueBytesMax
+    return (await fetchServerInfo(client)).valueBytesMax
   } catch (error) {
     if (error instanceof ConnectionError) throw error
     // A user may have permission to write but not to read the status, so fall back to the store's own limit.

@@ -63,15 +63,15 @@ export async function deletePrefix(
 }
 
 /**
- * Asks the node to delete all keys with the prefix in one request. Returns false if the node runs version 0.2, which
- * lacks this endpoint, or if the user has no permission for it.
+ * Asks the node to delete all keys with the prefix in one request. Returns false if the user has no
+ * permission for that.
  */
 async function deleteOnServer({ client, prefix, query, dryRun, onProgress }: Deletion): Promise<boolean> {
   let last: { deleted: number; isDone?: boolean; error?: { code: string; message: string } } = { deleted: 0 }
   const { status } = await client.ask({
     method: 'POST',
     path: `/api/v1/kv/batch/clear?prefix=${percentEncode(prefix)}&dryRun=${dryRun}${query && `&${query}`}`,
-    accept: [403, 404, 405],
+    accept: [403],
     onLine(line) {
       try {
         last = JSON.parse(line)

@@ -150,7 +150,7 @@ export const query: Command = withClient(async (context, client) => {
   // Ask the node to diagnose the query if it found nothing, or if it has range bounds: a bound of the wrong JSON type
   // can also match too many records.
   if (total === 0 || boundFlags.some((name) => parameters.has(name))) {
-    // Ignore failures: the records are already printed, and nodes of earlier releases reject this request.
+    // Ignore failures: the records are already printed.
     const response = await client
       .json<{ hint?: string }>(`${pagePath(1, undefined)}&explain=true`)
       .catch(() => undefined)

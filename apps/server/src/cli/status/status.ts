@@ -26,7 +26,7 @@ interface Status {
   http: { host: string; port: number }
   tls?: { ports: { resp: number; http: number }; certificateExpiresAt: number }
   residentMemoryBytes: number
-  /** State of the continuous backup. Nodes of earlier releases do not report it. */
+  /** State of the continuous backup. */
   backup?: TargetReport
   history?: NodeHistoryStats
   eviction?: EvictionStats

@@ -38,22 +38,6 @@ const kinds = ['ifVersion', 'ifVersion', 'delete', 'ifNotExists', 'ifExists', 'N
 
 const pathOf = (key: string): string => `/api/v1/kv/${encodeURIComponent(key)}`
 
-/** Whether the cluster accepts conditional writes in this bucket. Older releases and protocols do not. */
-export async function acceptsConditions(
-  { random, target }: LoadContext,
-  http: HttpConnections,
-  bucket: Bucket,
-): Promise<boolean> {
-  const request = { method: 'DELETE', path: pathOf(`${bucket.name}/absent`), headers: { 'if-match': '"1"' } } as const
-  let status = 500
-  await succeedsWithin(recoveryMsMax, async () => {
-    const response = await http.request(random.pick(target.nodes()), { ...request, accept: [400, 412] })
-    if (response !== 'uncertain') status = response.status
-    return status < 500
-  })
-  return status !== 400 && status !== 409
-}
-
 /**
  * A workload in which several clients contend for a few keys of multi-master buckets with conditional writes only, over
  * HTTP and the Redis port of all nodes. Each bucket has a register with unique values, and an `lww` bucket a counter too.

@@ -97,7 +97,7 @@ export class MultiMasterSession {
 function requestOf(operation: Operation, state: KeyState): HttpRequest {
   const { kind, level, value } = operation
   const context = kind !== 'get' ? state.context : level === 'session' ? state.sessionContexts.join() : undefined
-  // With w=1, even a node of release 0.4.0 that is cut off from all others accepts the write.
+  // With w=1, even a node that is cut off from all others accepts the write.
   const quorumQuery = level === 'eventual' && kind !== 'get' ? '&w=1' : ''
   const isAhead =
     kind !== 'get' &&

@@ -1,7 +1,7 @@
 import { Random } from '@caskade/loadgen'
 import { CliError, exitCode } from '../exit-code.js'
 import { ChangeStreamLoad } from './change-stream-load.js'
-import { acceptsConditions, ConditionalLoad } from './conditional-load.js'
+import { ConditionalLoad } from './conditional-load.js'
 import { HotKeyLoad } from './hot-key-load.js'
 import { HttpConnections } from './http-connections.js'
 import { sendOverResp } from './key-commands.js'
@@ -111,7 +111,6 @@ export class Verification {
       await this.#addBucket(`${name}/`, { kind: 'multi-master', ...settings })
     this.multiMaster = new MultiMasterLoad(this.context, this.#http, buckets)
     this.#loads.push(this.multiMaster)
-    if (!(await acceptsConditions(this.context, this.#http, buckets[0]!))) return
     const { faults } = this.multiMaster
     this.conditional = new ConditionalLoad(this.context, this.#http, this.#resp, buckets, () => faults.damagedNodes > 0)
     this.#loads.push(this.conditional)

@@ -41,8 +41,6 @@ export const verify: Command = async (context) => {
     if (nodes > 1) await verification.addStrongBucket()
     const hasBuckets = config.boolean('multi-master') || !config.has('multi-master')
     if (hasBuckets && nodes >= 3) await verification.addMultiMaster(await cluster.replicaCount())
-    if (verification.multiMaster && !verification.conditional)
-      err.write('Conditional writes in multi-master buckets are not checked: they need "caskade upgrade finish".\n')
     await verification.addChangeStream()
     err.write(`Clients use ${countOf(nodes, 'node')} for ${countOf(config.number('seconds'), 'second')}.\n`)
     const faults = await watch(cluster, verification, context, interrupt.signal)

@@ -27,11 +27,6 @@ const CheckpointResponse = Type.Object(
     name: Type.String(),
     path: Type.String({ description: "The directory of the backup on the node's machine." }),
     removed: Type.Array(Type.String(), { description: 'The names of the old backups that were removed.' }),
-    omittedBuckets: Type.Optional(
-      Type.Array(Type.String(), {
-        description: 'The prefixes of the multi-master buckets that the backup lacks. Only earlier releases omit any.',
-      }),
-    ),
   },
   { title: 'Backup' },
 )

@@ -41,7 +41,7 @@ const ranges: Record<string, [within: string | undefined, ...beyond: string[]]> 
   'caskade.clear': ['CASKADE.CLEAR own:x own:y', 'CASKADE.CLEAR own: ', 'CASKADE.CLEAR a own;'],
   'caskade.query': ['CASKADE.QUERY own', 'CASKADE.QUERY wide', 'CASKADE.QUERY unknown'],
   'caskade.index|check': ['CASKADE.INDEX CHECK own', 'CASKADE.INDEX CHECK wide'],
-  'caskade.watch': [undefined, 'CASKADE.WATCH o 0'],
+  'caskade.watch': [undefined, 'CASKADE.WATCH o 0 1'],
   'caskade.history|read': [
     'CASKADE.HISTORY READ  own: 0 1 0',
     'CASKADE.HISTORY READ  own  1 0',

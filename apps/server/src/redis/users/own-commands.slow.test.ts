@@ -20,7 +20,7 @@ const effects: [rules: string[], line: string, route?: string, body?: object][] 
   [['-scan', '-@keyspace'], 'CASKADE.SCAN a b  9 forward keys', 'GET kv?values=false'],
   [['-scan', '-@keyspace', '-get', '-@string'], 'CASKADE.SCAN a b  9 forward values', 'GET kv'],
   [['-get', '-@string'], 'CASKADE.QUERY any', 'GET indexes/any/records'],
-  [['-get', '-@string'], 'CASKADE.WATCH a 0'],
+  [['-get', '-@string'], 'CASKADE.WATCH a 0 1'],
   [['-get', '-@string', '-caskade.history'], 'CASKADE.HISTORY READ  a 0 1 0', 'GET changes'],
   [['-get', '-@string', '-caskade.history'], 'XRANGE __changes__:a - +'],
   [['-del', '-@keyspace'], 'CASKADE.CLEAR a b'],

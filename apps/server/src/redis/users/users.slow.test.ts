@@ -229,23 +229,24 @@ describe.each(deployments)('$where', ({ testNode }) => {
     'ACL SETUSER ada -@all',
     'ACL SETUSER ada off',
     'ACL DELUSER ada',
-  ])('%s closes subscribers, watchers and blocked readers', async (change) => {
+  ])('%s ends subscribers, watchers and blocked readers', async (change) => {
     const { node } = await testNode(withOwnSecret)
     const admin = await redisClient(node)
     await admin.all('CASKADE.HISTORY ON', 'ACL SETUSER ada on nopass ~own:* &news +@all')
-    const waiting = ['SUBSCRIBE news', 'XREAD BLOCK 0 STREAMS __changes__:own: $', 'CASKADE.CHANGES']
+    const waiting = ['SUBSCRIBE news', 'XREAD BLOCK 0 STREAMS __changes__:own: $']
+    const watcher = await loggedIn(node, 'ada')
     const clients = await Promise.all(waiting.map(() => loggedIn(node, 'ada')))
     const { epoch } = JSON.parse(await admin.last('CASKADE.HELLO 0'))
-    expect(await clients[2]!.last(`CASKADE.WATCH own: ${epoch}`)).toBe('+OK')
-    // Pipeline many CASKADE.CHANGES to keep that client waiting, because each one returns within 250 ms.
-    for (const [i, line] of waiting.entries()) clients[i]!.raw.send(`${line}\r\n`.repeat(i === 2 ? 1000 : 1))
+    expect(await watcher.last(`CASKADE.WATCH own: ${epoch} 1`)).toBe('+OK')
+    for (const [i, line] of waiting.entries()) clients[i]!.raw.send(`${line}\r\n`)
     const listed = () => admin.last('CLIENT LIST')
-    for (const name of ['subscribe', 'xread', 'caskade.changes'])
+    for (const name of ['subscribe', 'xread'])
       await expect.poll(listed, { timeout: 30_000 }).toContain(`cmd=${name} user=ada`)
     await admin.last('ACL SETUSER ada ~more')
     expect((await listed()).match(/user=ada/g)).toHaveLength(3)
     await admin.all(change, 'SET own:late 1', 'PUBLISH news late')
-    for (const { raw } of clients) expect(await raw.untilClosed()).not.toContain('late')
+    watcher.raw.send('CASKADE.CHANGES\r\nQUIT\r\n')
+    for (const { raw } of [...clients, watcher]) expect(await raw.untilClosed()).not.toContain('late')
   })
 })
 

@@ -56,7 +56,7 @@ test('streams deliver multi-master keys unless the caller leaves them out', asyn
   for (const prefix of ['p', 'a:', 'lock:cart:']) {
     for (const option of ['', '&multiMaster=false']) await expectAll(prefix, option, '__changes__')
     expect(await redis.last(`CASKADE.HISTORY READ  ${prefix} 0  `)).toContain('needs a strong bucket')
-    expect(await redis.last(`CASKADE.WATCH ${prefix} 0`)).toMatch(/^-WRONGBUCKET/)
+    expect(await redis.last(`CASKADE.WATCH ${prefix} 0 1`)).toMatch(/^-WRONGBUCKET/)
   }
 })
 
@@ -82,7 +82,7 @@ test('a cluster without strong keys in database 0 streams its default bucket, an
     expect(await streamed(http.url, query, ['zero'])).toContain('zero')
   expect(await redis.last('XREAD STREAMS __changes__: 0')).toContain('key zero')
   expect(await redis.last('CASKADE.HISTORY READ   0  ')).toContain('multi-master default bucket')
-  expect(await redis.last('CASKADE.WATCH  0')).toMatch(/^-WRONGBUCKET/)
+  expect(await redis.last('CASKADE.WATCH  0 1')).toMatch(/^-WRONGBUCKET/)
   await redis.all('SELECT 3', 'SET three 1')
   await expect.poll(() => redis.last('XREAD STREAMS __changes__: 0'), { timeout: 60_000 }).toContain('key three')
   expect(await redis.last('XREAD STREAMS __all_changes__: 0')).not.toContain('key zero')

@@ -13,14 +13,6 @@ interface SpaceRequest extends DeferrableRequest {
   readonly about: 'space'
 }
 
-/** The part of a node's statistics for the admin page that describes its disk. */
-interface DiskSample {
-  readonly storage: { readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } }
-}
-
-/** A node of release 0.4.0 has statistics only from the second request on. They are requested for this long. */
-const [sampleWaitMs, sampleRetryMs] = [2000, 100]
-
 /**
  * Refuses topology changes whose copies do not fit on the disks. Every request that changes
  * the members, the replication factor or a bucket's `n` calls it before it commits anything. It collects the nodes'
@@ -64,32 +56,13 @@ export class SpaceCheck {
     // A standalone node becomes member 1.
     const reports = new Map([[node.member || 1, own]])
     const ask = async (member: number): Promise<void> => {
-      const report =
-        (await retryUntilSorted(runtime, (canWait) =>
-          localMember.peers.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
-        )) ?? (await this.#sampledReport(member, own.disk?.headroomBytes ?? 0))
+      const report = await retryUntilSorted(runtime, (canWait) =>
+        localMember.peers.callNode<SpaceReport | null>(member, { about: 'space', canWait } as SpaceRequest),
+      )
       if (report !== undefined) reports.set(member, report)
     }
     await Promise.all(livingOthers.map(ask))
     return reports
-  }
-
-  /** Gets the free space of a node of release 0.4.0, which ignores the request `space`, and assumes its headroom. */
-  async #sampledReport(member: number, headroomBytes: number): Promise<SpaceReport | undefined> {
-    const { runtime } = this.#localMember
-    for (
-      const untilMs = runtime.nowMs() + sampleWaitMs;
-      runtime.nowMs() < untilMs;
-      await runtime.sleep(sampleRetryMs)
-    ) {
-      const sample = await this.#localMember.peers.callNode<DiskSample>(member, { about: 'sample' })
-      if (sample === undefined) continue
-      const { disk } = sample.storage
-      if (!disk?.totalBytes) return {}
-      // The device is unknown. Equal sizes on one machine suggest a shared disk.
-      return { disk: { device: disk.totalBytes, freeBytes: disk.freeBytes, headroomBytes } }
-    }
-    return undefined
   }
 }
 

@@ -71,9 +71,7 @@ export class ReplicaPoll {
   onReply(member: MemberNumber, { id, status, record, repairedMs }: Reply): void {
     const poll = this.table.pending.get(id)
     if (poll === undefined || !poll.awaited.delete(member)) return
-    const { handshake, local } = this.#deps
-    // Release 0.4.0 may have dropped live values below a repaired time that lies in the future.
-    const provenMs = handshake.provenMs(member, repairedMs) ?? (repairedMs > local.watermarks.wallMs ? 0 : repairedMs)
+    const provenMs = this.#deps.handshake.provenMs(member, repairedMs)
     if (status === replyStatus.ok)
       poll.responses.push({ member, record, state: record && decodeRecord(record), repairedMs: provenMs })
     else if (status === replyStatus.damaged) poll.incomplete.push(member)

@@ -345,7 +345,7 @@ export class GetCoordinator {
       this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
     }
     request.repairedMs = Math.max(request.repairedMs, repairedMs)
-    this.#recordResponse(request, bit, status, record, this.#deps.handshake.provenMs(from, repairedMs) ?? 0)
+    this.#recordResponse(request, bit, status, record, this.#deps.handshake.provenMs(from, repairedMs))
     if (status !== replyStatus.ok && !request.isRepairing) this.#queryEnough(request)
     this.#check(request, now)
   }

@@ -281,9 +281,9 @@ test('a read leaves out a purged sibling by its own repaired time, and repairs t
   expect(rig.answers).toEqual(['7 ok y'])
 })
 
-test('the repaired time of release 0.4.0 hides no value', () => {
+test('a repaired time that proves nothing hides no value', () => {
   const rig = started()
-  rig.oldReleases.add(2)
+  rig.deps.handshake.provenMs = (member, ms) => (member === 2 ? 0 : ms)
   expect([rig.replied(1, x), rig.replied(2, undefined, 'ok', 5)]).toEqual([[], [`2 replicate k ${x}`]])
 })
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ModelReplicaStore } from '../../testing/model-replica-store.js'
 import { actorOf } from '../causality/actor.js'
-import { counterMax, readU48 } from '../causality/vector-bytes.js'
+import { counterMax } from '../causality/vector-bytes.js'
 import { firstEpochAfter, MintingEpoch } from './minting-epoch.js'
 
 const atSecond = (seconds: number): number => Date.UTC(2020, 0) + 1000 * seconds
@@ -79,10 +79,8 @@ test('a node with a full disk starts, but cannot mint until there is room', () =
   expect(mint(epoch)).toBe(101)
 })
 
-test('after a crash, the store tells release 0.4.0 to start a new epoch, even if nothing is minted', () => {
+test('the bytes after a stored epoch are ignored', () => {
   const store = new ModelReplicaStore()
   store.putMeta('minting-epoch', Uint8Array.of(0, 0, 0, 7, 0, 0, 0, 16, 0, 0))
-  store.sync()
-  store.crash()
-  expect([open(store).epoch, readU48(store.getMeta('minting-epoch')!, 4)]).toEqual([8, counterMax])
+  expect(mint(open(store))).toBe(8)
 })

@@ -1,8 +1,7 @@
 import type { Actor, MemberNumber } from '../../port/identity.js'
 import type { ReplicaStore } from '../../store/replica-store.js'
-import { storeErrorOf } from '../../store/store-error.js'
 import { actorOf } from '../causality/actor.js'
-import { counterMax, readU32, writeU32, writeU48 } from '../causality/vector-bytes.js'
+import { counterMax, readU32, writeU32 } from '../causality/vector-bytes.js'
 
 const metaName = 'minting-epoch'
 /** The wall clock suggests epochs as seconds since 2020. A clock beyond 2088 is ignored, so that it cannot use them up. */
@@ -64,9 +63,6 @@ export class MintingEpoch {
     this.#random = random
     this.#epoch = readU32(store.getMeta(metaName) ?? new Uint8Array(4), 0)
     this.actor = actorOf(member, this.#epoch)
-    // Release 0.4.0 continues the stored epoch after a clean shutdown, and would not know of the lost writes after a
-    // downgrade. A failure can be ignored: a full disk cannot record a clean shutdown either.
-    if (store.lostUnsynced) storeErrorOf(() => this.raise())
   }
 
   get epoch(): number {
@@ -119,10 +115,8 @@ export class MintingEpoch {
   }
 
   #begin(epoch: number): void {
-    const bytes = new Uint8Array(10)
+    const bytes = new Uint8Array(4)
     writeU32(bytes, 0, epoch)
-    // Release 0.4.0 reads its counter floor here. The maximum makes it start a new epoch after a downgrade.
-    writeU48(bytes, 4, counterMax)
     this.#store.putMeta(metaName, bytes)
     this.#epoch = epoch
     this.#hasBegun = true

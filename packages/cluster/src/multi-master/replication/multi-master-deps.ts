@@ -15,10 +15,9 @@ import type { UnverifiedPartitions } from './unverified-partitions.js'
 export interface Handshake {
   /**
    * Returns how much of a member's repaired time proves that values were deleted, which is less than all while the
-   * member has not heard of this node's writes below it. Returns `undefined` if the member may run release 0.4.0, whose
-   * repaired times can be false.
+   * member has not heard of this node's writes below it.
    */
-  provenMs(member: MemberNumber, repairedMs: number): number | undefined
+  provenMs(member: MemberNumber, repairedMs: number): number
   /** The first timestamp of the writes that this node stored before it had reached a majority, until all is handed off. */
   readonly isolatedFromMs?: number | undefined
   /** Whether a peer has replied since the start, if there is one, and none has a newer topology. */

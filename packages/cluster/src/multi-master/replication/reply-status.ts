@@ -24,7 +24,7 @@ export const replyStatus = {
   badContext: 11,
   tooLarge: 12,
   tooManySiblings: 13,
-  /** The receiver is out of file descriptors or threads. Older releases handle an unknown status like `unavailable`. */
+  /** The receiver is out of file descriptors or threads. */
   exhausted: 14,
   /** The answer does not fit into the reply to a block. The sender must repeat the request in a message of its own. */
   unpacked: 15,

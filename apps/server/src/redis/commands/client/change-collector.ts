@@ -10,9 +10,6 @@ const checkEveryMs = 250
 /** Approximate memory of a watcher, without its prefix, and of its id in a buffered change. */
 const [watcherBytes, idBytes] = [500, 8]
 
-/** The id of a watcher without one, which is the only one of its connection. */
-export const soleId = 0
-
 interface CollectedWatcher extends Watcher {
   readonly id: number
   /** Whether the client wants all keys, so that a multi-master bucket under the prefix ends the watcher. */
@@ -93,8 +90,7 @@ export class ChangeCollector {
 
   /** Removes and returns the oldest buffered changes. Waits briefly if there is nothing to report. */
   async take(): Promise<Collected> {
-    if (this.#changes.length + this.#ended.length === 0 && this.endReason === undefined)
-      await this.#poll.wait(!this.watchers.has(soleId))
+    if (this.#changes.length + this.#ended.length === 0 && this.endReason === undefined) await this.#poll.wait()
     if (this.#session.user.isRestricted) for (const watcher of this.watchers.values()) this.#checkPermission(watcher)
     let [count, bytes] = [0, 0]
     while (count < this.#changes.length && bytes < replyBytesMax) bytes += bytesOf(this.#changes[count++]!)
@@ -146,7 +142,6 @@ export class ChangeCollector {
   }
 
   #checkPermission(watcher: CollectedWatcher): void {
-    if (watcher.id === soleId) return
     const refusal = resultRefusal(this.#session, 'caskade.changes', keysUnder(watcher.prefix))
     if (refusal !== undefined) this.#endWatcher(watcher, refusal)
   }
@@ -158,12 +153,9 @@ export class ChangeCollector {
   }
 
   #endWatcher({ id }: CollectedWatcher, reason: string): void {
-    if (id === soleId) this.#end(reason)
-    else {
-      this.remove(id)
-      this.#ended.push([id, reason])
-      this.#poll.wake()
-    }
+    this.remove(id)
+    this.#ended.push([id, reason])
+    this.#poll.wake()
   }
 
   readonly #end = (reason: string): void => {

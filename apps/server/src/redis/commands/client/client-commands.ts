@@ -14,7 +14,7 @@ import { clear, clearInCluster, scan } from './range-commands.js'
 import { argumentsPerOperation, field, readTail, writeTail } from './record-arguments.js'
 import { read, write } from './record-commands.js'
 import { readSpec, writeSpec } from './record-specs.js'
-import { changes, watch, watchedKeys } from './watch-commands.js'
+import { changes, watch } from './watch-commands.js'
 
 const baseSpec = (name: string, arity: number, flags: string, summary: string) => ({
   name: `caskade.${name}`,
@@ -121,7 +121,7 @@ export const clientCommands: readonly CommandSpec[] = [
     runInCluster: clearInCluster,
   },
   {
-    ...baseSpec('watch', -3, 'readonly', 'Begin to collect the changes of keys with a prefix'),
+    ...baseSpec('watch', -4, 'readonly', 'Begin to collect the changes of keys with a prefix'),
     actsAs: ['get'],
     aclChecks: (args) => [keysUnder(args.view(1))],
     run: watch,
@@ -129,7 +129,8 @@ export const clientCommands: readonly CommandSpec[] = [
   {
     ...baseSpec('changes', 1, 'readonly skip_slowlog', 'Wait for collected changes'),
     actsAs: ['get'],
-    sessionAclChecks: watchedKeys,
+    // The collector checks the keys of each watcher. A waiting poll still needs the permission for its command.
+    sessionAclChecks: () => [],
     runAsync: changes,
     pollsChanges: true,
   },

@@ -47,7 +47,7 @@ export class DeferredReads {
 
   /** Removes the oldest finished reads, and replies with the id and the reply of each. Waits briefly if there are none. */
   async take(): Promise<Reply> {
-    if (this.#finished.length === 0) await this.#poll.wait(true)
+    if (this.#finished.length === 0) await this.#poll.wait()
     let [count, bytes] = [0, 0]
     while (count < this.#finished.length && bytes < replyBytesMax) bytes += this.#finished[count++]!.bytes
     const taken = this.#finished.splice(0, count)

@@ -4,7 +4,6 @@ import { LongPoll } from './long-poll.js'
 
 test.each([
   ['nothing', false],
-  ['ignored input', false],
   ['wake', true],
   ['input', true],
   ['earlier input', true],
@@ -22,7 +21,7 @@ test.each([
   const poll = new LongPoll(session)
   poll.wake()
   let hasEnded = false
-  void poll.wait(event !== 'ignored input').then(() => (hasEnded = true))
+  void poll.wait().then(() => (hasEnded = true))
   const endsAfter = (callbacks: Iterable<() => void>) => {
     for (const run of callbacks) run()
     return new Promise(setImmediate).then(() => hasEnded)

@@ -14,15 +14,14 @@ export class LongPoll {
     this.#session = session
   }
 
-  /** Resolves after `wake`, after `waitMs`, or with `endsAtInput` when the client sends another command. */
-  async wait(endsAtInput: boolean): Promise<void> {
+  /** Resolves after `wake`, after `waitMs`, or when the client sends another command. */
+  async wait(): Promise<void> {
     const session = this.#session
     const { runtime } = session.node.router
     let cancel!: () => void
     await new Promise<void>((resolve) => {
       this.#end = resolve
       cancel = runtime.after(waitMs, resolve)
-      if (!endsAtInput) return
       session.onInput = this.wake
       runtime.soon(() => session.link.stats().queryBytes > 0 && resolve())
     })

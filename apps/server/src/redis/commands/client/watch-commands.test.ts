@@ -38,7 +38,8 @@ test('CASKADE.WATCH refuses a wrong id, option or epoch', async () => {
   const { watcher, watch } = await start()
   expect(await watch('a', '1 OFF')).toBe('+OK')
   await watch('a', '1')
-  for (const form of ['1', '']) expect(await watch('b', form)).toMatch('must not be sent twice')
+  expect(await watch('b', '1')).toMatch('must not be sent twice')
+  expect(await watch('b')).toMatch('wrong number of arguments')
   expect(await watch('b', '0')).toBe('-ERR the id of a watcher must be at least 1')
   expect(await watch('b', '2 ON')).toBe('-ERR syntax error')
   expect(await watcher.last('CASKADE.WATCH b 7 2')).toMatch(/^-TRYAGAIN/)
@@ -53,17 +54,6 @@ test('a node ends only the watcher that is not polled in time, and splits a larg
   expect(await poll()).toBe(`*5 ${fourFrom(19)} *3 +end :2 the reader is more than 16 MiB behind in its changes`)
   await setLarge('a', 5)
   expect(await poll()).toBe(`*4 ${fourFrom(23)}`)
-})
-
-test('a watcher without an id is the only one, and gets the replies of release 0.5.0', async () => {
-  const { writer, watch, poll, setLarge } = await start()
-  await watch('a')
-  expect(await watch('b', '1')).toMatch('must not be sent twice')
-  await writer.all('SET a text', 'DEL a')
-  expect(await poll()).toBe('*2 *3 +put a *4 :1 :0 :0 text *3 +delete a :2')
-  await setLarge('a', 18)
-  for (let i = 0; i < 4; i++) expect(await poll()).toMatch(/^\*4 \*3 \+put a/)
-  expect(await poll()).toMatch(/^-ERR CASKADE_TOO_OLD .*16 MiB/)
 })
 
 test('a watcher that loses its permission, or fills the memory of its connection, ends alone', async () => {

@@ -1,12 +1,11 @@
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { type AclCheck, keysUnder } from '../../acl-checks.js'
 import type { Reply } from '../../command.js'
 import { syntaxError } from '../../command-replies.js'
 import { latin1Of } from '../../error-replies.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
-import { ChangeCollector, soleId } from './change-collector.js'
+import { ChangeCollector } from './change-collector.js'
 import { checkDatabase, wholeNumber } from './record-arguments.js'
 import { writeRecord } from './record-commands.js'
 
@@ -17,15 +16,15 @@ const needsSinceMessage = (bucket: MultiMasterBucket, hasStrongKeys: boolean): s
   `pass since, ${hasStrongKeys ? 'pass multiMaster: false for only the strong keys, ' : ''}or ${strongBucketAdvice}`
 
 /**
- * Runs `CASKADE.WATCH prefix epoch [id [AUTO | OFF]]`, which starts or stops buffering the changes under a key prefix for
- * this connection. Only with ids can a connection have several watchers.
+ * Runs `CASKADE.WATCH prefix epoch id [AUTO | OFF]`, which starts or stops buffering the changes under a key prefix for
+ * this connection.
  */
 export function watch(session: Session, args: CommandArguments, out: ReplyWriter): void {
   checkDatabase(session.database)
   const { router } = session.node
   const prefix = Uint8Array.from(args.view(1))
-  const id = args.count > 3 ? wholeNumber(args, 3, 'the id of a watcher', Number.MAX_SAFE_INTEGER) : soleId
-  if (args.count > 3 && id === soleId) throw new RangeError('the id of a watcher must be at least 1')
+  const id = wholeNumber(args, 3, 'the id of a watcher', Number.MAX_SAFE_INTEGER)
+  if (id === 0) throw new RangeError('the id of a watcher must be at least 1')
   const isAuto = args.count === 5 && args.is(4, 'auto')
   const bucket = router.history.includedBucket(prefix, isAuto ? undefined : false)
   const collector = collectors.get(session)
@@ -36,7 +35,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   else if (bucket !== undefined) {
     const hasStrongKeys = router.history.includedBucket(prefix, false) === undefined
     out.error(`WRONGBUCKET ${latin1Of(needsSinceMessage(bucket, hasStrongKeys))}`)
-  } else if (collector !== undefined && (id === soleId || collector.watchers.has(soleId) || collector.watchers.has(id)))
+  } else if (collector?.watchers.has(id))
     out.error('ERR CASKADE.WATCH must not be sent twice on one connection, except with different ids')
   // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.
   else if (Number(args.text(2)) === router.route.epoch && collectorOf(session).add(id, prefix, isAuto)) out.ok()
@@ -48,12 +47,6 @@ function collectorOf(session: Session): ChangeCollector {
   return collectors.get(session)!
 }
 
-/** Only a watcher without an id ends with its connection. The collector checks the others one by one. */
-export function watchedKeys(_: CommandArguments, session: Session): AclCheck[] {
-  const sole = collectors.get(session)?.watchers.get(soleId)
-  return sole === undefined ? [] : [keysUnder(sole.prefix)]
-}
-
 /** Runs CASKADE.CHANGES, which drains the changes buffered since CASKADE.WATCH, and waits briefly if there are none. */
 export async function changes(session: Session): Promise<Reply> {
   const collector = collectors.get(session)
@@ -61,18 +54,17 @@ export async function changes(session: Session): Promise<Reply> {
   const { changes, ended } = await collector.take()
   const { endReason } = collector
   if (changes.length === 0 && endReason !== undefined) return (out) => out.error(`ERR CASKADE_TOO_OLD ${endReason}`)
-  const hasIds = !collector.watchers.has(soleId)
   return (out) => {
     out.array(changes.length + ended.length)
     for (const { change, ids } of changes) {
-      out.array((change.type === 'deleteRange' ? 4 : 3) + Number(hasIds))
+      out.array(change.type === 'deleteRange' ? 5 : 4)
       out.simple(change.type)
       out.bulkBytes(change.type === 'deleteRange' ? change.range.gte! : change.key)
       if (change.type === 'put') writeRecord(out, change)
       else out.integer(change.version)
       if (change.type === 'deleteRange') out.bulkBytes(change.range.lt ?? new Uint8Array())
-      if (hasIds) out.array(ids.length)
-      if (hasIds) for (const id of ids) out.integer(id)
+      out.array(ids.length)
+      for (const id of ids) out.integer(id)
     }
     for (const [id, reason] of ended) {
       out.array(3)
