@@ -54,8 +54,8 @@ function changelogEntry(version, changesets) {
 }
 
 /**
- * Changesets versions the published packages and writes their changelogs. It ignores the root, whose package npm installs
- * from a git URL and whose changelog users read, so this function updates those.
+ * Changesets versions the published packages. It ignores the root, whose package npm installs from a git URL, so this
+ * function updates that and the changelog.
  *
  * @returns {Promise<string | undefined>} The new version, or `undefined` if no changeset is pending.
  */

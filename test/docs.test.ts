@@ -29,8 +29,7 @@ const otherFiles = globSync(['deploy/*.*', 'deploy/Dockerfile', '.ci/*', '.githu
 const changesets = readdirSync(join(root, '.changeset'))
   .filter((name) => name.endsWith('.md'))
   .map((name) => ({ path: `.changeset/${name}`, text: read(`.changeset/${name}`) }))
-// Changesets generates the changelogs of the packages from the same texts.
-const pages = [...topPages, ...changesets, ...tree.filter(({ path }) => /(?<!\/CHANGELOG)\.md$/.test(path))]
+const pages = [...topPages, ...changesets, ...tree.filter(({ path }) => path.endsWith('.md'))]
 const product = tree.filter(({ path }) => /^(packages|apps)\/[^/]+\/src\//.test(path) && !isTest(path))
 
 /** The first group of all matches, each once, sorted. */

@@ -17,15 +17,21 @@ jobs:
       pull-requests: write
     steps:
       - uses: actions/checkout@v5
-        with:
-          # The changelogs of the packages name the commit of each changeset.
-          fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
           node-version: 26
           package-manager-cache: false
-      - uses: changesets/action@v2
-        with:
-          version-script: npm run release -- --version
-          commit-message: Version the packages
-          pr-title: Version the packages
+      # changesets/action fails unless each package has a changelog of its own.
+      - name: Open or update the pull request
+        if: hashFiles('.changeset/*.md') != ''
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          npm run release -- --version
+          git config user.name 'github-actions[bot]'
+          git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
+          git commit --all --message 'Version the packages'
+          git push --force origin HEAD:refs/heads/next-version
+          if [ "$(gh pr list --head next-version --json number --jq length)" = 0 ]; then
+            gh pr create --head next-version --title 'Version the packages' --body 'CHANGELOG.md has the new entry.'
+          fi

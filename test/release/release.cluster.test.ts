@@ -94,8 +94,7 @@ test('the changesets become one version of all packages, and one entry of the ch
   expect([`${major}.${minor! + 1}.0`, `${major! + 1}.0.0`]).toContain(version)
   for (const { path } of packages) {
     expect(manifestOf(clone, path).version).toBe(version)
-    // The action reads these for the text of its pull request.
-    expect(read(clone, path, 'CHANGELOG.md')).toContain(`\n## ${version}\n`)
+    expect(readdirSync(join(clone, path))).not.toContain('CHANGELOG.md')
   }
   expect(manifestOf(clone, 'test').version).toBe('0.0.0')
   expect(readdirSync(join(clone, '.changeset'))).toEqual(['config.json'])
