@@ -65,7 +65,7 @@ async function measure(
   return { n, ...result, cpuUsPerOp: rounded(((await subject.cpuUs()) - before) / n) }
 }
 
-/** The rows of `bench:redis --collections` for so many servers of each kind. */
+/** The rows of `bench redis --collections` for so many servers of each kind. */
 export async function compareCollections(
   nodes: number,
   { members, pipelines, repetitions, seconds }: Runs & { members: number },

@@ -95,7 +95,7 @@ async function measure(order: readonly Subject[], { pipelines, seconds }: Runs):
   return measurements
 }
 
-/** The rows of `bench:redis`: strings, a script, and the start. */
+/** The rows of `bench redis`: strings, a script, and the start. */
 export async function compareStrings(runs: Runs, progress: (text: string) => void): Promise<object[]> {
   const { repetitions, pipelines } = runs
   const rows: object[] = []

@@ -126,23 +126,27 @@ function headlinesOf(results: Results): string {
   return markdownOf([['figure', '[benchmark](bench/benchmarks.md)'], ...rows])
 }
 
-/** Libraries that the hot path does not use. In each text, `{BENCH}` stands for the library's time divided by Caskade's. */
-const libraries: Record<string, string> = {
-  'crc-32': '{crc 140 bytes} for a log frame of 140 bytes. It needs a new buffer view for each call',
-  'bloom-filters':
-    '{bloom absent, with hashing} for an absent key. It hashes each key itself, whereas a read hashes once for all tables',
-  'lz4-napi':
+/** Libraries that the hot path does not use: why each is slower, and figures in which `{BENCH}` is its time divided by Caskade's. */
+const libraries: Record<string, [reason: string, figures: string]> = {
+  'crc-32': ['needs a new buffer view for each call', '{crc 140 bytes} for a log frame of 140 bytes'],
+  'bloom-filters': [
+    'hashes each key itself, whereas a read hashes once for all tables',
+    '{bloom absent, with hashing} for an absent key',
+  ],
+  'lz4-napi': [
+    'allocates a buffer in each native call',
     '{decompress a value of 100 bytes} to decompress 100 bytes, {decompress a value of 1000 bytes} for 1 KB and ' +
-    '{decompress a value of 16000 bytes} for 16 KB. Each native call allocates a buffer',
+      '{decompress a value of 16000 bytes} for 16 KB',
+  ],
 }
 
 function librariesOf({ micro }: Results): string {
-  const lines = Object.entries(libraries).map(([library, text]) => {
-    const filled = text.replace(/\{(.+?)\}/g, (_, name) => {
+  const lines = Object.entries(libraries).map(([library, [reason, figures]]) => {
+    const filled = figures.replace(/\{(.+?)\}/g, (_, name) => {
       const row = micro?.lines.find(({ bench, bestPeer }) => bench === name && bestPeer === library)
       return row === undefined ? 'not measured' : `**${speedText(row)}**`
     })
-    return `- \`${library}\`: ${filled}.`
+    return `- \`${library}\` ${reason}${micro === undefined ? '' : `, and takes ${filled}`}.`
   })
   return lines.join('\n')
 }

@@ -5,17 +5,17 @@ import { isRedisMissing, run } from './small-run.js'
 
 // The long benchmarks, so small that only the form of their results means something.
 
-test('bench:steady gives its figures to the page', async () => {
+test('bench steady gives its figures to the page', async () => {
   const { page } = await run('cluster', 'steady --keys 20000 --memtable-mib 1 --write-seconds 1 --mix-seconds 0.3')
   expect(page).toMatch(/write amplification.*disk/s)
 })
 
-test('bench:scale gives its figures to the page', async () => {
+test('bench scale gives its figures to the page', async () => {
   const { page } = await run('cluster', 'scale --nodes 4 --keys 2000 --seconds 0.2 --loads-only')
   expect(page).toMatch(/network.*main threads/s)
 }, 400_000)
 
-test('bench:cluster gives its figures to the page', async () => {
+test('bench cluster gives its figures to the page', async () => {
   const load = '--kinds strong --distributions uniform --pipelines 16 --rounds 1 --seconds 0.1'
   const { page } = await run(
     'cluster',
@@ -25,7 +25,7 @@ test('bench:cluster gives its figures to the page', async () => {
   expect(page).toMatch(/per second.*% of reads from tables \|\n[-| ]+\n\| strong, pipeline 16 \| \d+ \|/s)
 })
 
-test('bench:cluster compares the kinds of bucket for `caskade size`', async () => {
+test('bench cluster compares the kinds of bucket for `caskade size`', async () => {
   const requests = await run(
     'cluster',
     'cluster --buckets --rules lww --loads leaders,hot --keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1',
@@ -38,13 +38,13 @@ test('bench:cluster compares the kinds of bucket for `caskade size`', async () =
   expect(bucketFiguresOf({ 'cluster-buckets': requests })).toEqual({ bucketPipeline16Times: expect.any(Number) })
 })
 
-test('bench:cluster compares conditional writes with plain requests', async () => {
+test('bench cluster compares conditional writes with plain requests', async () => {
   const sizes = '--keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1'
   const { lines } = await run('cluster', `cluster --conditions ${sizes}`)
   expect(lines).toMatchObject(Array(2).fill({ conditionalUs: expect.any(Number), cpuTimes: expect.any(Number) }))
 })
 
-test('bench:cluster compares a script with INCR, and hot counters', async () => {
+test('bench cluster compares a script with INCR, and hot counters', async () => {
   const sizes = '--keys 1000 --warm-up 0 --pipelines 16 --rounds 1 --seconds 0.1'
   const { lines } = await run('cluster', `cluster --counters ${sizes}`)
   expect(lines.filter((line) => 'cpuTimes' in line)).toMatchObject([
@@ -54,19 +54,19 @@ test('bench:cluster compares a script with INCR, and hot counters', async () => 
   ])
 })
 
-test('bench:bucket-indexes compares both kinds of bucket, and measures a build', async () => {
+test('bench bucket-indexes compares both kinds of bucket, and measures a build', async () => {
   const sizes = '--rounds 1 --operations 100'
   expect((await run('cluster', `bucket-indexes --records 1000 ${sizes}`)).page).toContain('query of 100, multi-master')
   const { lines } = await run('cluster', `bucket-indexes --large 1000 ${sizes}`)
   expect(lines).toMatchObject([{ records: 1000 }, { writesPerSec: 0 }, { p99Us: expect.any(Number) }])
 })
 
-test('bench:deletions gives its figures to the page', async () => {
+test('bench deletions gives its figures to the page', async () => {
   const { page } = await run('engine', 'deletions --keys 1000 --seconds 0.1 --jobs 2000')
   expect(page).toMatch(/live data.*random ids/s)
 })
 
-test('bench:workloads compares both stores with a peer', async () => {
+test('bench workloads compares both stores with a peer', async () => {
   const sizes = '--keys 200 --processes 1 --scans 5 --puts 5 --rounds 1'
   const { page } = await run('../peers/dist', `workloads --unpacked ${sizes}`)
   for (const row of ['short-process', 'put-sync-one-writer'])
@@ -74,13 +74,13 @@ test('bench:workloads compares both stores with a peer', async () => {
   expect(page).toMatch(/short-scan .*short-scan-compacted.*files/s)
 })
 
-test('bench:peers states the share of reads from tables for the LSM store only', async () => {
+test('bench peers states the share of reads from tables for the LSM store only', async () => {
   const { lines, page } = await run('../peers/dist', 'peers --keys 1000 --stores caskade-lsm,caskade-bitcask')
   expect(page).toContain('| caskade-lsm | get-present | 100 |\n| caskade-lsm | mix-70-30 | 0 |')
   expect(lines.filter((row) => 'tableReadPercent' in row && row.subject !== 'caskade-lsm')).toEqual([])
 })
 
-test('bench:compaction compares flushes, compactions and opens with another checkout', async () => {
+test('bench compaction compares flushes, compactions and opens with another checkout', async () => {
   const sizes = '--flush-writes 10000 --reopen-keys 1000 --rounds 1'
   const { page } = await run(
     'engine',
@@ -95,7 +95,7 @@ test('bench:compaction compares flushes, compactions and opens with another chec
 })
 
 test.skipIf(isRedisMissing)(
-  'bench:redis gives the geometric mean of 14 loads over collections',
+  'bench redis gives the geometric mean of 14 loads over collections',
   async () => {
     const { lines } = await run(
       'redis',
@@ -111,7 +111,7 @@ test.skipIf(isRedisMissing)(
 )
 
 test.skipIf(isRedisMissing)(
-  'bench:redis states the share of reads from tables for GET',
+  'bench redis states the share of reads from tables for GET',
   async () => {
     const { lines, page } = await run('redis', 'redis --seconds 0.01 --repetitions 1 --pipelines 16')
     expect(lines.filter((row) => 'tableReadPercent' in row)).toMatchObject([
@@ -122,7 +122,7 @@ test.skipIf(isRedisMissing)(
   400_000,
 )
 
-test.skipIf(isRedisMissing)('bench:jobs compares a node alone and three nodes with Redis', async () => {
+test.skipIf(isRedisMissing)('bench jobs compares a node alone and three nodes with Redis', async () => {
   const { page } = await run('redis', 'jobs --jobs 50 --rounds 1')
   expect(page).toMatch(/\| redis \|.*\| caskade \|.*\| caskade-3 \|/s)
 })
@@ -133,7 +133,7 @@ test.skipIf(isRedisMissing)('bench round-trips has each call cold and warm, alon
   expect(page).toMatch(/\| caskade \| cold \|.*\| caskade-3 \| warm \|.*times the latency/s)
 })
 
-test.skipIf(isRedisMissing)('bench:holds has a ratio for each command, alone and on three nodes', async () => {
+test.skipIf(isRedisMissing)('bench holds has a ratio for each command, alone and on three nodes', async () => {
   const { page } = await run('redis', 'holds --members 200 --rounds 1')
   expect(page.match(/\| redis \| \*\*/g)).toHaveLength(2 * 16)
 })
