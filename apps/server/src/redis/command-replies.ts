@@ -1,4 +1,5 @@
 import type { BorrowedRecord } from '@caskade/engine'
+import type { FoundValue } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { CommandContext } from './command-context.js'
 import { readInteger } from './integer-text.js'
@@ -26,6 +27,26 @@ export function lookup(context: CommandContext, args: CommandArguments, index: n
  */
 export const lookupString = (context: CommandContext, args: CommandArguments, index: number) =>
   asString(lookup(context, args, index))
+
+/**
+ * Writes the reply to a GET, on every path, and counts the hit or miss. The value must be a string. Returns false,
+ * without any effect, if a `FoundValue` is malformed.
+ */
+export function replyToGet(
+  counters: CommandContext['counters'],
+  value: Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'> | FoundValue | undefined,
+  out: ReplyWriter,
+): boolean {
+  if (value === undefined) {
+    out.null()
+    counters.keyspaceMisses++
+    return true
+  }
+  if ('valueEnd' in value) out.bulk(value.bytes, value.valueStart, value.valueEnd)
+  else if (!out.bulkFound(value)) return false
+  counters.keyspaceHits++
+  return true
+}
 
 export function ownValue(record: BorrowedRecord): Uint8Array {
   // `Buffer`'s own `slice` would return a view instead of a copy.

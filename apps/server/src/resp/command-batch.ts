@@ -6,6 +6,7 @@ import { keyHash } from '../keyspace/keys.js'
 import type { Command } from '../redis/command.js'
 import { hasFirstKey, PipelinePrefetch } from '../redis/command-prefetch.js'
 import type { Pipeline } from '../redis/execution/pipeline-group.js'
+import { featuresOf } from '../redis/sessions/fast-paths.js'
 import type { Session } from '../redis/sessions/session.js'
 import type { LocalMember } from '../routing/member/local-member.js'
 import type { ParseResult, RespParser } from './resp-parser.js'
@@ -22,6 +23,7 @@ const batchMax = 32
 export class CommandBatch implements Pipeline {
   count = 0
   hasFailedGroup = false
+  features = 0
   readonly args: CommandArguments[] = Array.from({ length: batchMax }, () => new CommandArguments())
   /** The offset in the receive buffer at which each command ends. */
   readonly ends = new Int32Array(batchMax)
@@ -99,6 +101,11 @@ export class CommandBatch implements Pipeline {
         this.#positions[i] = this.#prefetch.add(store, command, args, database)
     }
     this.#prefetch.run(store, strong === undefined)
+  }
+
+  /** Call it before a fast path is tried, and again once a command has been dispatched. */
+  readFeatures(session: Session): void {
+    this.features = featuresOf(session)
   }
 
   /** Whether a later command may have the same multi-master key as command `index`. */

@@ -388,6 +388,7 @@ export class RespConnection implements SessionLink {
       let start = parser.frameStart
       const parsed = batch.fill(parser, bytes, end)
       batch.prepare(session, localMember)
+      batch.readFeatures(session)
       for (let i = 0; i < batch.count; start = batch.ends[i++]!) {
         if (this.#redirects !== undefined) this.#redirects.commandBytes = batch.ends[i]! - start
         const isFull = replies.count >= this.#submittedMax || replies.bytes > submittedBytesMax || replies.hasBarrier
@@ -420,6 +421,7 @@ export class RespConnection implements SessionLink {
             this.#end()
             return
           }
+          batch.readFeatures(session)
           // Let this reply be sent without waiting for later commands. Only the replies to commands with keys are held
           // back in the reorder buffer.
           replies.heldFrom = out.length
@@ -513,8 +515,9 @@ export class RespConnection implements SessionLink {
   /** Tries to run the commands from index `first` on together, and returns how many ran. */
   #runTogether(first: number): number {
     const command = batch.commands[first]
-    if (command?.joinsRun === true) return this.#strings.run(first)
-    return command?.joinsGroup === true ? this.#runGroup(first) : 0
+    if (command?.joinsRun !== true && command?.joinsGroup !== true) return 0
+    batch.readFeatures(this.session)
+    return command.joinsRun === true ? this.#strings.run(first) : this.#runGroup(first)
   }
 
   /**
@@ -548,7 +551,7 @@ export class RespConnection implements SessionLink {
     const startedMs = node.lastMonotonicMs
     const isSubmitted =
       this.#strings.submitToBucket(index, replies) ||
-      submitCommand(this.session, command, args, replies, this.#out, now)
+      submitCommand(this.session, command, args, replies, this.#out, now, batch.features)
     if (!isSubmitted) return false
     this.session.tracking?.afterCommand(command)
     const hasSlot = replies.nextSlot > slot

@@ -4,37 +4,19 @@ import { valueTag } from '@caskade/engine'
 import type { FoundValue } from '@caskade/engine/internal'
 import { keyProblem } from '../keyspace/keys.js'
 import { type Command, hasArity } from '../redis/command.js'
+import { replyToGet } from '../redis/command-replies.js'
 import type { PartitionReplies } from '../redis/execution/partition-replies.js'
 import { submitString } from '../redis/execution/quorum-strings.js'
+import { recordSubmitted } from '../redis/execution/submitted-command.js'
 import { addRunTime } from '../redis/host/body-run.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
-import { type Session, watchesHandlers } from '../redis/sessions/session.js'
+import { fastPath, mayTake } from '../redis/sessions/fast-paths.js'
+import type { Session } from '../redis/sessions/session.js'
 import { aclRefusal } from '../redis/sessions/session-acl.js'
 import { runCommand } from '../redis/sessions/session-run.js'
 import type { CommandBatch } from './command-batch.js'
 import { flushBytes } from './connection-output.js'
 import type { ReplyMeter } from './reply-meter.js'
-
-/**
- * Whether some feature must see, delay or refuse the session's commands one by one. Every such feature is named here
- * or in `watchesHandlers`, because a run would bypass it.
- */
-function watchesSingleCommands(session: Session): boolean {
-  const { node } = session
-  return (
-    !session.authenticated ||
-    session.transaction !== undefined ||
-    session.tracking !== undefined ||
-    session.subscriber !== undefined ||
-    session.replyMode !== 'on' ||
-    node.config.refusal !== undefined ||
-    session.loadingId !== node.gate.id ||
-    node.monitors.isOn ||
-    watchesHandlers(node)
-  )
-}
-
-const mayWaitForDisk = ({ node }: Session): boolean => node.store.loader?.isNeeded === true
 
 /**
  * Runs the adjacent GETs and SETs of a connection's pipeline together: the session is checked once, and a GET's value
@@ -59,7 +41,7 @@ export class StringRun {
   /** On a standalone node, runs commands of the batch from index `first` on. Returns how many ran. */
   run(first: number): number {
     const batch = this.#batch
-    if (watchesSingleCommands(this.#session) || mayWaitForDisk(this.#session)) return 0
+    if (!mayTake(fastPath.standaloneRun, batch.features)) return 0
     let next = first
     while (next < batch.count && this.#out.length < flushBytes) {
       const command = batch.commands[next]
@@ -68,7 +50,9 @@ export class StringRun {
       if (count === 0) break
       next += count
     }
-    if (next > first) this.#meter.answered()
+    if (next === first) return 0
+    this.#session.recordCommand(batch.commands[next - 1]!, batch.args[next - 1]!)
+    this.#meter.answered()
     return next - first
   }
 
@@ -79,11 +63,13 @@ export class StringRun {
   readAtLeader(first: number, countMax: number, replies: PartitionReplies, now: Now): number {
     const session = this.#session
     const batch = this.#batch
-    if (batch.partitions[first]! < 0 || replies.blocksRuns || session.database !== 0) return 0
-    if (watchesSingleCommands(session) || mayWaitForDisk(session)) return 0
-    const count = this.#gets(batch.commands[first]!, first, Math.min(batch.count, first + countMax), now)
-    for (let i = first; i < first + count; i++) {
-      replies.scripts?.overtake(batch.partitions[i]!)
+    if (batch.partitions[first]! < 0 || replies.blocksRuns || !mayTake(fastPath.runOfLeaderReads, batch.features))
+      return 0
+    const get = batch.commands[first]!
+    const count = this.#gets(get, first, Math.min(batch.count, first + countMax), now)
+    // With nothing in flight, only the last GET leaves a trace.
+    for (let i = replies.count > 0 ? 0 : Math.max(0, count - 1); i < count; i++) {
+      recordSubmitted(session, replies, get, batch.args[first + i]!, batch.partitions[first + i]!, false)
       if (replies.count > 0) replies.addImmediate()
     }
     return count
@@ -98,15 +84,15 @@ export class StringRun {
     const batch = this.#batch
     const bucket = batch.buckets[index]
     const command = batch.commands[index]
-    if (bucket === undefined || command?.joinsRun !== true || replies.blocksRuns || session.database !== 0) return false
-    if (watchesSingleCommands(session) || !this.#isAccepted(command, index)) return false
+    if (bucket === undefined || command?.joinsRun !== true || replies.blocksRuns) return false
+    if (!mayTake(fastPath.quorumString, batch.features) || !this.#isAccepted(command, index)) return false
     const args = batch.args[index]!
     const hash = batch.keyHashes[index]!
     if (args.length(1) > multiMasterKeyBytesMax || replies.lastByKey?.has(hash) || batch.repeatsKey(index)) return false
     return submitString(session, command, args, bucket, hash, replies, this.#out)
   }
 
-  /** Whether `commandRefusal` would accept the command, given that nothing watches single commands. */
+  /** Whether `commandRefusal` would accept the command, given that the session may take a path of this class. */
   #isAccepted(command: Command, index: number): boolean {
     const session = this.#session
     const args = this.#batch.args[index]!
@@ -123,7 +109,6 @@ export class StringRun {
     const { node } = session
     const start = this.#out.length
     const startedMs = node.lastMonotonicMs
-    session.lastCommand = command
     runCommand(session, command, this.#batch.args[index]!, this.#out)
     this.#meter.add(this.#batch, index, command, startedMs, node.lastMonotonicMs)
     this.#meter.checkReply(start)
@@ -158,7 +143,6 @@ export class StringRun {
     }
     if (next === first) return 0
     node.statistics.add(get.number, 0, quickCount)
-    session.lastCommand = get
     if (session.database !== 0) node.databaseUses++
     return next - first
   }
@@ -170,13 +154,7 @@ export class StringRun {
     let value = out.hasRoomForFound ? this.#batch.readKey(store, index) : 'unknown'
     if (value === 'unknown' || (value !== 'absent' && value.tag >= valueTag.hash)) return false
     if (now !== undefined) value = this.#admit(index, value, now)
-    if (value === 'unknown') return false
-    if (value === 'absent') {
-      out.null()
-      counters.keyspaceMisses++
-    } else if (out.bulkFound(value)) counters.keyspaceHits++
-    else return false
-    return true
+    return value !== 'unknown' && replyToGet(counters, value === 'absent' ? undefined : value, out)
   }
 
   /** Returns what the leader of a GET's partition may reply now, given the value in its store. */

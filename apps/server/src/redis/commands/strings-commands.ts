@@ -11,12 +11,13 @@ import {
   lookupString,
   notInteger,
   ownValue,
+  replyToGet,
   stringTooLong,
   syntaxError,
 } from '../command-replies.js'
 import { wrongArity } from '../error-replies.js'
 import { fitsInteger64, readInteger, readInteger64 } from '../integer-text.js'
-import { ReplyError, typeOfTag } from '../record-type.js'
+import { ReplyError, typeOfTag, WrongTypeError } from '../record-type.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { type ExpireUnit, positiveExpireTime } from './expire-time.js'
 import { addLongDouble, isInfinity, readLongDouble, writeLongDouble } from './long-double.js'
@@ -56,10 +57,13 @@ function exists(context: CommandContext, args: CommandArguments, key: number): b
   return context.store.borrow(args.bytes, args.start(key), args.end(key)) !== undefined
 }
 
-function get(context: CommandContext, args: CommandArguments, out: ReplyWriter): void {
-  const record = lookupString(context, args, 1)
-  if (record === undefined) out.null()
-  else out.bulk(record.bytes, record.valueStart, record.valueEnd)
+function get({ store, counters }: CommandContext, args: CommandArguments, out: ReplyWriter): void {
+  const record = store.borrow(args.bytes, args.start(1), args.end(1))
+  if (record !== undefined && typeOfTag(record.tag) !== 'string') {
+    counters.keyspaceHits++
+    throw new WrongTypeError()
+  }
+  replyToGet(counters, record, out)
 }
 
 interface ExpireOption {

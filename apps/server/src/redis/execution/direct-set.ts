@@ -6,7 +6,7 @@ import type { CommandRequest } from '../command-request.js'
 import { addRunTime } from '../host/body-run.js'
 import { readInteger } from '../integer-text.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { type Session, watchesHandlers } from '../sessions/session.js'
+import type { Session } from '../sessions/session.js'
 import type { PartitionReplies } from './partition-replies.js'
 
 const noBytes = new Uint8Array()
@@ -42,15 +42,13 @@ function ttlMsOf(args: CommandArguments): number {
  */
 export function setAtLeader(
   { node, deadline }: Session,
-  { command, args, database }: CommandRequest,
+  { command, args }: CommandRequest,
   partition: number,
   replies: PartitionReplies,
   out: ReplyWriter,
   now: Now,
 ): boolean {
-  if (command.name !== 'set' || database !== 0 || watchesHandlers(node)) return false
-  // Client tracking attributes a write to its client when the handler has run.
-  if (node.leader!.onExecuted !== undefined) return false
+  if (command.name !== 'set') return false
   put.ttlMs = ttlMsOf(args)
   if (put.ttlMs < 0) return false
   put.bytes = args.bytes

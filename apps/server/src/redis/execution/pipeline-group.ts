@@ -5,6 +5,7 @@ import type { CommandContext } from '../command-context.js'
 import { addRunTime, runInDatabase } from '../host/body-run.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { commandRefusal } from '../sessions/command-refusal.js'
+import { fastPath, mayTake } from '../sessions/fast-paths.js'
 import type { Session } from '../sessions/session.js'
 import { loadCommand } from './command-loading.js'
 
@@ -12,6 +13,8 @@ import { loadCommand } from './command-loading.js'
 export interface Pipeline {
   readonly args: readonly CommandArguments[]
   readonly count: number
+  /** The session's features that may forbid a fast path. See `featuresOf`. */
+  readonly features: number
   /**
    * Whether coalescing this batch's writes in a `WriteGroup` has failed. If so, the remaining commands run
    * individually.
@@ -48,8 +51,7 @@ export class PipelineGroup {
    */
   static mayBegin(session: Session, pipeline: Pipeline, first: number): boolean {
     if (first + 1 >= pipeline.count || pipeline.hasFailedGroup) return false
-    if (session.transaction !== undefined || session.subscriber !== undefined || session.replyMode !== 'on')
-      return false
+    if (!mayTake(fastPath.writeGroup, pipeline.features)) return false
     return findCommand(session.node, pipeline.args[first + 1]!)?.joinsGroup === true
   }
 
@@ -129,19 +131,15 @@ export class PipelineGroup {
   }
 
   /**
-   * Records statistics and MONITOR lines for the commands whose writes were just coalesced. Call once it is certain
+   * Records statistics for the commands whose writes were just coalesced. Call once it is certain
    * that they will not run again on this node. The time of the coalesced write counts towards the last command.
    */
-  account(session: Session, pipeline: Pipeline, first: number): void {
-    const { node } = session
+  account({ node }: Session): void {
     const { count, commands } = this
     this.endMs[count - 1] = node.monotonic()
     for (let i = 0; i < count; i++) addRunTime(node, commands[i]!, node.lastMonotonicMs, this.endMs[i])
-    for (let i = 0; node.monitors.isOn && i < count; i++)
-      node.monitors.show(session, commands[i]!, pipeline.args[first + i]!)
     node.counters.keyspaceHits += this.#hits
     node.counters.keyspaceMisses += this.#misses
-    session.lastCommand = commands[count - 1]
   }
 }
 
@@ -160,7 +158,8 @@ export function runGroup(
   const { node } = session
   if (!PipelineGroup.mayBegin(session, pipeline, first)) return undefined
   if (!group.run(session, node, pipeline, first, pipeline.count, out)) return undefined
-  group.account(session, pipeline, first)
+  group.account(session)
+  for (let i = 0; i < group.count; i++) session.recordCommand(group.commands[i]!, pipeline.args[first + i]!)
   session.wrote ||= group.writes > 0
   if (node.waiters.hasReadyKeys) node.waiters.serveReadyKeys()
   return group

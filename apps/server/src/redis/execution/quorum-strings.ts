@@ -5,13 +5,16 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { FetchedKey, FetchedStore } from '../../routing/multi-master/fetched-store.js'
 import { errorOf, type ReadOptions } from '../../routing/multi-master/multi-master.js'
 import { OrderedRun } from '../../routing/multi-master/ordered-run.js'
+import { atQuorum } from '../../routing/request/request.js'
 import type { Command } from '../command.js'
+import { replyToGet } from '../command-replies.js'
 import { accessOf } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
+import { recordSubmitted } from './submitted-command.js'
 
 const plainRead: ReadOptions = { isPlain: true }
 /** Keeps the reply that the command has written already. */
@@ -62,15 +65,9 @@ class QuorumString extends OrderedRun {
       scratch.error(failureMessage(node, this.#command.fullName, errorOf(result)))
       this.#replies.hasFailed ||= noReplyCodes.includes(scratch.errorCode)
     } else {
-      const value = result.status === 'ok' ? result.values[0]!.value : undefined
-      if (value === undefined) {
-        scratch.null()
-        node.counters.keyspaceMisses++
-      } else {
-        // The first byte is the value's tag.
-        scratch.bulk(value, 1, value.length)
-        node.counters.keyspaceHits++
-      }
+      const bytes = result.status === 'ok' ? result.values[0]!.value : undefined
+      // The first byte is the value's tag.
+      replyToGet(node.counters, bytes && { bytes, valueStart: 1, valueEnd: bytes.length }, scratch)
       node.statistics.add(this.#command.number, 0)
     }
     const reply = scratch.cut(0)
@@ -101,8 +98,7 @@ export function submitString(
   if (command.isWrite && !isBlind) return false
   const fetched = new FetchedKey(bucket, ownedCopy(args.bytes, args.start(1), args.end(1)))
   const start = out.length
-  session.lastCommand = command
-  replies.arePublishes = false
+  recordSubmitted(session, replies, command, args, atQuorum, command.isWrite)
   if (command.isWrite) {
     const { now, valueBytesMax, counters, scripts, collections } = node
     const store = new FetchedStore(fetched)

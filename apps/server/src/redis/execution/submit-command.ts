@@ -14,6 +14,7 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { encodeForLeader, isScriptMissing } from '../scripts/cluster-scripts.js'
 import { hasOtherKeys } from '../scripts/undeclared-keys.js'
 import { commandRefusal } from '../sessions/command-refusal.js'
+import { fastPath, mayTake } from '../sessions/fast-paths.js'
 import { type RespNode, type Session, writeState } from '../sessions/session.js'
 import { blockingMs } from './blocking/waiter.js'
 import { loadCommand, runLoaded } from './command-loading.js'
@@ -22,6 +23,7 @@ import { InFlightScripts } from './in-flight-scripts.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { prepareAtQuorum } from './quorum-command.js'
 import { mayFollow, submitAsTransaction, withTransactionFallback } from './submit-script.js'
+import { recordSubmitted } from './submitted-command.js'
 
 /*
  * Submits a connection's commands in a cluster. The router decides where each command runs, and this file preserves the
@@ -37,7 +39,7 @@ const errorPrefix = 0x2d
  * rejected, must be queued by MULTI, or must wait for earlier replies.
  *
  * If this node leads the partition, most commands run locally and write their replies to `out`: see
- * `PartitionReplies.hold`. `now` must have been read after the command arrived.
+ * `PartitionReplies.hold`. `now` must have been read after the command arrived. `features` come from `featuresOf`.
  */
 export function submitCommand(
   session: Session,
@@ -46,6 +48,7 @@ export function submitCommand(
   replies: PartitionReplies,
   out: ReplyWriter,
   now: Now,
+  features: number,
 ): boolean {
   const { node } = session
   if (command === undefined || session.transaction !== undefined) return false
@@ -54,11 +57,11 @@ export function submitCommand(
   if (isMessage && command.publishes !== true) return false
   // Never have PUBLISH and key commands in flight together: a subscriber must see the writes that preceded a message.
   if (replies.count > 0 && replies.arePublishes !== isMessage) return false
-  replies.arePublishes = isMessage
   if (commandRefusal(session, command, args, false) !== undefined) return false
   if (isMessage) {
+    replies.arePublishes = true
     node.statistics.add(command.number, 0)
-    submitMessage(node, args, replies, session.beginSubmitted(command, args))
+    submitMessage(node, args, replies, session.recordCommand(command, args))
     return true
   }
   const request = scratchRequest.reset(session, command, args)
@@ -66,27 +69,28 @@ export function submitCommand(
   if (replies.onlyPartition >= 0 && !mayFollow(replies, destination)) return false
   if (isScriptMissing(node, command, args)) return false
   if (destination === atQuorum) return submitToQuorum(session, request, replies)
-  const isInLane = command.script !== undefined && request.writes && node.localMember!.hasLanes
-  if (!isInLane) replies.scripts?.overtake(destination)
+  const isInLane = command.script !== undefined && request.writes && node.localMember!.hasTopology
   if (destination === severalPartitions || hasOtherKeys(node, command, args))
     return submitMultiPartition(session, request, replies)
   if (replies.hasReserved) return false
-  const isSilent = session.beginSubmitted(command, args)
+  const isSilent = recordSubmitted(session, replies, command, args, destination, request.writes)
   const asker = askerOf(request, replies)
-  if (request.keyCount === 1 && !command.isWrite && command.script === undefined && !isSilent) {
-    if (command.recordSpec !== undefined && readLocalReplica(session, request, destination, asker, replies, out))
+  const isPlain = asker === replies && command.script === undefined
+  if (request.keyCount === 1 && !command.isWrite) {
+    const mayBeLocal = command.recordSpec !== undefined && !isSilent
+    if (mayBeLocal && readLocalReplica(session, request, destination, asker, replies, out)) return true
+    const path = command.usesPages === true ? fastPath.pageReadAtLeader : fastPath.readAtLeader
+    if (isPlain && mayTake(path, features) && readAtLeader(session, request, destination, replies, out, now))
       return true
-    if (asker === replies && readAtLeader(session, request, destination, replies, out, now)) return true
   }
-  if (request.writes) session.writeStates[destination] = writeState.acknowledged
-  const isPlain = asker === replies && command.script === undefined && !isSilent
-  // The fast path does not tell the leader which client writes, as NOLOOP requires.
-  if (isPlain && session.tracking?.noLoop !== true) {
-    if (setAtLeader(session, request, destination, replies, out, now)) return true
-    if (runAtLeader(session, request, destination, replies, out, now)) return true
+  if (isPlain) {
+    if (mayTake(fastPath.directSet, features) && setAtLeader(session, request, destination, replies, out, now))
+      return true
+    if (mayTake(fastPath.runAtLeader, features) && runAtLeader(session, request, destination, replies, out, now))
+      return true
   }
   const isRedirected = !isSilent && session.redirects?.shouldRedirect(command, destination) === true
-  if (isPlain && !isRedirected) {
+  if (isPlain && !isRedirected && mayTake(fastPath.plainForward, features)) {
     const encoded = encodeArguments(session.protocol, request.database, args)
     node.partitions!.forward(
       replies,
@@ -153,13 +157,7 @@ function readAtLeader(
   out: ReplyWriter,
   now: Now,
 ): boolean {
-  // Skip this fast path for databases other than 0, because their keys are stored with a prefix. Also skip it while
-  // keyspace notifications are on, because those are published only once the leader has responded to a submitted
-  // command.
-  if (request.database !== 0 || node.notifications.isOn) return false
   if (request.keyStart(0) === request.keyEnd(0)) return false
-  // This fast path cannot wait for a collection's B-tree pages to be read from disk.
-  if (request.command.usesPages === true && node.store.loader?.isNeeded === true) return false
   const strong = node.router.strong!
   const store = strong.storeAtLeader(request, partition, now)
   if (store === undefined) return false
@@ -256,7 +254,7 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
   const isExclusive = command.merge === undefined && command.recordSpec === undefined
   if (runsInParts ? replies.hasReserved : isExclusive ? replies.count > 0 : !replies.reserve(keyNames(request)))
     return false
-  const isSilent = session.beginSubmitted(command, args)
+  const isSilent = recordSubmitted(session, replies, command, args, severalPartitions, request.writes)
   if (runsInParts) {
     submitParts(session, request, replies, isSilent, session.deadline)
     return true
@@ -344,7 +342,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   // Such a script repeats its key or also has the empty one. Its `runInCluster` finds the key.
   if (keyCount > 1 && command.script !== undefined) return false
   session.usesMultiMaster = true
-  const isSilent = session.beginSubmitted(command, args)
+  const isSilent = recordSubmitted(session, replies, command, args, atQuorum, request.writes)
   if (keyCount > 1) replies.hasBarrier = true
   // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it into one
   // command per destination.

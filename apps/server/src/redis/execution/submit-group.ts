@@ -6,9 +6,10 @@ import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import { commandRefusal } from '../sessions/command-refusal.js'
-import { type RespNode, type Session, writeState } from '../sessions/session.js'
+import type { RespNode, Session } from '../sessions/session.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { type Pipeline, PipelineGroup } from './pipeline-group.js'
+import { recordSubmitted } from './submitted-command.js'
 
 const group = new PipelineGroup()
 const request = new CommandRequest()
@@ -50,7 +51,6 @@ export function submitGroup(
   const partition = partitionOf(session, pipeline.args[first]!)
   if (partition < 0 || partitionOf(session, pipeline.args[first + 1]!) !== partition) return undefined
   const partitions = node.partitions!
-  replies.scripts?.overtake(partition)
   const store = partitions.beginHere(partition, now, session.deadline!)
   if (store === undefined) return undefined
   const start = out.length
@@ -70,11 +70,12 @@ export function submitGroup(
     pipeline.hasFailedGroup = true
     return undefined
   }
-  group.account(session, pipeline, first)
-  session.writeStates[partition] = writeState.acknowledged
-  replies.arePublishes = false
-  for (let i = 0; i < count; i++)
+  group.account(session)
+  for (let i = 0; i < count; i++) {
+    const command = group.commands[i]!
+    recordSubmitted(session, replies, command, pipeline.args[first + i]!, partition, command.isWrite)
     replies.add(i === 0 ? encoded.end - encoded.start : 0, false, i === 0 ? start : ends[i - 1], ends[i])
+  }
   return group
 }
 

@@ -73,10 +73,6 @@ export interface RespNode extends CommandHost, ClientMemory {
   readonly runningCounts: Map<number, { readonly keys: Promise<number>; readonly requesters: Session[] }>
 }
 
-/** Whether some feature of the node must see each command's handler run, so that no fast path may skip it. */
-export const watchesHandlers = ({ notifications, waiters, traffic }: RespNode): boolean =>
-  notifications.isOn || waiters.standaloneCount !== 0 || traffic.isWatched
-
 /** Measures and compacts the nodes' directories. Implemented in admin/compaction. */
 export interface DiskAdmin {
   readonly usage: { measure(node?: number): Promise<object> }
@@ -347,10 +343,10 @@ export class Session {
   }
 
   /**
-   * Does the bookkeeping for a command that is submitted without `dispatch`. Returns whether CLIENT REPLY suppresses
-   * its reply.
+   * Does the session's bookkeeping for a command that bypasses `dispatch`. Returns whether CLIENT REPLY suppresses its
+   * reply.
    */
-  beginSubmitted(command: Command, args: CommandArguments): boolean {
+  recordCommand(command: Command, args: CommandArguments): boolean {
     if (this.node.monitors.isOn) this.node.monitors.show(this, command, args)
     this.lastCommand = command
     this.tracking?.beforeSubmit({ command, args, database: this.database })

@@ -89,10 +89,6 @@ export class LocalMember {
     return this.node.topology !== undefined
   }
 
-  get hasLanes(): boolean {
-    return this.hasTopology
-  }
-
   get now(): Now {
     return this.node.now
   }
