@@ -10,7 +10,7 @@ packages:
 catalog:
   "@apidevtools/swagger-parser": ^13.1.1
   "@arethetypeswrong/cli": ^0.18.5
-  "@aws-sdk/client-s3": ^3.1200.0
+  "@aws-sdk/client-s3": ^3.1204.0
   "@aws-sdk/credential-provider-node": ^3.973.5
   "@smithy/core": ^3.45.0
   "@biomejs/biome": 2.6.13
@@ -20,6 +20,7 @@ catalog:
   "@fastify/type-provider-typebox": ^6.3.1
   "@oazapfts/runtime": ^1.2.0
   "@peculiar/x509": ^3.2.0
+  "@prometheus-io/client": ^0.16.1
   "@socket.io/redis-adapter": ^8.3.0
   "@socket.io/redis-streams-adapter": ^0.3.1
   "@stryker-mutator/api": ^10.3.0
@@ -41,7 +42,7 @@ catalog:
   bull: ^4.16.5
   bullmq: ^6.9.14
   bloom-filters: ^3.0.4
-  cache-manager: ^7.2.12
+  cache-manager: ^8.0.1
   classic-level: ^3.0.0
   cli-progress: ^3.12.0
   "@types/cli-progress": ^3.11.6
@@ -69,11 +70,9 @@ catalog:
   negotiator: ^1.1.0
   "@types/negotiator": ^0.6.4
   oazapfts: ^7.5.0
-  picocolors: ^1.1.1
   pino: ^10.4.0
   playwright-core: ^1.66.1
-  preact: ^11.3.0
-  prom-client: ^15.1.3
+  preact: ^11.3.1
   publint: ^0.3.25
   rate-limit-redis: ^6.0.2
   rate-limiter-flexible: ^11.10.0

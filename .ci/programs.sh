@@ -30,7 +30,7 @@ conda=()
 for each in 'object-stores:minio rclone:minio-server rclone' valkey:valkey-server:valkey-server=9.1 actionlint:actionlint:actionlint \
   "redis-7.2:$cache/caskade-redis-7.2/bin/redis-server:redis-server=7.2.11" \
   "redis-8:$cache/caskade-redis-8/bin/redis-server:redis-server=8.8.0" \
-  'runtimes:bun deno:bun=1.3.11 deno=2.8.0'; do
+  runtimes:deno:deno=2.8.0; do
   IFS=: read -r name programs specs <<<"$each"
   PATH=$PATH:$cache/caskade-$name/bin
   for program in $programs; do

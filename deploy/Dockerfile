@@ -1,6 +1,6 @@
 # Build it in the root of the repository: docker build --file deploy/Dockerfile --tag caskade .
 # Run it with --volume /dev/shm:/dev/shm. With a new /dev/shm at each start, every crash counts as a power cut.
-FROM node:26-bookworm-slim AS build
+FROM node:26-trixie-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm run build
@@ -10,7 +10,7 @@ RUN for package in packages/mmap packages/engine packages/backup packages/client
 WORKDIR /opt/caskade
 RUN npm install --prefix . --ignore-scripts --no-audit --no-fund /packed/*.tgz
 
-FROM node:26-bookworm-slim
+FROM node:26-trixie-slim
 COPY --from=build /opt/caskade /opt/caskade
 RUN install --directory --owner node --group node /var/lib/caskade
 USER node

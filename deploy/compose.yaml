@@ -64,7 +64,7 @@ services:
     ports: ["127.0.0.1:9385:9379", "127.0.0.1:9386:9380", "127.0.0.1:9885:9879"]
   # Docker empties a tmpfs volume when its last container ends. This one keeps it if all nodes crash at once.
   witnesses:
-    image: node:26-bookworm-slim
+    image: node:26-trixie-slim
     command: [sleep, infinity]
     init: true
     user: nobody

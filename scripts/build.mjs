@@ -1,7 +1,7 @@
 // `npm run build`: the kernel, then every package, in order of dependence, through turbo's cache.
 import './node-version.mjs'
 import { join } from 'node:path'
-import { isMain, pnpmCommand, root, status } from './pnpm.mjs'
+import { pnpmCommand, root, status } from './pnpm.mjs'
 import { install, packageDirectories, prune } from './prepare.mjs'
 
 /** Returns the exit status of kernel.mjs. */
@@ -16,7 +16,7 @@ export function build() {
   return status(...pnpmCommand(['exec', 'turbo', 'run', 'build', '--output-logs=errors-only']), { variables })
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   install('*')
   process.exitCode = build()
 }

@@ -17,7 +17,9 @@ async function write(input, format, extension) {
   const plugins = [jobWorkerAsText({ minify: true }), asciiOnly, licenceNotices]
   // A dependency in CommonJS would need `import.meta.url`, which a user's program lacks if it is bundled as CommonJS.
   const resolve = { mainFields: ['module', 'main'], conditionNames: ['node', 'module', 'import', 'default'] }
-  const bundle = await rolldown({ input, platform: 'node', external, plugins, resolve })
+  // Without `using`, an old Node can parse the bundle, and so reach the check of its version.
+  const transform = { target: 'es2025' }
+  const bundle = await rolldown({ input, platform: 'node', external, plugins, resolve, transform })
   const entryFileNames = `[name]${extension}`
   await bundle.write({
     dir: 'bundle',

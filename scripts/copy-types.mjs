@@ -1,8 +1,8 @@
 // Run by `prepack`, or by bundle.mjs, in the folder of a package that is published. Copies from `dist/` only the types that its
 // published entries lead to, since `exports` keeps users from importing the others.
+import './node-version.mjs'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { isMain } from './pnpm.mjs'
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'))
 
@@ -25,4 +25,4 @@ export function copyTypes(to) {
   }
 }
 
-if (isMain(import.meta.url)) copyTypes('bundle/types')
+if (import.meta.main) copyTypes('bundle/types')

@@ -1,9 +1,9 @@
 // Runs the pnpm version pinned in package.json, fetching it with npm the first time: a machine needs only Node and npm.
 import './node-version.mjs'
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const toolsDir = join(root, '.tools')
@@ -72,7 +72,4 @@ export function pnpm(args, options) {
   run(...pnpmCommand(args), options)
 }
 
-/** Whether the module at `url` is the one Node was started with. */
-export const isMain = (url) => url === pathToFileURL(realpathSync(process.argv[1])).href
-
-if (isMain(import.meta.url)) pnpm(process.argv.slice(2))
+if (import.meta.main) pnpm(process.argv.slice(2))

@@ -4,7 +4,7 @@ import './node-version.mjs'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { isMain, root } from './pnpm.mjs'
+import { root } from './pnpm.mjs'
 import { buildPage, compile, install } from './prepare.mjs'
 
 const commands = {
@@ -60,4 +60,4 @@ export async function become(name, [...args]) {
   await import(pathToFileURL(path).href)
 }
 
-if (isMain(import.meta.url)) await become(process.argv[2], process.argv.slice(3))
+if (import.meta.main) await become(process.argv[2], process.argv.slice(3))

@@ -2,7 +2,7 @@
 import './node-version.mjs'
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { isMain, pnpm, root } from './pnpm.mjs'
+import { pnpm, root } from './pnpm.mjs'
 import { install, packageDirectories, prune } from './prepare.mjs'
 
 /** Each is a package with those of ours that it needs. */
@@ -34,7 +34,7 @@ export function writeTarballs(directory, names = published.map(({ name }) => nam
   return new Map(packages.map(({ name, version }) => [name, join(directory, fileOf(name, version))]))
 }
 
-if (isMain(import.meta.url)) {
+if (import.meta.main) {
   const [given] = process.argv.slice(2)
   if (given?.startsWith('-')) {
     console.log('npm run tarballs -- [DIRECTORY]   packs the published packages into it; default: tarballs')

@@ -1,3 +1,7 @@
+import { expect, test, vi } from 'vitest'
+import { KeyvCaskade } from 'caskade/keyv'
+import { open } from 'caskade'
+import { createCache } from 'cache-manager'
 import Keyv from 'keyv'
 import { keyvSuite } from './keyv-suite.js'
 
@@ -12,4 +16,23 @@ keyvSuite(6, Keyv as never, {
   encryption: { encryption: { encrypt: encode, decrypt: decode } },
   sanitize: { sanitize: { keys: true, namespace: true }, namespace: 'a;b' },
   checkExpired: { checkExpired: false },
+})
+
+test('cache-manager keeps its entries in a database', async () => {
+  const db = await open(':memory:')
+  const cache = createCache({ stores: [new Keyv({ store: new KeyvCaskade(db), namespace: 'keyv' })], ttl: 60_000 })
+  await cache.mset<unknown>([
+    { key: 'a', value: { name: 'Ada' } },
+    { key: 'b', value: 2 },
+  ])
+  expect(await cache.mget(['a', 'b', 'c'])).toEqual([{ name: 'Ada' }, 2, undefined])
+  const load = vi.fn(async () => 'loaded')
+  expect([await cache.wrap('c', load), await cache.wrap('c', load)]).toEqual(['loaded', 'loaded'])
+  expect(load).toHaveBeenCalledOnce()
+  await cache.del('a')
+  expect(await db.keys().toArray()).toEqual(['keyv:b', 'keyv:c'])
+  await cache.clear()
+  expect(await db.keys().toArray()).toEqual([])
+  await cache.disconnect()
+  await expect(db.get('a')).rejects.toMatchObject({ code: 'CASKADE_CLOSED' })
 })

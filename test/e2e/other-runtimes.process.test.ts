@@ -20,7 +20,7 @@ import { TemporaryDirectory } from '../support/temporary-directory.js'
 const libraryUser = fileURLToPath(new URL('library-user-main.js', import.meta.url))
 const ownFiles = '--tls-cert-file tls/node.crt --tls-key-file tls/node.key --tls-ca-file tls/ca.crt'
 
-/** .ci/programs.sh puts the oldest versions that we test on the PATH. */
+/** .ci/programs.sh puts the oldest Deno that we test on the PATH. */
 function onPath(name: string, ...command: Runtime['command']): Runtime & { isMissing: boolean } {
   const { stdout } = spawnSync(command[0], ['--version'], { env: { ...process.env, ...quietRuntimes } })
   const version = /\d+\.\d+\.\d+/.exec(String(stdout))?.[0]
@@ -28,14 +28,12 @@ function onPath(name: string, ...command: Runtime['command']): Runtime & { isMis
 }
 
 const tried: (Runtime & { isMissing?: boolean })[] = [
-  onPath('Bun', 'bun'),
   onPath('Deno', 'deno', 'run', '--allow-all'),
   ...runtimes.filter(({ name }) => !name.startsWith('Node')),
 ]
 
-for (const { name, command, install, isMissing } of new Set(ciCases(tried, 0, -2, -1)))
+for (const { name, command, install, isMissing } of ciCases(tried, -2, -1))
   describe.skipIf(isMissing)(name, () => {
-    const isOldBun = name.startsWith('Bun 1.3.')
     let cwd: string
     const start = (...words: string[]) => new Program([...command, ...words], { cwd, env: quietRuntimes })
     const read = (file: string) => readFileSync(join(cwd, file))
@@ -123,13 +121,6 @@ for (const { name, command, install, isMissing } of new Set(ciCases(tried, 0, -2
       return { node, resp, http }
     }
 
-    if (isOldBun)
-      test('TLS ports are refused with the cause', async () => {
-        await expect(startWithTls('')).rejects.toThrow(
-          /--tls-cert-file does not work with this version of Bun 1.3.*newer version/,
-        )
-      })
-    else
       test('TLS ports serve commands and the client, and take a new certificate', async () => {
         const { node, resp, http } = await startWithTls('--tls-clients optional')
         await caskade(`put a hello --url https://127.0.0.1:${http} ${ownFiles}`)

@@ -40,6 +40,6 @@ export const runtimes: Runtime[] =
     ? [
         here,
         fromNpm('Bun 1.5.0', '@oven/bun-linux-x64@1.5.0', 'bin/bun'),
-        fromNpm('Deno 2.9.10', '@deno/linux-x64-glibc@2.9.10', 'deno', 'run', '--allow-all'),
+        fromNpm('Deno 2.9.11', '@deno/linux-x64-glibc@2.9.11', 'deno', 'run', '--allow-all'),
       ]
     : [here]

@@ -1,5 +1,4 @@
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
-import { createCache } from 'cache-manager'
 import Keyv from 'keyv'
 import * as vitest from 'vitest'
 import { KeyvCaskade } from './keyv.js'
@@ -29,23 +28,4 @@ test('a database that cannot be opened is an error of each call', async () => {
   const keyv = new Keyv({ store: new KeyvCaskade(open('redis://localhost')), throwOnErrors: true })
   await expect(keyv.get('a')).rejects.toThrow('unsupported URL scheme')
   await expect(keyv.set('a', 1)).rejects.toThrow('unsupported URL scheme')
-})
-
-test('cache-manager keeps its entries in a database', async () => {
-  const db = await open(':memory:')
-  const cache = createCache({ stores: [new Keyv({ store: new KeyvCaskade(db) })], ttl: 60_000 })
-  await cache.mset<unknown>([
-    { key: 'a', value: { name: 'Ada' } },
-    { key: 'b', value: 2 },
-  ])
-  expect(await cache.mget(['a', 'b', 'c'])).toEqual([{ name: 'Ada' }, 2, undefined])
-  const load = vitest.vi.fn(async () => 'loaded')
-  expect([await cache.wrap('c', load), await cache.wrap('c', load)]).toEqual(['loaded', 'loaded'])
-  expect(load).toHaveBeenCalledOnce()
-  await cache.del('a')
-  expect(await db.keys().toArray()).toEqual(['keyv:b', 'keyv:c'])
-  await cache.clear()
-  expect(await db.keys().toArray()).toEqual([])
-  await cache.disconnect()
-  await expect(db.get('a')).rejects.toMatchObject({ code: 'CASKADE_CLOSED' })
 })

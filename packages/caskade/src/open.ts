@@ -1,3 +1,4 @@
+import { checkNodeVersion } from '@caskade/engine/node-version'
 import { resolve } from 'node:path'
 import { checkOptionsObject, checkSignal, MemoryStore, type OpenOptions as StoreOptions } from '@caskade/engine'
 import { checkOpenOptions, describeValue, lazyImport, openWholeStore } from '@caskade/engine/internal'
@@ -133,6 +134,7 @@ async function openOnce(
   given: OpenOptions & RemoteOptions,
   lockWait: AbortSignal | undefined,
 ): Promise<Database<unknown, Key>> {
+  checkNodeVersion()
   checkOptionsObject('open', given)
   const { encoding, keyEncoding, maxmemory, maxmemoryPolicy, ...options } = given
   for (const [name, value] of Object.entries({ encoding, keyEncoding }))

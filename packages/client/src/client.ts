@@ -1,3 +1,4 @@
+import { checkNodeVersion } from '@caskade/engine/node-version'
 import { Buffer } from 'node:buffer'
 import {
   CaskadeError,
@@ -61,6 +62,7 @@ const operationsMax = 200_000
  * ```
  */
 export async function connect(url: string, options: ClientOptions = {}, call: CallOptions = {}): Promise<Client> {
+  checkNodeVersion()
   checkClientOptions(options)
   checkCall(call)
   const { seeds, user, password } = parseUrl(url)

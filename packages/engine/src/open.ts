@@ -1,3 +1,4 @@
+import { checkNodeVersion } from './io/node-version.js'
 import { randomBytes } from 'node:crypto'
 import { join, resolve } from 'node:path'
 import { BitcaskStore, bitcaskDefaults } from './bitcask/bitcask-store.js'
@@ -95,6 +96,7 @@ export const openStore = (directory: string, options: OpenOptions = {}): Promise
 
 /** Opens a store like `openStore`, but runs its background jobs on the threads of `pool`. */
 export async function openOn(pool: WorkerPool, directory: string, options: OpenOptions): Promise<Store> {
+  checkNodeVersion()
   checkOpenOptions(directory, options)
   const path = resolve(directory)
   try {

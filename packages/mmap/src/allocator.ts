@@ -17,16 +17,13 @@ export interface Allocator {
 /** `M_TRIM_THRESHOLD` and `M_MMAP_THRESHOLD` of malloc.h. */
 const [trimThreshold, mmapThreshold] = [-1, -3]
 
-/** Keeps the library handle alive, because Bun 1.3 crashes when it garbage-collects one. */
-let libc: import('koffi').LibraryHandle | undefined
-
 /**
  * Returns the controls of glibc's malloc, or `undefined` if this package is unavailable or the C library is not glibc.
  */
 export function allocator(): Allocator | undefined {
   if (unavailableReason() !== undefined) return undefined
   try {
-    libc ??= loadKoffi().load(null)
+    const libc = loadKoffi().load(null)
     const mallopt = libc.func('mallopt', 'int', ['int', 'int'])
     const trim = libc.func('malloc_trim', 'int', ['size_t'])
     return {

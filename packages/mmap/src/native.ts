@@ -139,12 +139,8 @@ function installedKoffi(): typeof import('koffi') {
   }
 }
 
-/** Keeps library handles alive, because Bun 1.3 crashes when it garbage-collects one. */
-const keptLibraries: unknown[] = []
-
 function bind(koffi: typeof import('koffi'), constants: PlatformConstants): Native {
   const libc = koffi.load(null)
-  keptLibraries.push(libc)
   const pageSize = libc.func('sysconf', 'long', ['int'])(constants.pageSizeName) as number
   return {
     mmap: libc.func('mmap', 'intptr_t', ['intptr_t', 'size_t', 'int', 'int', 'int', 'int64_t']),

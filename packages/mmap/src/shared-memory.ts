@@ -22,8 +22,6 @@ export interface SharedMemory {
 }
 
 interface SharedMemoryCalls {
-  /** Keeps the library handle alive, because Bun 1.3 crashes when it garbage-collects one. */
-  readonly libc: unknown
   open(name: string, flags: number, modeType: 'int', mode: number): number
   unlink(name: string): number
   truncate(fd: number, length: number): number
@@ -37,7 +35,6 @@ function bind(): SharedMemoryCalls {
   try {
     const libc = loadKoffi().load(null)
     return {
-      libc,
       // shm_open is variadic on macOS, where arm64 passes variadic arguments on the stack.
       open: libc.func('int shm_open(const char *name, int flags, ...)'),
       unlink: libc.func('int shm_unlink(const char *name)'),

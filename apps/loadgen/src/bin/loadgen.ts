@@ -1,6 +1,11 @@
 #!/usr/bin/env node
-import pc from 'picocolors'
-import { loadgenMain } from '../loadgen-cli.js'
+// A named import would keep an old Node from reaching the check of its version.
+import util from 'node:util'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
+
+exitOnOldNode()
+const { loadgenMain } = await import('../loadgen-cli.js')
+avoidMiscompiledLoops()
 
 const interrupt = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -10,10 +15,8 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     interrupt.abort()
   })
 }
-// Left to itself, picocolors would also colour files and pipes on Windows, and wherever `CI` is set.
-const paint = pc.createColors(
-  pc.isColorSupported && (process.stdout.isTTY === true || Boolean(process.env.FORCE_COLOR)),
-)
+const styled = (style: 'bold' | 'dim' | 'red' | 'yellow') => (text: string) => util.styleText(style, text)
+const paint = { bold: styled('bold'), dim: styled('dim'), red: styled('red'), yellow: styled('yellow') }
 process.exitCode = await loadgenMain(
   process.argv.slice(2),
   { out: (text) => console.log(text), note: (text) => console.error(text), paint },

@@ -1,6 +1,5 @@
 // Bun and Deno accept all `node:tls` options but ignore some, so a node tests the features that it needs before it
 // starts.
-import { createServer } from 'node:https'
 import { hasPeerTls } from '@caskade/cluster'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
@@ -9,12 +8,7 @@ const { bun, deno } = process.versions
 const runtimeName = bun === undefined ? `Deno ${deno}` : `Bun ${bun}`
 
 /** Throws a `ConfigError` if Bun or Deno lacks a TLS feature that the configuration needs. */
-export async function checkTlsOfRuntime({ clusterSecret, tls }: NodeConfig): Promise<void> {
-  if (tls !== undefined && !('setSecureContext' in createServer()))
-    throw new ConfigError(
-      `--tls-cert-file does not work with this version of ${runtimeName}: ` +
-        'use a newer version or Node.js, or terminate TLS in a proxy',
-    )
+export async function checkTlsOfRuntime({ clusterSecret }: NodeConfig): Promise<void> {
   if (clusterSecret !== undefined && clusterSecret.tls !== 'off' && !(await hasPeerTls()))
     throw new ConfigError(
       `${runtimeName} does not support TLS with pre-shared keys, which a cluster secret requires: run the ` +

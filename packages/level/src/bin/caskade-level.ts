@@ -1,4 +1,7 @@
 #!/usr/bin/env node
-import { convertCli } from '../convert/convert-cli.js'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
 
+exitOnOldNode()
+const { convertCli } = await import('../convert/convert-cli.js')
+avoidMiscompiledLoops()
 process.exitCode = await convertCli(process.argv.slice(2), process.cwd(), { out: process.stdout, err: process.stderr })

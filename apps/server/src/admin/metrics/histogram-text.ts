@@ -15,7 +15,7 @@ const labelText = (labels: Record<string, string>): string =>
     .join(',')
 
 /**
- * Formats a histogram in the Prometheus text format. This is needed because prom-client's histograms cannot be set from
+ * Formats a histogram in the Prometheus text format. This is needed because the client library's histograms cannot be set from
  * existing counts.
  */
 export function histogramText(name: string, help: string, series: Iterable<Series>): string {

@@ -1,4 +1,4 @@
-import { Histogram, Registry } from 'prom-client'
+import { Histogram, Registry } from '@prometheus-io/client'
 import { expect, test } from 'vitest'
 import { histogramText } from './histogram-text.js'
 import { storeMetric } from './node-metrics.js'
@@ -12,7 +12,7 @@ test.each([
   expect(storeMetric(detail, rawValue)).toEqual({ name, value })
 })
 
-test('a histogram has the text that prom-client gives it', async () => {
+test('a histogram has the text that the Prometheus client gives it', async () => {
   const registry = new Registry()
   const [name, help] = ['wait_seconds', 'How long it took.']
   const labels = { route: '/a "b" \\ c\n', method: 'GET' }
@@ -35,6 +35,6 @@ test('a histogram has the text that prom-client gives it', async () => {
       ],
     },
   ])
-  // prom-client puts `le` before the other labels.
+  // The client puts `le` before the other labels.
   expect(ours).toBe((await registry.metrics()).replace(/\{(le="[^"]*"),(.*)\}/g, '{$2,$1}'))
 })

@@ -1,5 +1,5 @@
 import type { TaskStatus } from '@caskade/engine/internal'
-import { Counter, Gauge, type Registry } from 'prom-client'
+import { Counter, Gauge, type Registry } from '@prometheus-io/client'
 
 const metrics: readonly (readonly [name: string, help: string, read: (task: TaskStatus) => number])[] = [
   ['running', '1 while a round of the background task runs.', ({ state }) => Number(state === 'running')],

@@ -1,4 +1,4 @@
-import picocolors from 'picocolors'
+import { styleText } from 'node:util'
 import { progressText, transferText } from '../../admin/live/transfer-tracker.js'
 import { keyText, type RankedKey, type Update } from '../../admin/live/update.js'
 import { bytesText, clockText, countText, latencyText } from '../../number-text.js'
@@ -54,14 +54,13 @@ export function screenLines({ url, updates, problem, columns, rows, hasColors }:
         ...wrapped(advice, 'dim'),
       ]),
     )
-  const colors = picocolors.createColors(hasColors)
   return sections
     .flatMap((section): Line[] => (section.length === 0 ? [] : [[''], ...section]))
     .slice(1, rows + 1)
     .map(([text, style]) => {
       const safe = printable(text)
       const line = safe.length > columns ? `${safe.slice(0, columns - 1)}…` : safe
-      return style === undefined ? line : colors[style](line)
+      return style === undefined || !hasColors ? line : styleText(style, line, { validateStream: false })
     })
 }
 
