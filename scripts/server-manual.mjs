@@ -3,6 +3,7 @@ import { cpSync, globSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './pnpm.mjs'
 
-const [from, to] = [join(root, 'docs'), join(root, 'apps/server/dist/manual')]
+const to = join(root, 'apps/server/dist/manual')
+const pages = ['docs/**/*.md', '{CHANGELOG,KNOWN-ISSUES,SECURITY}.md', '{apps,packages}/*/README.md']
 rmSync(to, { recursive: true, force: true })
-for (const page of globSync('**/*.md', { cwd: from })) cpSync(join(from, page), join(to, page))
+for (const page of globSync(pages, { cwd: root })) cpSync(join(root, page), join(to, page))

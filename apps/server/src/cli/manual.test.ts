@@ -21,6 +21,17 @@ test.each([
   expect(await caskade(['manual', name])).toEqual({ code: 0, out: page, err: '' })
 })
 
+test.each([
+  ['../../packages/caskade/README.md', 'packages/caskade/README.md'],
+  ['../level/README.md', 'packages/level/README.md'],
+  ['../../apps/loadgen/README.md', 'apps/loadgen/README.md'],
+  ['../KNOWN-ISSUES.md', 'KNOWN-ISSUES.md'],
+  ['SECURITY', 'SECURITY.md'],
+])('manual finds a page outside docs/ as %s', async (name, path) => {
+  const out = readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8')
+  expect(await caskade(['manual', name])).toEqual({ code: 0, out, err: '' })
+})
+
 test('manual prefers the page with the given path to others with its file name', async () => {
   expect((await caskade(['manual', 'README'])).out).toMatch(/^# The Caskade manual\n/)
   expect((await caskade(['manual', '../runbooks/README.md'])).out).toMatch(/^# Runbooks\n/)
@@ -49,7 +60,9 @@ test('manual without a page lists the pages with their titles', async () => {
 
 test.each([
   ['damaged-membr', 'no page damaged-membr (did you mean damaged-member.md?): "caskade manual" lists all pages'],
-  ['../CONTRIBUTING.md', 'no page ../CONTRIBUTING.md: "caskade manual" lists all pages'],
+  ['../CONTRIBUTING.md', "CONTRIBUTING.md is not part of the manual: read it in Caskade's repository"],
+  ['../../bench/README.md', "bench/README.md is not part of the manual: read it in Caskade's repository"],
+  ['../../etc/passwd', 'no page ../../etc/passwd: "caskade manual" lists all pages'],
   ['other/README.md', 'several pages are named README.md: choose one of README.md, '],
   ['damaged-member#load', 'has no section #load: omit it for the whole page, or choose one of #a-node-has-corrupt-'],
 ])('manual refuses %s, and says what to type instead', async (name, message) => {

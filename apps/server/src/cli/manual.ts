@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { nearestName } from '@caskade/engine/internal'
@@ -6,18 +6,23 @@ import type { Command } from './command-context.js'
 import { CliError, exitCode } from './exit-code.js'
 import { Table } from './output/table.js'
 
-/** The directory of the pages: `docs/` in a clone, and in a package the copy that scripts/server-manual.mjs makes. */
+/** The directory `docs/` of a clone, or of the copy in a package that scripts/server-manual.mjs makes. */
 const directory = fileURLToPath(
   existsSync(new URL('../../src/', import.meta.url))
     ? new URL('../../../../docs/', import.meta.url)
-    : new URL('../../dist/manual/', import.meta.url),
+    : new URL('../../dist/manual/docs/', import.meta.url),
 )
 
-const pageNames = (): string[] =>
-  readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.md'))
+const pagesMatching = (...patterns: string[]): string[] =>
+  globSync(patterns, { cwd: directory })
     .map((name) => name.replaceAll('\\', '/'))
     .sort()
+
+/** The pages of `docs/`, and then the pages for users that are outside it. Each is named by its path from there. */
+const pageNames = (): string[] => [
+  ...pagesMatching('**/*.md'),
+  ...pagesMatching('../{CHANGELOG,KNOWN-ISSUES,SECURITY}.md', '../{apps,packages}/*/README.md'),
+]
 
 const readPage = (page: string): string => readFileSync(join(directory, page), 'utf8')
 
@@ -29,6 +34,10 @@ function findPage(given: string): string {
   const pages = pageNames()
   const path = `${given.replace(/^(\.\.?\/|docs\/)+|\.md$/g, '')}.md`
   if (pages.includes(path)) return path
+  const byFolder = pages.filter((page) => page.endsWith(`/${path}`))
+  if (byFolder.length === 1) return byFolder[0]!
+  if (/^(?:bench\/|test\/|(?:ARCHITECTURE|CONTRIBUTING)\.md$)/.test(path))
+    throw new CliError(exitCode.usage, `${path} is not part of the manual: read it in Caskade's repository`)
   const name = posix.basename(path)
   const found = pages.filter((page) => posix.basename(page) === name)
   if (found.length === 1) return found[0]!
