@@ -5,6 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installedCommandSuite } from './installed-command-suite.js'
+import { latestNpm } from './runtimes.js'
 import { unusableFilesIn } from './unusable-files.js'
 
 // The installation of the README. npm builds the latest commit, without the uncommitted changes of this checkout.
@@ -21,7 +22,7 @@ beforeAll(async () => {
   writeFileSync(join(project.path, 'package.json'), '{}')
   const commit = (await run('git', ['rev-parse', 'HEAD'], { cwd: root })).stdout.trim()
   const flags = ['--allow-git=root', '--prefer-offline', '--no-audit', '--no-fund', '--no-engine-strict']
-  await run('npm', ['install', ...flags, `git+${root.href.slice(0, -1)}#${commit}`], options)
+  await run('npx', [...latestNpm, 'install', ...flags, `git+${root.href.slice(0, -1)}#${commit}`], options)
 }, 900_000)
 
 test('the installed library keeps a record', async () => {

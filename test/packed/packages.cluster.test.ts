@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { withStore } from '../backup/object-stores.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
 import { installedCommandSuite, userWithCredentials } from './installed-command-suite.js'
-import { quietRuntimes, runtimes } from './runtimes.js'
+import { latestNpm, quietRuntimes, runtimes } from './runtimes.js'
 import { unreachableTypesIn, unusableFilesIn } from './unusable-files.js'
 
 // The published packages as users get them: packed, installed by npm, and run by every runtime that we support.
@@ -35,7 +35,9 @@ beforeAll(async () => {
   writeFileSync(join(project, 'package.json'), '{}')
   const files = readdirSync(tarballs).map((name) => join(tarballs, name))
   const flags = ['--prefer-offline', '--no-audit', '--no-fund']
-  await run('npm', ['install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6'], { cwd: project })
+  await run('npx', [...latestNpm, 'install', ...flags, ...files, 'esbuild@0.28.2', 'ioredis@6', 'jest@30'], {
+    cwd: project,
+  })
 })
 
 const tarballOf = (name: string) =>
@@ -120,6 +122,18 @@ describe.each(ciCases(runtimes, 0))('$name', ({ install, command }) => {
       import('@caskade/engine').then((module) => console.log(module.MemoryStore === MemoryStore))`
     expect(await runProgram(command, 'cjs', text)).toBe('true\n')
   })
+})
+
+test('every library works under Jest, which loads CommonJS into a realm of its own', async () => {
+  const tests = Object.entries(uses).map(([name, use], i) => {
+    const directory = JSON.stringify(join(temporary.path, `store-jest-${i}`))
+    const required = use.replaceAll('await import(', 'require(')
+    return `test('${name}', async () => expect(await (${required})(require('${name}'), ${directory})).toBe(true))`
+  })
+  writeFileSync(join(project, 'libraries.test.js'), tests.join('\n'))
+  const flags = ['--json', '--no-cache', '--no-watchman', '--testTimeout=120000']
+  const { stdout } = await run(join(project, 'node_modules/.bin/jest'), flags, { cwd: project, env })
+  expect(JSON.parse(stdout)).toMatchObject({ numPassedTests: tests.length, success: true })
 })
 
 test.each(['esm', 'cjs'])(

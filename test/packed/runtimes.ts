@@ -17,6 +17,9 @@ export const quietRuntimes: NodeJS.ProcessEnv = {
   DENO_NO_UPDATE_CHECK: '1',
 }
 
+/** The arguments with which `npx` runs npm 12. Node 26 comes with npm 11. */
+export const latestNpm: string[] = ['--yes', '--prefer-offline', 'npm@12']
+
 const tools = fileURLToPath(new URL('../../../.tools/runtimes', import.meta.url))
 
 /** A runtime whose binary is in a package of npm: fetched once, into `.tools`. */
