@@ -39,6 +39,19 @@ describe('each rule finds a violation', () => {
     expect(found(rules.layersPointDown, manifest('apps/server', '@caskade/server'), below)).toEqual([])
   })
 
+  test.each([
+    ['let n = 0; const add = () => { n++ }; for (;;) { n = 0; add() }', true],
+    ['let n = 0; while (n < 9) { n += 1; list.forEach(() => { [n] = list }) }', true],
+    ['function skip() { at += 2 }; for (const item of list) at++', true],
+    ['let n = 0; const add = () => { n++ }; n = 1; for (;;) add()', false],
+    ['let n = 0; const read = () => n; for (;;) n = read()', false],
+    ['let n = 0; const other = (n) => { n++ }; for (;;) n++', false],
+    ['const state = { n: 0 }; const add = () => { state.n++ }; for (;;) state.n = 0', false],
+  ])('a loop that V8 may miscompile: %s', (body, isFound) => {
+    const planted = { path: 'packages/engine/src/loop.ts', text: `function f(at: number) { ${body} }` }
+    expect(found(rules.noMiscompiledLoops, planted)).toEqual(isFound ? [planted.path] : [])
+  })
+
   test('a dependency on a higher or equal layer, or on an unknown package', () => {
     const planted = [
       manifest('packages/engine', '@caskade/engine', { '@caskade/server': 'workspace:^' }),

@@ -1,8 +1,8 @@
-import { expect, test, vi } from 'vitest'
-import { KeyvCaskade } from 'caskade/keyv'
-import { open } from 'caskade'
 import { createCache } from 'cache-manager'
+import { open } from 'caskade'
+import { KeyvCaskade } from 'caskade/keyv'
 import Keyv from 'keyv'
+import { expect, test, vi } from 'vitest'
 import { keyvSuite } from './keyv-suite.js'
 
 const encode = (text: string) => Buffer.from(text).toString('base64')
@@ -30,7 +30,7 @@ test('cache-manager keeps its entries in a database', async () => {
   expect([await cache.wrap('c', load), await cache.wrap('c', load)]).toEqual(['loaded', 'loaded'])
   expect(load).toHaveBeenCalledOnce()
   await cache.del('a')
-  expect(await db.keys().toArray()).toEqual(['keyv:b', 'keyv:c'])
+  expect(await db.keys().toArray()).toEqual(['keyv::b', 'keyv::c'])
   await cache.clear()
   expect(await db.keys().toArray()).toEqual([])
   await cache.disconnect()

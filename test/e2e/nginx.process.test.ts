@@ -1,10 +1,9 @@
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders, type IncomingMessage, type RequestListener, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
 import { freePort, freePorts } from '@caskade/loadgen/testing'
-import { ServerProcess } from '@caskade/server/processes'
+import { ServerProcess, streamLines } from '@caskade/server/processes'
 import { createTestCluster, type TestCluster } from '@caskade/server/testing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { button, hasChromium, startBrowser } from '../page/browser.js'
@@ -46,9 +45,7 @@ const refusal = (status: number, code: string): object => ({ status, text: expec
 
 /** The returned function waits for the next line that contains a text. */
 function linesOf(response: IncomingMessage): (part: string) => Promise<string> {
-  const lines = createInterface(response.on('error', () => {}))
-    .on('error', () => {})
-    [Symbol.asyncIterator]()
+  const lines = streamLines(response.on('error', () => {}))
   return async (part) => {
     for (let line = await lines.next(); !line.done; line = await lines.next())
       if (line.value.includes(part)) return line.value

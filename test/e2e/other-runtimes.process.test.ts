@@ -121,20 +121,20 @@ for (const { name, command, install, isMissing } of ciCases(tried, -2, -1))
       return { node, resp, http }
     }
 
-      test('TLS ports serve commands and the client, and take a new certificate', async () => {
-        const { node, resp, http } = await startWithTls('--tls-clients optional')
-        await caskade(`put a hello --url https://127.0.0.1:${http} ${ownFiles}`)
-        expect(await run(libraryUser, `caskades://127.0.0.1:${resp}`, 'tls/ca.crt')).toBe('done\n')
-        await caskade('cert issue node localhost 127.0.0.1')
-        node.child.kill('SIGHUP')
-        await node.printed(/certificate-reloaded/)
-        for (const port of [resp, http]) {
-          const socket = connectTls({ port, host: '127.0.0.1', ca: read('tls/ca.crt') })
-          await once(socket, 'secureConnect')
-          expect(socket.getPeerCertificate().raw).toEqual(new X509Certificate(read('tls/node.crt')).raw)
-          socket.destroy()
-        }
-      })
+    test('TLS ports serve commands and the client, and take a new certificate', async () => {
+      const { node, resp, http } = await startWithTls('--tls-clients optional')
+      await caskade(`put a hello --url https://127.0.0.1:${http} ${ownFiles}`)
+      expect(await run(libraryUser, `caskades://127.0.0.1:${resp}`, 'tls/ca.crt')).toBe('done\n')
+      await caskade('cert issue node localhost 127.0.0.1')
+      node.child.kill('SIGHUP')
+      await node.printed(/certificate-reloaded/)
+      for (const port of [resp, http]) {
+        const socket = connectTls({ port, host: '127.0.0.1', ca: read('tls/ca.crt') })
+        await once(socket, 'secureConnect')
+        expect(socket.getPeerCertificate().raw).toEqual(new X509Certificate(read('tls/node.crt')).raw)
+        socket.destroy()
+      }
+    })
 
     test('nodes with a secret are refused with the cause, and form a cluster as advised', async () => {
       const secret = '--cluster-secret-file tls/cluster-secret --partitions 4'

@@ -1,4 +1,4 @@
-import { execFile, spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -15,10 +15,13 @@ test('under the permission model, a directory is refused unchanged, and memory a
   using served = new TemporaryDirectory()
   await using node = await ServerProcess.start({ directory: served.path })
   await (await open(join(directory.path, 'old'))).close()
-  const known = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
   const flags = [
-    known('--permission') ? '--permission' : '--experimental-permission',
-    ...['--allow-fs-read=*', '--allow-fs-write=*', '--allow-addons', '--allow-worker', '--allow-net'].filter(known),
+    '--permission',
+    '--allow-fs-read=*',
+    '--allow-fs-write=*',
+    '--allow-addons',
+    '--allow-worker',
+    '--allow-net',
   ]
   const program = `import { open } from 'caskade'
     const use = (db) => db.put('a', 1).then(() => db.close()).then(() => 'works')
@@ -32,11 +35,9 @@ test('under the permission model, a directory is refused unchanged, and memory a
   const before = readdirSync(directory.path, { recursive: true })
   const args = [...flags, '--input-type=module', '-e', program, ...targets]
   const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: import.meta.dirname })
-  // Older versions of Node allow fsync.
-  const isDenied = spawnSync(process.execPath, [...flags, '-e', 'fs.fsyncSync(1)']).stderr.includes('ERR_ACCESS_DENIED')
-  const ofDirectory = isDenied ? expect.stringContaining('run without --permission') : 'works'
+  const ofDirectory = expect.stringContaining('run without --permission')
   expect(stdout.trim().split('\n')).toEqual(['works', 'works', ofDirectory, ofDirectory])
-  if (isDenied) expect(readdirSync(directory.path, { recursive: true })).toEqual(before)
+  expect(readdirSync(directory.path, { recursive: true })).toEqual(before)
 })
 
 test.runIf(process.platform === 'linux').each([

@@ -1,6 +1,6 @@
 import assert from 'node:assert'
-import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
+import { streamLines } from '@caskade/server/processes'
 
 /** A line of `GET /api/v1/changes`. */
 export interface StreamedChange {
@@ -23,7 +23,7 @@ export async function changesUpTo(
   if (!response.ok) assert.fail(await response.text())
   const input = Readable.fromWeb(response.body!)
   const changes: StreamedChange[] = []
-  for await (const line of createInterface({ input })) {
+  for await (const line of streamLines(input)) {
     const change: StreamedChange = JSON.parse(line)
     assert.notEqual(change.type, 'error', line)
     if (change.type !== 'progress') changes.push(change)

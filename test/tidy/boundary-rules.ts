@@ -1,5 +1,6 @@
 import { posix } from 'node:path'
 import { anchorsOf } from './markdown.js'
+import { noMiscompiledLoops } from './miscompiled-loops.js'
 import { codeOnly, imports, isTest, packageDirectory, type SourceFile } from './source-tree.js'
 
 export interface Violation {
@@ -141,6 +142,7 @@ const serverRows = [
     'manual-page.ts',
     'node-flags.ts',
     'installed-files.ts',
+    'line-separators.ts',
     'number-text.ts',
     'resident-memory.ts',
     'schema-type.ts',
@@ -366,4 +368,5 @@ export const rules = {
   importsCanBeRetried,
   protocolGatesHaveNames,
   namesArePlain,
+  noMiscompiledLoops,
 }

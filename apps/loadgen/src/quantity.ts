@@ -11,13 +11,19 @@ export function parseCount(name: string, text: string, min: number, max = Number
   return count
 }
 
-const unitsMs: Record<string, number> = { '': 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** Parses a duration such as `500ms`, `10s`, `2m` or `1h` into milliseconds. A bare number means seconds. */
+/** Parses a duration such as `500ms`, `10m`, `1.5h` or `7d` into milliseconds. Returns `undefined` if it is invalid. */
+export function durationOf(text: string): number | undefined {
+  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|[smhd])$/.exec(text.trim()) ?? []
+  return unit === undefined ? undefined : Math.round(Number(count) * unitMs[unit as keyof typeof unitMs])
+}
+
+/** Parses the duration of the flag `name`. A bare number means seconds. */
 export function parseDuration(name: string, text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim())
-  if (match === null) throw new Error(`${name} must be a time such as 10s, 500ms or 2m, got '${text}'`)
-  return Number(match[1]) * unitsMs[match[2] ?? '']!
+  const ms = durationOf(text.replace(/\d(?=\s*$)/, '$&s'))
+  if (ms === undefined) throw new Error(`${name} must be a time such as 10s, 500ms or 2m, got '${text}'`)
+  return ms
 }
 
 /** Parses a number from 0 to 1. */

@@ -22,17 +22,17 @@ export function countKeys(list: Uint8Array, { pointMs, nowMs }: CountTimes): Key
   let [records, expiredRecords] = [0, 0]
   let siblingKey: Uint8Array | undefined
   /** When the current key expires. */
-  let endMs = Number.NEGATIVE_INFINITY
+  const current = { endMs: Number.NEGATIVE_INFINITY }
   const countKey = (): void => {
-    if (endMs > nowMs) records++
-    else if (endMs > pointMs) [records, expiredRecords] = [records + 1, expiredRecords + 1]
-    endMs = Number.NEGATIVE_INFINITY
+    if (current.endMs > nowMs) records++
+    else if (current.endMs > pointMs) [records, expiredRecords] = [records + 1, expiredRecords + 1]
+    current.endMs = Number.NEGATIVE_INFINITY
   }
   for (const cursor = new RecordCursor(list); cursor.next();) {
     if (siblingKey === undefined || cursor.compareKey(siblingKey) !== 0) countKey()
     siblingKey = cursor.kind === 'sibling' ? cursor.key : undefined
     if (cursor.isCounted && cursor.compareKey(restoreKeyBytes) !== 0)
-      endMs = Math.max(endMs, cursor.expiresAt || Number.POSITIVE_INFINITY)
+      current.endMs = Math.max(current.endMs, cursor.expiresAt || Number.POSITIVE_INFINITY)
   }
   countKey()
   return { records, expiredRecords }

@@ -1,4 +1,11 @@
-import { createHash, createPrivateKey, createPublicKey, type KeyObject, randomBytes } from 'node:crypto'
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto'
 import { BackupError } from './errors.js'
 
 /**
@@ -25,12 +32,7 @@ const privateKeyStart = Buffer.from('302e020100300506032b656e04220420', 'hex')
 const privateKeyOf = (raw: Buffer): KeyObject =>
   createPrivateKey({ format: 'der', type: 'pkcs8', key: Buffer.concat([privateKeyStart, raw]) })
 
-/**
- * Creates an X25519 private key from 32 random bytes. It avoids `generateKeyPairSync`, which can deadlock in Node 20:
- * the generated key shares a lock with Node's internal key generation job, and the garbage collector may free that job
- * while the key is being exported.
- */
-export const newPrivateKey = (): KeyObject => privateKeyOf(randomBytes(32))
+export const newPrivateKey = (): KeyObject => generateKeyPairSync('x25519').privateKey
 
 /**
  * Generates a pair of backup keys, each as the text of a key file. `writeKey` can write backups but not read them, and

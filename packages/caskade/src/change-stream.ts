@@ -3,6 +3,7 @@ import type { StoredRecord } from '@caskade/client'
 import {
   EventTurn,
   followHistory,
+  keptBuffer,
   type ListedRecord,
   type StoreHistory,
   type StreamEvent,
@@ -104,6 +105,6 @@ function changeOf<K extends Key>(event: StreamEvent, decoder: RecordDecoder<K>):
     }
   if (type === 'delete') return { type: 'del', key: decoder.key(key), version, cursor, last }
   if (type !== 'deleteRange') return { type, cursor, last }
-  const lt = value.length === 0 ? undefined : Buffer.from(value)
-  return { type: 'clear', gte: Buffer.from(key), lt, version, cursor, last }
+  const lt = value.length === 0 ? undefined : keptBuffer(value)
+  return { type: 'clear', gte: keptBuffer(key), lt, version, cursor, last }
 }

@@ -195,6 +195,6 @@ export class RecordDecoder<K extends Key> {
     if (type === 'delete') return { type: 'del', key: this.key(change.key), version }
     // Watchers share a change, so each gets its own bytes.
     const { gte, lt } = change.range
-    return { type: 'clear', gte: Buffer.from(gte!), lt: lt && Buffer.from(lt), version }
+    return { type: 'clear', gte: keptBuffer(gte!), lt: lt && keptBuffer(lt), version }
   }
 }

@@ -4,6 +4,7 @@ import {
   isDerivedChange,
   isOfCollection,
   isPageKey,
+  keptBuffer,
   type Store,
   versionMin,
   withoutHead,
@@ -42,7 +43,7 @@ export class StoreWatchers {
         onEnd: (error) => this.#end(error),
       })
     }
-    const watcher: Watcher = { prefix: Buffer.from(prefix), queue: new WatchQueue(signal, () => this.#remove(watcher)) }
+    const watcher: Watcher = { prefix: keptBuffer(prefix), queue: new WatchQueue(signal, () => this.#remove(watcher)) }
     this.#watchers.add(watcher)
     if (signal?.aborted) watcher.queue.cancel()
     return watcher.queue

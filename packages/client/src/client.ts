@@ -1,16 +1,17 @@
-import { checkNodeVersion } from '@caskade/engine/node-version'
 import { Buffer } from 'node:buffer'
 import {
   CaskadeError,
   checkDeletedBounds,
   checkKey,
   type KeyRange,
+  keptBuffer,
   type StoreHistory,
   type StoreIndexes,
   slotCount,
   slotOfKey,
 } from '@caskade/engine'
 import { typeError } from '@caskade/engine/internal'
+import { checkNodeVersion } from '@caskade/engine/node-version'
 import { ClusterClears } from './cluster-clears.js'
 import { ClusterMap } from './cluster-map.js'
 import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-calls.js'
@@ -385,7 +386,7 @@ export class Client implements AsyncDisposable {
     if (!isData(prefix)) throw typeError('prefix', 'a string or a Uint8Array', prefix)
     checkCall(call)
     if (this.#closing !== undefined) throw closed()
-    const watch = this.#watches.add(Buffer.from(prefix), multiMaster !== false, call)
+    const watch = this.#watches.add(keptBuffer(Buffer.from(prefix)), multiMaster !== false, call)
     this.#requests.holdUntil(watch.ready)
     return watch
   }

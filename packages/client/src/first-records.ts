@@ -1,15 +1,17 @@
-import { Buffer } from 'node:buffer'
-import { compareBytes } from '@caskade/engine'
+import type { Buffer } from 'node:buffer'
+import { compareBytes, ownedCopy } from '@caskade/engine'
 import type { Sibling, StoredRecord } from './records.js'
 
-const copyOfSibling = ({ value, tag }: Sibling): Sibling => ({ value: Buffer.from(value), tag })
+const copyOfBytes = (bytes: Uint8Array): Buffer => ownedCopy(bytes, 0, bytes.length) as Buffer
+
+const copyOfSibling = ({ value, tag }: Sibling): Sibling => ({ value: copyOfBytes(value), tag })
 
 /** Copies a record's bytes, so that it does not keep its page's buffer in memory. */
 const copyOf = (record: StoredRecord): StoredRecord => ({
   ...record,
   ...copyOfSibling(record),
-  key: Buffer.from(record.key),
-  context: record.context && Buffer.from(record.context),
+  key: copyOfBytes(record.key),
+  context: record.context && copyOfBytes(record.context),
   siblings: record.siblings?.map(copyOfSibling),
 })
 

@@ -12,6 +12,19 @@ export type RespValue<Failure> = Buffer | number | null | Failure | RespValue<Fa
 /** Maximum RESP framing for one element: a type byte, a length of up to ten digits, and two CRLFs. */
 const frameBytesMax = 15
 
+function writeLineEnd(bytes: Buffer, at: number): number {
+  bytes[at] = 13
+  bytes[at + 1] = 10
+  return at + 2
+}
+
+function writeHeader(bytes: Buffer, at: number, typeByte: number, count: number): number {
+  const digits = `${count}`
+  bytes[at] = typeByte
+  for (let i = 0; i < digits.length; i++) bytes[at + 1 + i] = digits.charCodeAt(i)
+  return writeLineEnd(bytes, at + 1 + digits.length)
+}
+
 export function encodeCommands(commands: readonly Args[]): Buffer {
   let capacity = 0
   for (const args of commands) {
@@ -20,24 +33,13 @@ export function encodeCommands(commands: readonly Args[]): Buffer {
   }
   const bytes = Buffer.allocUnsafe(capacity)
   let at = 0
-  const endLine = () => {
-    bytes[at++] = 13
-    bytes[at++] = 10
-  }
-  const header = (typeByte: number, count: number) => {
-    const digits = `${count}`
-    bytes[at++] = typeByte
-    for (let i = 0; i < digits.length; i++) bytes[at++] = digits.charCodeAt(i)
-    endLine()
-  }
   for (const args of commands) {
-    header(42, args.length)
+    at = writeHeader(bytes, at, 42, args.length)
     for (const arg of args) {
       const encoded = typeof arg === 'string' ? Buffer.from(arg) : arg
-      header(36, encoded.length)
+      at = writeHeader(bytes, at, 36, encoded.length)
       bytes.set(encoded, at)
-      at += encoded.length
-      endLine()
+      at = writeLineEnd(bytes, at + encoded.length)
     }
   }
   return bytes.subarray(0, at)

@@ -4,6 +4,7 @@ export {
   copyWide,
   keptBuffer,
   OwnedMemory,
+  ownedBuffer,
   ownedCopy,
   ownedMemory,
   ownedTogetherMax,

@@ -7,6 +7,7 @@ import {
   encryptStore,
   expiryAfter,
   isOfCollection,
+  ownedCopy,
   rangesSparingPages,
   repairStore,
   type Store,
@@ -699,7 +700,7 @@ const only = async <T>(results: Promise<T[]>): Promise<T> => yieldIfDue((await r
 const copyValue = (
   { bytes, valueStart, valueEnd }: Pick<BorrowedRecord, 'bytes' | 'valueStart' | 'valueEnd'>,
   asText: boolean,
-): Encoded => (asText ? textOf(bytes, valueStart, valueEnd) : Buffer.from(bytes.subarray(valueStart, valueEnd)))
+): Encoded => (asText ? textOf(bytes, valueStart, valueEnd) : ownedCopy(bytes, valueStart, valueEnd))
 
 function checkLocation(location: string): void {
   if (typeof location !== 'string' || location === '')

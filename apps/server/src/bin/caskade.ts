@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
 import { constants } from 'node:os'
 import { fileURLToPath } from 'node:url'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
 import { endOnStopSignals } from '../cli/stop-signals.js'
 import { restartWithNodeFlags } from '../node-flags.js'
 
@@ -12,6 +12,5 @@ if (/^(?:server$|--(?!help|version|url))/.test(process.argv[2] ?? 'server'))
   restartWithNodeFlags(fileURLToPath(import.meta.url))
 if (process.pid === 1) endOnStopSignals((signal) => 128 + constants.signals[signal])
 const { main, standardStreams, withCommand } = await import('#command')
-avoidMiscompiledLoops()
 const args = withCommand(process.argv.slice(2))
-process.exitCode = await main(args, standardStreams(args[0] === 'server'), process.env)
+process.exitCode = await main(args, standardStreams(args[0] === 'server'), process.env, avoidMiscompiledLoops)

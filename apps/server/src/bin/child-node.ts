@@ -1,13 +1,12 @@
 // Entry point of a `ChildNode` process. The process exits when its parent does, even after `kill -9`.
-import { avoidMiscompiledLoops } from '@caskade/engine/node-version'
+
 import { once } from 'node:events'
 import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { avoidMiscompiledLoops } from '@caskade/engine/node-version'
 import { main } from '#command'
 import type { Parent } from '../cli/command-context.js'
 import type { ChildMessage } from '../cli/server/child-node.js'
-
-avoidMiscompiledLoops()
 
 const isDemo = process.argv[2] === 'demo'
 // The empty callback discards the error that `process.send` would emit if the parent has exited.
@@ -43,5 +42,10 @@ const parent: Parent = {
   ...(isDemo && { killDemoNode: (node) => send({ kill: node }) }),
 }
 process.exit(
-  await main(['server'], { out: process.stdout, err: process.stderr, input: process.stdin, parent }, process.env),
+  await main(
+    ['server'],
+    { out: process.stdout, err: process.stderr, input: process.stdin, parent },
+    process.env,
+    avoidMiscompiledLoops,
+  ),
 )

@@ -105,7 +105,7 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     arguments: [
       [
         '[file]',
-        'NDJSON, a JSON array, CSV, a DynamoDB export or a Redis dump.rdb, optionally gzipped; - is standard input',
+        'NDJSON, a JSON array, CSV, a DynamoDB export or a Redis dump.rdb, also with gzip or zstd; - is standard input',
       ],
     ],
     help: 'Import records from a file or a running Redis; rerun the command to resume after an interruption',
@@ -119,7 +119,10 @@ export const commandDefinitions: readonly CommandDefinition[] = [
   {
     name: 'export',
     arguments: [
-      ['[file]', 'NDJSON, unless the name ends in .csv or .rdb (Redis); .gz adds gzip; default or -: standard output'],
+      [
+        '[file]',
+        'NDJSON, unless the name ends in .csv or .rdb (Redis); .gz or .zst compresses; default or -: standard output',
+      ],
     ],
     help: "Export records, buckets and indexes to a file; with --data-dir, a stopped member's multi-master records",
     examples: [

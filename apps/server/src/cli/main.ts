@@ -80,11 +80,12 @@ function definitionsFor(args: readonly string[]): typeof commandDefinitions {
   return isName ? commandDefinitions.filter(({ name }) => !name.startsWith('backup ')) : commandDefinitions
 }
 
-/** Runs one command line and returns the exit code. */
+/** Runs one command line and returns the exit code. Calls `onLoaded` between loading the command and running it. */
 export async function main(
   args: readonly string[],
   streams: ProgramStreams,
   environment: Readonly<Record<string, string | undefined>>,
+  onLoaded?: () => void,
 ): Promise<ExitCode> {
   let code: ExitCode = exitCode.ok
   const program = createProgram(
@@ -94,6 +95,7 @@ export async function main(
       code = finished
     },
     definitionsFor(args),
+    onLoaded,
   )
   try {
     await program.parseAsync(args, { from: 'user' })

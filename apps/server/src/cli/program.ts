@@ -58,6 +58,7 @@ export function createProgram(
   environment: Readonly<Record<string, string | undefined>>,
   finish: (code: ExitCode) => void,
   definitions = commandDefinitions,
+  onLoaded?: () => void,
 ): Command {
   const program = new Command('caskade')
     .description('A key-value store that speaks Redis and HTTP. Without a command, it runs a node')
@@ -101,6 +102,7 @@ export function createProgram(
         )
         checkEncoding(definition, command.args, config)
         const run = await definition.load()
+        onLoaded?.()
         const out = definition.isFullScreen ? streams.out : escapingOutput(streams.out)
         finish(await run({ config, args: command.args, ...streams, out }))
       })

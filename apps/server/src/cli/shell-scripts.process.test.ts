@@ -40,7 +40,6 @@ describe('put', () => {
       (json: string) => `\ufeff${json}`,
       (json: string) => utf16(`\ufeff${json}`),
       (json: string) => utf16(`\ufeff${json}`).swap16(),
-      utf16,
       (json: string) => gzipSync(utf16(`\ufeff${json}`)),
     ]
     for (const [i, encode] of encodings.entries()) {

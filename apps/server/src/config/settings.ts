@@ -455,7 +455,7 @@ export const settings = [
   {
     name: 'maxmemory',
     type: 'bytes',
-    help: 'evict keys when keys and values exceed this size; 0 means no limit; stored cluster-wide',
+    help: 'evict keys when keys and values exceed this size (1g is 1 GiB, but 1,000,000,000 in CONFIG SET); 0 means no limit; stored cluster-wide',
     commands: server,
   },
   {

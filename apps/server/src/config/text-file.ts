@@ -2,15 +2,19 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { bytesText } from '../number-text.js'
 import { ConfigError } from './config-error.js'
 
+/** Returns the encoding that the byte order mark of a text names, or else UTF-8. */
+export function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
+  const mark = start.toString('hex', 0, 2)
+  return mark === 'fffe' ? 'utf-16le' : mark === 'feff' ? 'utf-16be' : 'utf-8'
+}
+
 /**
  * Decodes UTF-8 text, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Removes byte order marks,
  * converts line endings to `\n`, and replaces invalid bytes with U+FFFD.
  */
 export function decodeText(bytes: Buffer): string {
-  const bom = bytes.toString('hex', 0, 2)
-  const encoding = bom === 'fffe' ? 'utf-16le' : bom === 'feff' ? 'utf-16be' : 'utf-8'
   // Remove a byte order mark at the start of any line, because concatenated files each bring their own.
-  return new TextDecoder(encoding)
+  return new TextDecoder(encodingOf(bytes))
     .decode(bytes)
     .replace(/\r\n?/g, '\n')
     .replace(/^\uFEFF/gm, '')

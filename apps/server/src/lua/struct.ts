@@ -77,23 +77,23 @@ function pack(lua: Lua): number {
 function unpack(lua: Lua): number {
   lua.textArgument(1)
   const data = lua.textArgument(2)
-  let at = lua.integerArgument(3, 1) - 1
-  if (at === -1) lua.badArgument(3, 'offset must be 1 or greater')
+  const cursor = { at: lua.integerArgument(3, 1) - 1 }
+  if (cursor.at === -1) lua.badArgument(3, 'offset must be 1 or greater')
   const { top } = lua
   const take = (size: number) => {
-    if (!(at >= 0 && size >= 0 && at + size <= data.length)) lua.badArgument(2, 'data string too short')
-    at += size
-    return data.slice(at - size, at)
+    if (!(cursor.at >= 0 && size >= 0 && cursor.at + size <= data.length)) lua.badArgument(2, 'data string too short')
+    cursor.at += size
+    return data.slice(cursor.at - size, cursor.at)
   }
   // Check the offset first, so that an invalid offset is reported before an invalid format.
   take(0)
-  for (const { letter, size, isLittleEndian, padding } of fields(lua, () => at)) {
-    at += padding
+  for (const { letter, size, isLittleEndian, padding } of fields(lua, () => cursor.at)) {
+    cursor.at += padding
     const text = take(size)
     if (letter === 's') {
-      const end = data.indexOf('\0', at)
+      const end = data.indexOf('\0', cursor.at)
       if (end < 0) lua.fail('unfinished string in data')
-      lua.push(take(end + 1 - at).slice(0, -1))
+      lua.push(take(end + 1 - cursor.at).slice(0, -1))
     } else if (letter === 'c' && size === 0) {
       if (lua.top === top || !lua.c.lua_isnumber(lua.state, -1)) lua.fail("format 'c0' needs a previous size")
       const length = Math.trunc(lua.number(-1))
@@ -106,7 +106,7 @@ function unpack(lua: Lua): number {
       lua.push(letter === 'f' || letter === 'd' ? floatOf(bytes) : integerOf(bytes, letter === letter.toLowerCase()))
     }
   }
-  lua.push(at + 1)
+  lua.push(cursor.at + 1)
   return lua.top - top
 }
 

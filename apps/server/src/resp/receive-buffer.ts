@@ -1,3 +1,4 @@
+import { ownedBuffer } from '@caskade/engine'
 import type { RespParser } from './resp-parser.js'
 
 const empty = Buffer.alloc(0)
@@ -48,9 +49,9 @@ export class ReceiveBuffer {
   }
 
   #reallocate(start: number, capacity: number): void {
-    // `allocUnsafe` takes small buffers from Node's pool. That matters during a full garbage collection, when each
-    // newly allocated buffer makes V8 do up to 10 ms of marking work.
-    const buffer = Buffer.allocUnsafe(capacity)
+    // Small buffers share a slab. That matters during a full garbage collection, when each newly allocated buffer makes
+    // V8 do up to 10 ms of marking work. A slice of Node's pool would let an idle connection hold 64 KiB.
+    const buffer = ownedBuffer(capacity)
     this.bytes.copy(buffer, 0, start, this.end)
     this.bytes = buffer
     this.capacity = capacity

@@ -153,3 +153,14 @@ describe('RespParser', () => {
     expect(parseChunks([Buffer.from(line)]).commands).toEqual([['a', 'b c', "d'e", 'A\nq', 'xy', '']])
   })
 })
+
+test.each([15, 5000, 20_000])('an incomplete command of %i bytes does not keep the pool of Buffer alive', (length) => {
+  const parser = new RespParser(limits)
+  const received = new ReceiveBuffer()
+  const chunk = Buffer.alloc(length, 'x').fill('*1\r\n$99999\r\n', 0, 12)
+  received.add(chunk, length, parser)
+  expect(parser.next(received.bytes, received.end)).toBe('more')
+  received.compact(parser)
+  expect(received.bytes).toEqual(chunk)
+  expect(received.bytes.buffer.byteLength).toBe(Math.max(8192 * Number(length <= 4096), length))
+})

@@ -5,6 +5,7 @@ import { freePorts } from '@caskade/loadgen/testing'
 import { nodeFlags } from '../node-flags.js'
 import { Program } from './program.js'
 
+export { streamLines } from '../cli/client/stream-lines.js'
 export { builtCommit, commitNamed } from './built-commit.js'
 export { nodeFlags, Program }
 

@@ -47,7 +47,7 @@ export function databaseSuite(
       test.each<[string, unknown]>([
         ['text', 'text'],
         ['empty text', ''],
-        ['any characters', 'emoji 😀, \0 and \ufffd'],
+        ['any characters', 'emoji 😀, \0, \u2028, \u2029 and \ufffd'],
         ['half a surrogate pair', 'cut \ud83d'],
         ['long text', 'long '.repeat(50_000)],
         ['a number', -1.5],

@@ -127,7 +127,7 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       const random = new SeededRandom(1)
       const all = Array.from(
         { length: 200 },
-        (_, i) => i + random.pick(['', '', '"', 'é😀', 'k'.repeat(random.below(600))]),
+        (_, i) => i + random.pick(['', '', '"', 'é😀\u2028\u2029', 'k'.repeat(random.below(600))]),
       )
       const recordOf = (n: number) => ({ n, text: '],ü"'.repeat(random.pick([0, 1, 9, 2000, 6000])) })
       await putAll(Object.fromEntries(all.map((key, n) => [key, recordOf(n)])))

@@ -210,6 +210,12 @@ export function ownedCopy(source: Uint8Array, start: number, end: number): Uint8
   return ownedMemory.copy(source, start, end)
 }
 
+/** Like `Buffer.allocUnsafe`, for a buffer that may outlive its call: a slab is an eighth of Node's pool. */
+export const ownedBuffer = (length: number): Buffer =>
+  length > ownedTogetherMax
+    ? Buffer.allocUnsafeSlow(length)
+    : (ownedMemory.take(ownedMemory.reserve(length), length) as Buffer)
+
 /**
  * Returns a copy for long-term retention, in its own allocation. A pooled copy would keep the entire pool alive, and
  * `slice` on a Buffer would not copy at all.
@@ -221,6 +227,6 @@ export function keptCopy(source: Uint8Array, start: number, end: number): Uint8A
 /**
  * Returns a copy of `source[start, end)` as a Buffer with its own allocation, for long-term retention. See `keptCopy`.
  */
-export function keptBuffer(source: Uint8Array, start: number, end: number): Uint8Array {
+export function keptBuffer(source: Uint8Array, start = 0, end: number = source.length): Buffer {
   return new FastBuffer(source.subarray(start, end))
 }

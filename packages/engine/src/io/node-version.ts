@@ -30,7 +30,8 @@ export function exitOnOldNode(): void {
 
 /**
  * Turns off an optimisation with which V8 14.6 miscompiles loops, in all threads. It is for commands, because a library
- * must not set flags. See docs/internals/design.md#v8-miscompiles-some-loops.
+ * must not set flags. Call it after loading the command: Node's own modules load at half the speed once a flag has
+ * changed. See CONTRIBUTING.md#a-bug-of-v8.
  */
 export function avoidMiscompiledLoops(): void {
   if (isNode()) setFlagsFromString('--no-maglev-osr')

@@ -5,7 +5,7 @@ import { storageError } from './storage-error.js'
 const unusedFd = 2 ** 31 - 1
 
 /**
- * Throws if Node's permission model forbids fsync, which depends on the Node version. Without this check, a writer
+ * Throws if Node's permission model is on, which always forbids fsync. Without this check, a writer
  * would modify files and fail only at its first fsync.
  */
 export function checkSyncIsPermitted(directory: string): void {

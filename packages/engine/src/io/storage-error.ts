@@ -12,7 +12,7 @@ const adviceByCode: Record<string, string> = {
   ENOENT: 'it or its directory was removed or never created: restore it from a backup if it should exist',
   ELOOP: 'it is a symbolic link where a file was expected: move it away',
   ERR_ACCESS_DENIED:
-    "Node's permission model forbids calls that a store needs: run without --permission (--experimental-permission), or connect to a server",
+    "Node's permission model forbids calls that a store needs: run without --permission, or connect to a server",
   EIO: 'the device failed: read the kernel log, then check the disk',
 }
 

@@ -62,8 +62,8 @@ export type JobQueue = 'writers' | 'background' | 'healing' | 'warmup'
  */
 const idleMsMax = 15_000
 /**
- * Young generation size of a worker's heap. Jobs create much garbage and retain little, so V8's default of 48 MiB per
- * thread would only increase resident memory.
+ * Young generation size of a worker's heap. Jobs create much garbage and retain little, so V8's far larger default
+ * would only increase resident memory.
  */
 const youngGenerationMbMax = 6
 /** Maximum size of a job that may run in the calling thread. Such a job takes less time than starting a worker. */

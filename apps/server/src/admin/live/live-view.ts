@@ -3,6 +3,7 @@ import type { Store } from '@caskade/engine'
 import { type Cancel, type DatabaseEnv, lazyImport, sleepUnless } from '@caskade/engine/internal'
 import type { Backups } from '../../backup/backups.js'
 import type { NodeConfig } from '../../config/node-config.js'
+import { escapeLineSeparators } from '../../line-separators.js'
 import type { LogEvent } from '../../log/event-log.js'
 import type { ClusterParts } from '../../routing/cluster-parts.js'
 import type { NodeEviction } from '../../routing/database/node-eviction.js'
@@ -103,7 +104,7 @@ export class LiveView {
   async #send(builder: UpdateBuilder): Promise<void> {
     const { ring, ...built } = await builder.next()
     const rest = { ...built, backup: this.#sources.backups.target.reported, eviction: this.#sources.eviction.stats }
-    const event = (data: object) => Buffer.from(`data: ${JSON.stringify(data)}\n\n`)
+    const event = (data: object) => escapeLineSeparators(Buffer.from(`data: ${JSON.stringify(data)}\n\n`))
     const withoutRing = event(rest)
     let withRing: Buffer | undefined
     for (const [viewer, state] of this.#viewers) {

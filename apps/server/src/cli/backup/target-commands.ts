@@ -27,6 +27,7 @@ import { multiMasterAgeText } from '../output/multi-master-age.js'
 import { createProgress, lineProgress, type Progress } from '../output/progress.js'
 import { escapingOutput, warn } from '../output/terminal-text.js'
 import { stopSignal } from '../stop-signals.js'
+import { instantOf, timeAdvice } from '../typed-time.js'
 import { clientFrom } from './backup-client.js'
 import { expiredLines, pendingBucketsLine } from './restore-text.js'
 
@@ -212,12 +213,10 @@ export const verify: Command = async (context) => {
 
 /** Parses `--at`. A zone is required, because a local time would mean a different instant on each machine. */
 function parseTimestamp(text: string): Date {
-  const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? []
-  const at = new Date(text.replace(' ', 'T'))
-  // Check the day, because `Date` rolls February 30 over into March.
-  if (day !== undefined && !Number.isNaN(at.getTime()) && new Date(day).toISOString().startsWith(day)) return at
+  const ms = instantOf(text)
+  if (ms !== undefined) return new Date(ms)
   throw usage(
-    `--at must be a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, got ${text}`,
+    `--at must be a time with its zone, such as 2027-01-31T14:02:07.250Z or 2027-01-31T15:02+01:00, got ${text}${timeAdvice(text)}`,
   )
 }
 

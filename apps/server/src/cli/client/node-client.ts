@@ -1,9 +1,9 @@
-import { Agent, type IncomingHttpHeaders, type OutgoingHttpHeaders, request } from 'node:http'
+import { Agent, type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:http'
 import { Agent as TlsAgent } from 'node:https'
-import { createInterface } from 'node:readline'
 import type { Config } from '../../config/resolve-config.js'
 import { CliError, exitCode } from '../exit-code.js'
 import { connectionError, hostOf, type NodeAccess, nodeAccess, portOf } from './node-address.js'
+import { streamLines } from './stream-lines.js'
 
 export interface HttpResponse {
   status: number
@@ -22,6 +22,10 @@ export interface HttpRequest {
   signal?: AbortSignal
   /** Called for each line of a successful response as it arrives. The returned `body` is then empty. */
   onLine?: (line: string) => void
+}
+
+async function readLines(response: IncomingMessage, onLine: (line: string) => void): Promise<void> {
+  for await (const line of streamLines(response)) onLine(line)
 }
 
 const basic = (user: string, password: string) => `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`
@@ -97,15 +101,11 @@ export class NodeClient {
           const onChunk = (chunk: Buffer): void => {
             if (chunks.push(chunk) - joined === 256) chunks.push(Buffer.concat(chunks.splice(joined++)))
           }
-          if (onLine !== undefined && response.statusCode === 200)
-            createInterface(response)
-              .on('line', onLine)
-              .on('error', () => {})
-          else response.on('data', onChunk)
+          const finish = () =>
+            resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) })
           response.on('error', (error) => reject(connectionError(this.url.origin, error, !this.#hasResponded)))
-          response.on('end', () =>
-            resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(chunks) }),
-          )
+          if (onLine !== undefined && response.statusCode === 200) readLines(response, onLine).then(finish, reject)
+          else response.on('data', onChunk).on('end', finish)
         },
       )
       sent.on('timeout', () => sent.destroy(new Error(`no answer within ${this.#timeoutMs} ms (--timeout-ms)`)))

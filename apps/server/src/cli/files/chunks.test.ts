@@ -107,9 +107,15 @@ test('UTF-16', async () => {
   }
 })
 
-test('half a character of UTF-16 becomes a byte that is not UTF-8, at its place', async () => {
-  const { chunks } = await openText('-', Readable.from([Buffer.from('\ufeffaé€😀\udc00b', 'utf16le')]))
-  expect((await buffer(chunks)).indexOf(0xff)).toBe(Buffer.byteLength('aé€😀'))
+test.each([
+  ['\udc00b\n\n', 'inside'],
+  ['\ud800', 'at the end'],
+])('half a character of UTF-16 is refused with its line: %j, %s', async (end) => {
+  const bytes = Buffer.from(`\ufeff${'aé€😀\r\n'.repeat(10_000)}ab${end}`, 'utf16le')
+  for (const cut of [1001, 1002, 1003]) {
+    const { chunks } = await openText('-', Readable.from(chunksOf(bytes, cut)))
+    await expect(buffer(chunks)).rejects.toThrow('standard input: line 10001: half a character of UTF-16')
+  }
 })
 
 test('a record without an end is refused, so that memory stays bounded', () => {

@@ -1,6 +1,7 @@
 import { open, rename, rm, truncate } from 'node:fs/promises'
+import type { Transform } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
-import { createGzip } from 'node:zlib'
+import { constants, createGzip, createZstdCompress } from 'node:zlib'
 import type { Config } from '../../config/resolve-config.js'
 import { bytesText, countOf } from '../../number-text.js'
 import type { CommandContext } from '../command-context.js'
@@ -8,7 +9,13 @@ import { CliError, exitCode } from '../exit-code.js'
 import { arrayFormatter, type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
 import { type ExportHeader, encodeHeader, headerFileOf } from './export-header-format.js'
 
-export const isGzip = (path: string): boolean => /\.gz$/i.test(path)
+export const isCompressed = (path: string): boolean => /\.(?:gz|zst)$/i.test(path)
+
+/** zstd needs the flag to detect damage, as gzip always does. */
+const compressorOf = (path: string, chunkSize = 256 * 1024): Transform =>
+  /\.gz$/i.test(path)
+    ? createGzip({ chunkSize })
+    : createZstdCompress({ chunkSize, params: { [constants.ZSTD_c_checksumFlag]: 1 } })
 
 export async function formatterOf(format: string): Promise<ExportFormatter> {
   if (format === 'dynamodb')
@@ -62,7 +69,7 @@ export async function writeFile(
     const append = async (source: AsyncIterable<Buffer> | Buffer[]) => {
       for await (const chunk of source) await file.appendFile(chunk)
     }
-    await (isGzip(path) ? pipeline(chunks, createGzip({ chunkSize: 256 * 1024 }), append) : append(chunks))
+    await (isCompressed(path) ? pipeline(chunks, compressorOf(path), append) : append(chunks))
     await file.sync()
   } finally {
     await file.close()

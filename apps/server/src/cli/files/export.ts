@@ -11,7 +11,7 @@ import { linesOf } from '../records/record-pages.js'
 import { collectionLines, listedCollection, typeMarker } from './collection-export.js'
 import { type ExportFormatter, ndjsonFormatter } from './export-formatter.js'
 import { type ExportHeader, headerOf } from './export-header-format.js'
-import { formatterOf, hasLayout, headerLines, isGzip, report, writeFile } from './export-output.js'
+import { formatterOf, hasLayout, headerLines, isCompressed, report, writeFile } from './export-output.js'
 import { ExportPages, type ExportPosition } from './export-pages.js'
 import { Failover } from './failover.js'
 import { FailoverLink } from './failover-link.js'
@@ -120,7 +120,8 @@ export const exportFile: Command = async (context) => {
   const { config, args, out, err } = context
   const path = args[0] ?? '-'
   const toFile = path !== '-'
-  const format = config.optionalText('format') ?? /\.(csv|rdb)(?:\.gz)?$/.exec(path.toLowerCase())?.[1] ?? 'ndjson'
+  const format =
+    config.optionalText('format') ?? /\.(csv|rdb)(?:\.gz|\.zst)?$/.exec(path.toLowerCase())?.[1] ?? 'ndjson'
   // Export offline only if `--data-dir` is given as a flag. The same setting in the environment or config file may be
   // meant for the running node.
   if (config.resolved.get('data-dir')?.source === 'flag')
@@ -139,8 +140,9 @@ export const exportFile: Command = async (context) => {
     using link = new FailoverLink(config, failover)
     const header = await fetchHeader(context, failover)
     const firstLines = await headerLines(context, path, format, header)
-    // No progress is saved for gzip, because a compressed stream cannot be resumed.
-    if (toFile && !isGzip(path)) saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit, header])
+    // A compressed stream cannot be resumed.
+    if (toFile && !isCompressed(path))
+      saved = new ProgressFile(`${path}.part`, [identity, format, prefix, limit, header])
     const stored = config.boolean('restart') ? undefined : saved?.read()
     const resumedHash =
       stored && (await hasWitness(client, stored.witness)) && (await hashOfPart(`${path}.part`, stored))

@@ -1,6 +1,6 @@
-import { readdir, writeFile } from 'node:fs/promises'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { gzipSync } from 'node:zlib'
+import { gzipSync, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { caskade, nodeWithCommands } from '../../testing/caskade-process.js'
 import { deployments, temporaryDirectory, testNode } from '../../testing/test-node.js'
@@ -39,7 +39,9 @@ describe('files give the same records as clean ones', () => {
     'no last line end': (text) => text.trimEnd(),
     'UTF-16': (text) => utf16(`\ufeff${text.replaceAll('\n', '\r\n')}`),
     'UTF-16, big-endian': (text) => utf16(`\ufeff${text}`).swap16(),
-    'UTF-16 without a mark': utf16,
+    zstd: (text) => zstdCompressSync(text),
+    'joined zstd frames': (text) =>
+      Buffer.concat([zstdCompressSync(text.slice(0, 5)), zstdCompressSync(text.slice(5))]),
     gzip: (text) => gzipSync(`\ufeff${text}`),
   }
   test.each([
@@ -76,6 +78,19 @@ describe('files give the same records as clean ones', () => {
     const { code, err, records } = await importOne('table.csv', text)
     expect([code, records]).toEqual([0, { a: '1', b: 'two, too' }])
     expect(err).toEqual(warning === '' ? '' : expect.stringContaining(warning))
+  })
+
+  test.each(['ndjson', 'csv'])('an export to .%s.zst is imported again, unless it is damaged', async (format) => {
+    const { run, caskade, directory } = await importer()
+    const { lines } = await run('data', ab)
+    const path = join(directory, `out.${format}`)
+    for (const file of [path, `${path}.zst`]) await caskade('export', file)
+    const packed = await readFile(`${path}.zst`)
+    expect(zstdDecompressSync(packed)).toEqual(await readFile(path))
+    expect(await importOne(`in.${format}.zst`, packed)).toMatchObject({ code: 0, lines })
+    packed[packed.length - 8]! ^= 1
+    const err = expect.stringContaining('truncated or damaged')
+    expect(await importOne(`in.${format}.zst`, packed)).toMatchObject({ code: 1, err, lines: [] })
   })
 
   test('standard input is read as a file is', async () => {
@@ -197,7 +212,10 @@ test('a message names the line, the column and the cause, and nothing of a small
     ['a.ndjson', '{"key": "a", "type": "set", "member": []}', 'the field "member". Did you mean "members"?'],
     ['a.ndjson', '{"key": "é😀", "value": x}', 'line 1, column 24: '],
     ['a.ndjson', latin1('\n{"key": "a", "value": "café"}'), 'line 2, column 27: the text is not UTF-8'],
-    ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1, column 24: the text is not UTF-8'],
+    ['a.ndjson', utf16('\ufeff{"key": "a", "value": "\ud800"}'), 'line 1: half a character of UTF-16'],
+    ['a.ndjson', utf16(ab), 'a.ndjson is UTF-16 without a byte order mark'],
+    ['a.ndjson', utf16(ab).swap16(), 'a.ndjson is UTF-16 without a byte order mark'],
+    ['a.zst', zstdCompressSync(ab).subarray(0, -9), 'the compressed data is truncated or damaged'],
     ['a.ndjson', '{"id": "u1", "name": "Ada"}', 'name the field that identifies them'],
     ['a.ndjson', '{"value": 1, "key": ""}', 'column 21: a key must have 1 to'],
     ['a.ndjson', '{"key": 17.0, "value": 1}', 'column 9: the key field "key" must be a string or a whole number'],

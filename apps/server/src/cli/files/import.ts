@@ -52,8 +52,8 @@ interface Outcome {
 function isCsv({ name, head }: InputText, format: string | undefined): boolean {
   if (format !== undefined) return format === 'csv'
   if (/^\s*(?:$|(?:\[\s*)?\{\s*["}]|\[\s*\]\s*$)/.test(head)) return false
-  if (/\.[ct]sv(?:\.gz)?$/i.test(name)) return true
-  return !/json(?:l|lines)?(?:\.gz)?$/i.test(name) && !/^\s*[[{]/.test(head)
+  if (/\.[ct]sv(?:\.gz|\.zst)?$/i.test(name)) return true
+  return !/json(?:l|lines)?(?:\.gz|\.zst)?$/i.test(name) && !/^\s*[[{]/.test(head)
 }
 
 /** Reads a CSV file. If an export has written its header to a second file, that comes first. */
@@ -235,7 +235,7 @@ async function importRecords(
   /**
    * Key of the collection on the previous input line, if any. A line with `"more": true` may continue that collection.
    */
-  let unfinished: Buffer | undefined
+  const unfinished: { key?: Buffer } = {}
   let collections = 0
 
   /**
@@ -257,7 +257,7 @@ async function importRecords(
       outcome.records += Number(!chunk.isMore)
       outcome.bytes += chunk.bytes.length + 1
     }
-    unfinished = chunk.key
+    unfinished.key = chunk.key
     return undefined
   }
 
@@ -275,8 +275,8 @@ async function importRecords(
   try {
     for await (const records of reader) {
       for (const item of records) {
-        const keyBefore = unfinished
-        unfinished = undefined
+        const keyBefore = unfinished.key
+        unfinished.key = undefined
         if ('header' in item) {
           if (item.header === undefined) continue
           // Concatenated exports have further headers, and the earlier records belong to the earlier buckets.

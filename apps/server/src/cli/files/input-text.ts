@@ -1,11 +1,12 @@
 import { createReadStream } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
-import { pipeline, type Readable } from 'node:stream'
-import { createGunzip } from 'node:zlib'
+import { pipeline, type Readable, type Transform } from 'node:stream'
+import { createGunzip, createZstdDecompress } from 'node:zlib'
+import { encodingOf } from '../../config/text-file.js'
 import { appendOnlyAdvice } from '../../rdb/rdb-format.js'
 import { CliError, exitCode } from '../exit-code.js'
 
-/** An import file, decompressed and converted to UTF-8 without a byte order mark. Invalid bytes are passed through. */
+/** An import file, decompressed and converted to UTF-8 without a byte order mark. Invalid UTF-8 is passed through. */
 export interface InputText {
   name: string
   /** Bytes on disk; 0 for a pipe. */
@@ -40,47 +41,61 @@ async function* joined(head: Buffer, rest: AsyncIterable<Buffer>): AsyncGenerato
   yield* rest
 }
 
-async function* gunzipped(chunks: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
+/** The decompressors, by the first bytes of a file. `pzstd` starts with a skippable frame. */
+const decompressors = [
+  ['1f8b', createGunzip],
+  ['28b52ffd', createZstdDecompress],
+  ['502a4d18', createZstdDecompress],
+] as const
+
+async function* decompressed(chunks: AsyncIterable<Buffer>, stream: Transform, name: string): AsyncGenerator<Buffer> {
   try {
-    // `pipeline` delivers errors from both streams to the reader of the gunzip stream, so the callback can ignore them.
-    yield* pipeline(chunks, createGunzip({ chunkSize: chunkBytes }), () => {})
+    // `pipeline` delivers errors from both streams to the reader of the last, so the callback can ignore them.
+    yield* pipeline(chunks, stream, () => {})
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
-    if (!code?.startsWith('Z_')) throw error
+    if (code === 'ZSTD_error_frameParameter_windowTooLarge')
+      throw new CliError(
+        exitCode.failed,
+        `${name} needs much memory to decompress: pipe it in from "zstd -dc --long=31"`,
+      )
+    if (!/^Z(?:STD)?_/.test(code ?? '')) throw error
     throw new CliError(exitCode.failed, `${name}: the compressed data is truncated or damaged (${message})`)
   }
 }
 
-/**
- * Marks an incomplete UTF-16 character in the converted text. The byte is invalid in UTF-8, so the readers report its
- * line and column.
- */
-const invalidUtf8Byte = 0xff
+const lineFeedsIn = (text: string): number => text.split('\n').length - 1
 
-function utf8Of(text: string): Buffer {
-  const bytes = Buffer.from(text)
-  if (!/\p{Surrogate}/u.test(text)) return bytes
-  for (let i = 0, at = 0; i < text.length; i++) {
-    const code = text.codePointAt(i)!
-    if (code > 0xffff) i++
-    else if (code >= 0xd800 && code <= 0xdfff) bytes[at] = invalidUtf8Byte
-    at += code < 0x80 ? 1 : code < 0x800 ? 2 : code <= 0xffff ? 3 : 4
+async function* fromUtf16(chunks: AsyncIterable<Buffer>, encoding: string, name: string): AsyncGenerator<Buffer> {
+  const decoder = new TextDecoder(encoding, { fatal: true })
+  let [line, bytesRead] = [1, 0]
+  const decode = (chunk: Buffer, stream: boolean): Buffer => {
+    try {
+      const text = decoder.decode(chunk, { stream })
+      line += lineFeedsIn(text)
+      bytesRead += chunk.length
+      return Buffer.from(text)
+    } catch {
+      // The decoder does not say where it failed. The chunk may start inside a valid character.
+      const text = new TextDecoder(encoding).decode(chunk.subarray(bytesRead % 2))
+      line += lineFeedsIn(text.slice(0, Math.max(0, text.indexOf('\ufffd', 1))))
+      throw new CliError(
+        exitCode.failed,
+        `${name}: line ${line}: half a character of UTF-16: the file is cut off or damaged`,
+      )
+    }
   }
-  return bytes
+  for await (const chunk of chunks) yield decode(chunk, true)
+  decode(Buffer.alloc(0), false)
 }
 
-async function* fromUtf16(chunks: AsyncIterable<Buffer>, isBigEndian: boolean): AsyncGenerator<Buffer> {
-  let left = Buffer.alloc(0)
-  for await (const chunk of chunks) {
-    const bytes = Buffer.concat([left, chunk])
-    let end = bytes.length & ~1
-    const endsInsidePair = (bytes[end - (isBigEndian ? 2 : 1)]! & 0xfc) === 0xd8
-    if (endsInsidePair) end -= 2
-    left = bytes.subarray(end)
-    const units = bytes.subarray(0, end)
-    yield utf8Of((isBigEndian ? units.swap16() : units).toString('utf16le'))
-  }
-  if (left.length > 0) yield Buffer.of(invalidUtf8Byte)
+/** Converts UTF-16, which must have a byte order mark, to UTF-8. Passes other bytes through. */
+export async function* asUtf8(source: AsyncIterable<Buffer>, name: string): AsyncGenerator<Buffer> {
+  const { head, rest } = await peek(source)
+  if (/^(?:fffe0000|0000feff)/.test(head.toString('hex', 0, 4)))
+    throw new CliError(exitCode.failed, `${name} is UTF-32: save it as UTF-8`)
+  const encoding = encodingOf(head)
+  yield* encoding === 'utf-8' ? joined(head, rest) : fromUtf16(joined(head, rest), encoding, name)
 }
 
 /**
@@ -99,12 +114,15 @@ const unsupportedFormats: readonly (readonly [RegExp, string])[] = [
   [/^PAR1[^ -~]/, 'a Parquet file: convert it to NDJSON or CSV'],
   [/^\$ion_1_0/, 'in the format Amazon Ion: export the table as DynamoDB JSON'],
   [
-    /^(?:\(\xb5\/\xfd|\xfd7zXZ|BZh\d1AY)/,
-    'compressed, but not with gzip: decompress it, and pipe it into "caskade import -"',
+    /^(?:\xfd7zXZ|BZh\d1AY)/,
+    'compressed, but not with gzip or zstd: decompress it, and pipe it into "caskade import -"',
   ],
 ]
 
-const utf32 = [/^(?:\xff\xfe\0\0|\0\0\xfe\xff)/, 'UTF-32: save it as UTF-8'] as const
+const unmarkedUtf16 = [
+  /^(?:\0[^\0]\0[^\0]|[^\0]\0[^\0]\0)/,
+  'UTF-16 without a byte order mark: save it as UTF-8, or convert it with "iconv -f UTF-16LE -t UTF-8" (or UTF-16BE)',
+] as const
 
 /** Decompresses the input, and converts it to UTF-8 without a byte order mark. Rejects the `refused` formats. */
 export async function textOf(
@@ -112,15 +130,14 @@ export async function textOf(
   name: string,
   refused: typeof unsupportedFormats = [],
 ): Promise<Pick<InputText, 'head' | 'chunks'>> {
-  let { head, rest } = await peek(source)
-  if (head[0] === 0x1f && head[1] === 0x8b) ({ head, rest } = await peek(gunzipped(joined(head, rest), name)))
+  const raw = await peek(source)
+  const [, decompressor] = decompressors.find(([magic]) => raw.head.toString('hex', 0, 4).startsWith(magic)) ?? []
+  let bytes = joined(raw.head, raw.rest)
+  if (decompressor !== undefined) bytes = decompressed(bytes, decompressor({ chunkSize: chunkBytes }), name)
+  let { head, rest } = await peek(asUtf8(bytes, name))
   const start = head.toString('latin1', 0, 64)
-  for (const [pattern, what] of [...refused, utf32])
+  for (const [pattern, what] of [...refused, unmarkedUtf16])
     if (pattern.test(start)) throw new CliError(exitCode.failed, `${name} is ${what}`)
-  // Without a byte order mark, UTF-16 is recognised by the zero bytes in its first two characters.
-  const isBigEndian = /^(?:\xfe\xff|\0[^\0]\0[^\0])/.test(start)
-  if (isBigEndian || /^(?:\xff\xfe|[^\0]\0[^\0]\0)/.test(start))
-    ({ head, rest } = await peek(fromUtf16(joined(head, rest), isBigEndian)))
   while (head.toString('latin1', 0, 3) === '\xef\xbb\xbf') head = head.subarray(3)
   return { head: head.toString('latin1'), chunks: joined(head, rest) }
 }

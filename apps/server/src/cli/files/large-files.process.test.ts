@@ -39,7 +39,11 @@ test.each<[string, Input, RegExp]>([
   ['an open quote', { start: `${table}"b\n`, repeated: 'abc,123\n' }, /line 2, column 2 .*closing quote/],
   ['empty cells', { start: table, repeated: ',' }, /line 2, .*more than 100,000 cells/],
   ['a cell of zero bytes', { start: table, repeated: '\0', end: '\n' }, /line 2, column 2 .*value-bytes-max/],
-  ['half characters', { start: '{"key":"', repeated: '\udc00', isPackedUtf16: true }, /line 1, .*longer than 65/],
+  [
+    'an open string in UTF-16',
+    { start: '\ufeff{"key":"', repeated: '€', isPackedUtf16: true },
+    /line 1, .*longer than 65/,
+  ],
   ['an open bracket', { start: '[\n{"key":"a",\n', repeated: record }, /line 2, .*closing bracket/],
   [
     'an open bracket in a shorter file',

@@ -1,11 +1,13 @@
 // Every import format is converted into NDJSON lines for the `batch/write` endpoint, which are validated with the
 // node's own parser.
+
 import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
 import { checkValueLength, readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import { instantOf, timeAdvice } from '../typed-time.js'
 
 export interface ImportRules {
   valueBytesMax: number
@@ -114,19 +116,16 @@ function checkedWrite(line: number, members: readonly JsonMember[], { valueBytes
   }
 }
 
-const isoTime = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d(?::?\d\d)?)$/i
-
 /** Returns the JSON for `expiresAt`, given Unix milliseconds or an ISO time with a zone. */
 export function expiryJson(text: string, at: number): string {
   if (/^\d+(?:\.0{1,2})?$/.test(text)) return String(Number(text))
-  const day = isoTime.exec(text)?.[1]
-  const ms = day === undefined ? Number.NaN : Date.parse(text.replace(/[+-]\d\d$/, '$&:00'))
-  // Check the day, because `Date.parse` rolls February 30 over into March. Clamp to 1, because 0 means no expiry.
-  if (!Number.isNaN(ms) && new Date(day!).toJSON()?.startsWith(day!)) return String(Math.max(1, ms))
+  const ms = instantOf(text)
+  // Clamp to 1, because 0 means no expiry.
+  if (ms !== undefined) return String(Math.max(1, ms))
   throw new RecordError(
     at,
     'expiresAt must be whole milliseconds since the epoch, or a time with its zone such as ' +
-      `2100-01-01T00:00:00Z, got ${JSON.stringify(text.slice(0, 40))}`,
+      `2100-01-01T00:00:00Z, got ${JSON.stringify(text.slice(0, 40))}${timeAdvice(text)}`,
   )
 }
 

@@ -9,7 +9,7 @@ import { jsonBytesMaxOf } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError } from '../../keyspace/json-scanner.js'
 import { NodeClient } from '../client/node-client.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
-import { textOf } from './input-text.js'
+import { asUtf8, textOf } from './input-text.js'
 import { badLine, badLineText, firstNotUtf8 } from './json-errors.js'
 import { causeOf } from './line-writes.js'
 import { tooLargeError } from './long-records.js'
@@ -74,16 +74,7 @@ async function readJson(source: AsyncIterable<Buffer>, name: string, config: Con
 
 /** Keeps UTF-8 byte for byte, so that `get` returns the same file. Converts UTF-16 that has a byte order mark. */
 async function readText(source: AsyncIterable<Buffer>, name: string, config: Config): Promise<Buffer> {
-  let isUtf16: boolean | undefined
-  async function* sniffed(): AsyncGenerator<Buffer> {
-    for await (const chunk of source) {
-      // Neither byte occurs in UTF-8.
-      isUtf16 ??= chunk[0]! >= 0xfe
-      yield chunk
-    }
-  }
-  let text = await readAll(sniffed(), name, config, (bytesMax) => (isUtf16 ? 2 * bytesMax + 2 : bytesMax))
-  if (isUtf16) text = await readAll((await textOf(Readable.from([text]), name)).chunks, name, config)
+  const text = await readAll(asUtf8(source, name), name, config)
   if (!isUtf8(text)) throw errorAt(exitCode.usage, name, text, firstNotUtf8(text), notUtf8)
   return text
 }

@@ -180,23 +180,23 @@ export class Replica {
 }
 
 function parseCommand(bytes: Buffer): { argv: Buffer[]; bytes: number } | undefined {
-  let at = 0
+  const cursor = { at: 0 }
   const header = (mark: string) => {
-    const end = bytes.indexOf(10, at)
+    const end = bytes.indexOf(10, cursor.at)
     if (end < 0) return undefined
-    const count = Number(bytes.toString('latin1', at + 1, end))
-    if (bytes[at] !== mark.charCodeAt(0) || !(count >= 0))
+    const count = Number(bytes.toString('latin1', cursor.at + 1, end))
+    if (bytes[cursor.at] !== mark.charCodeAt(0) || !(count >= 0))
       throw new CliError(exitCode.failed, 'the source sent data that is not a Redis command')
-    at = end + 1
+    cursor.at = end + 1
     return count
   }
   const argv: Buffer[] = []
   const count = header('*')
   while (count !== undefined && argv.length < count) {
     const length = header('$')
-    if (length === undefined || at + length + 2 > bytes.length) return undefined
-    argv.push(bytes.subarray(at, at + length))
-    at += length + 2
+    if (length === undefined || cursor.at + length + 2 > bytes.length) return undefined
+    argv.push(bytes.subarray(cursor.at, cursor.at + length))
+    cursor.at += length + 2
   }
-  return count === undefined ? undefined : { argv, bytes: at }
+  return count === undefined ? undefined : { argv, bytes: cursor.at }
 }

@@ -19,7 +19,7 @@ test('lines of progress have the time left, without counting the work of an earl
   }
   expect((await text(err.end())).trimEnd().split('\n')).toEqual([
     'restore: 60 %, 6,000 records, 500/s, 8 s left',
-    'restore: 0 %, 7,000 records, 500/s, 2 h 13 min left',
+    'restore: 0 %, 7,000 records, 500/s, 2 h left',
     'restore: 8,000 records, 500/s',
     'restore: 9,000 records, 500/s',
   ])

@@ -1,3 +1,4 @@
+import { durationText } from '../../number-text.js'
 import type { Output } from '../command-context.js'
 
 export interface Progress {
@@ -14,12 +15,6 @@ interface Sample {
   readonly atMs: number
   readonly done: number
   readonly records: number
-}
-
-function timeText(seconds: number): string {
-  if (seconds < 120) return `${Math.ceil(seconds)} s`
-  const minutes = Math.round(seconds / 60)
-  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`
 }
 
 /**
@@ -47,7 +42,7 @@ class RateEstimator {
     if (seconds <= 0) return stats
     stats.push(`${Math.round((records - first.records) / seconds).toLocaleString('en-US')}/s`)
     if (done > first.done && done < total)
-      stats.push(`${timeText((seconds * (total - done)) / (done - first.done))} left`)
+      stats.push(`${durationText(1000 * Math.ceil((seconds * (total - done)) / (done - first.done)))} left`)
     return stats
   }
 }

@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryStatus, PublicationStatus } from '@caskade/engine'
+import { durationOf } from '@caskade/loadgen/internal'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import { clockText, countOf, historyText, unpublishedText } from '../../number-text.js'
 import { type HttpRequest, NodeClient } from '../client/node-client.js'
 import type { Command, CommandContext, Output } from '../command-context.js'
-import { durationOf } from '../duration.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
 import { pageText, type RecordText, recordText } from '../output/record-text.js'
 import { printable, warn } from '../output/terminal-text.js'
+import { looseInstantOf, timeAdvice } from '../typed-time.js'
 
 const path = '/api/v1/history'
 const retryMs = 500
@@ -55,21 +56,21 @@ function publicationLine(status: PublicationStatus | undefined): string {
 
 /** Parses a date or time. Without a zone, a date is in UTC and a time is local, so this warns if the two differ. */
 function timeOf(text: string, err: Output): number {
-  const [, day, rest = ''] = /^(\d{4}-\d\d-\d\d)(.*)/s.exec(text) ?? []
-  const time = new Date(text)
-  // Check the day, because `Date` rolls February 30 over into March.
-  if (day === undefined || !(time.getTime() > 0) || !new Date(day).toJSON()?.startsWith(day))
+  const { ms = 0, hasZone } = looseInstantOf(text) ?? {}
+  if (ms <= 0)
     throw new CliError(
       exitCode.usage,
       '--since must be a cursor, an age such as 10m, a time such as 2027-01-31T12:00Z, or snapshot, got ' +
-        `${JSON.stringify(text)}`,
+        `${JSON.stringify(text)}${timeAdvice(text)}`,
     )
-  if (!/Z|UT|GMT|[CEMP][DS]T|[+-]\d/i.test(rest) && time.getTimezoneOffset() !== 0)
+  const time = new Date(ms)
+  const day = text.trim().slice(0, 10)
+  if (!hasZone && time.getTimezoneOffset() !== 0)
     warn(err, [
       `--since has no time zone, and is read as ${time.toISOString()}: ` +
         `write a time with its zone, such as ${day}T12:00Z or ${day}T12:00+01:00`,
     ])
-  return time.getTime()
+  return ms
 }
 
 /** Converts `--since` to the node's `since` parameter: a cursor, a Unix time in milliseconds, or `snapshot`. */
@@ -123,7 +124,7 @@ export const watch: Command = async (context) => {
   const client = await NodeClient.from(config)
   try {
     let since = await sinceOf(context, client)
-    let state = 'new' as 'new' | 'reading' | 'waiting'
+    const stream: { state: 'new' | 'reading' | 'waiting' } = { state: 'new' }
     const onLine = (line: string) => {
       // Skip incomplete lines, which a dropped connection can leave at the end.
       if (controller.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
@@ -131,7 +132,7 @@ export const watch: Command = async (context) => {
       const { type, cursor, error } = change
       if (error !== undefined)
         return controller.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
-      ;[since, state] = [cursor, 'reading']
+      ;[since, stream.state] = [cursor, 'reading']
       if (!isTable) out.write(`${line}\n`)
       else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
       if (type !== 'progress' && --remaining === 0) controller.abort()
@@ -140,16 +141,16 @@ export const watch: Command = async (context) => {
     while (remaining > 0) {
       const path = `/api/v1/changes?prefix=${prefix}${multiMaster}${since === undefined ? '' : `&since=${since}`}`
       await client
-        .ask({ path, onLine, signal: controller.signal, accept: state === 'new' ? [] : [503] })
+        .ask({ path, onLine, signal: controller.signal, accept: stream.state === 'new' ? [] : [503] })
         .catch((error) => {
-          if (!controller.signal.aborted && (state === 'new' || !(error instanceof ConnectionError))) throw error
+          if (!controller.signal.aborted && (stream.state === 'new' || !(error instanceof ConnectionError))) throw error
         })
       if (controller.signal.reason instanceof CliError) throw controller.signal.reason
       if (remaining === 0) break
       if (since === 'snapshot')
         throw new ConnectionError('the connection was closed during the snapshot: run the command again')
-      if (state === 'reading') err.write(`the connection was closed: trying to resume after ${since}\n`)
-      state = 'waiting'
+      if (stream.state === 'reading') err.write(`the connection was closed: trying to resume after ${since}\n`)
+      stream.state = 'waiting'
       await sleep(retryMs)
     }
     return exitCode.ok

@@ -20,14 +20,14 @@ const retryMs = 1000
 /** Shows a full-screen view of the cluster until q or Ctrl-C. Only changed lines are redrawn, which avoids flicker. */
 export async function watchOnScreen(client: NodeClient, { out, input }: CommandContext): Promise<void> {
   let updates: Update[] = []
-  let problem: string | undefined
+  const connection: { problem?: string } = {}
   let shown: string[] = []
   const draw = () => {
     const size = { columns: out.columns || 80, rows: out.rows || 24 }
     const lines = screenLines({
       url: client.url.origin,
       updates,
-      problem,
+      problem: connection.problem,
       ...size,
       hasColors: out.hasColors?.() === true,
     })
@@ -53,12 +53,12 @@ export async function watchOnScreen(client: NodeClient, { out, input }: CommandC
       try {
         await client.listen('/page/events', signal, (data) => {
           updates = [...updates, JSON.parse(data)].slice(-trendUpdates)
-          problem = undefined
+          connection.problem = undefined
           draw()
         })
       } catch (error) {
         if (!(error instanceof ConnectionError)) throw error
-        problem = error.message
+        connection.problem = error.message
         if (!signal.aborted) draw()
       }
       await sleep(retryMs, undefined, { signal }).catch(() => {})

@@ -263,11 +263,6 @@ async function copyRecords(source: Store, target: Store): Promise<number> {
   let records = 0
   let batch: Parameters<Store['write']>[0][number][] = []
   let bytes = 0
-  const flush = async () => {
-    await target.write(batch)
-    batch = []
-    bytes = 0
-  }
   for await (const { key, value, expiresAt, tag, writtenAt, version } of source.scan()) {
     if (!recordIs('copied', { key, tag })) continue
     if (recordIs('counted', { key, tag })) records++
@@ -275,8 +270,12 @@ async function copyRecords(source: Store, target: Store): Promise<number> {
     const written = version < versionMin ? { writtenAt } : { version }
     batch.push({ type: 'put', key, value, expiresAt, tag, ...written })
     bytes += key.length + value.length
-    if (batch.length >= copyRecordsMax || bytes >= copyBytesMax) await flush()
+    if (batch.length >= copyRecordsMax || bytes >= copyBytesMax) {
+      await target.write(batch)
+      batch = []
+      bytes = 0
+    }
   }
-  await flush()
+  await target.write(batch)
   return records
 }

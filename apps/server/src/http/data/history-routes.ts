@@ -4,12 +4,14 @@ import {
   collectionTypeOf,
   followHistory,
   type HistoryRequest,
+  keptBuffer,
   type ListedRecord,
   type MultiMasterState,
   type StreamEvent,
 } from '@caskade/engine'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { RequestError } from '../../keyspace/request-error.js'
+import { escapeLineSeparators } from '../../line-separators.js'
 import { historyChangeChecks } from '../../redis/acl-checks.js'
 import type { EntryPage } from '../../routing/multi-master/bucket-listing.js'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
@@ -191,7 +193,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
       async (request, reply) => {
         const isEvents = preferredType(request.headers.accept, ['application/x-ndjson', eventsType]) === eventsType
         const since = (request.headers['last-event-id'] as string | undefined) || request.query.since
-        const prefix = Buffer.from(request.query.prefix ?? '', 'latin1')
+        const prefix = keptBuffer(Buffer.from(request.query.prefix ?? '', 'latin1'))
         const response = reply.raw
         const controller = new AbortController()
         const { signal } = controller
@@ -226,7 +228,7 @@ export function historyRoutes({ router, onFailure }: HistoryRouteOptions, port: 
             const { status, code, message } = errorResponse(error)
             if (status === 500) onFailure(error, code, { method: 'GET', route: changesPath })
             const json = JSON.stringify({ type: 'error', error: { code, message } })
-            response.write(isEvents ? `data: ${json}\n\n` : `${json}\n`)
+            response.write(escapeLineSeparators(Buffer.from(isEvents ? `data: ${json}\n\n` : `${json}\n`)))
           }
         }
         // Destroy the response of a stalled reader, so that a stopping node does not wait for it.
@@ -294,13 +296,14 @@ async function send(port: HttpPort, response: ServerResponse, bytes: Buffer, sig
 }
 
 function bytesOf(events: readonly StreamEvent[], isEvents: boolean): Buffer {
-  return jsonBytes((json) => {
+  const lines = jsonBytes((json) => {
     for (const event of events) {
       if (isEvents) json.text(`id: ${event.cursor}\ndata: `)
       writeChange(json, event)
       json.text(`,"cursor":"${event.cursor}","last":${event.last}}${isEvents ? '\n\n' : '\n'}`)
     }
   })
+  return escapeLineSeparators(lines)
 }
 
 /** Writes the start of an event's JSON object. The caller appends the cursor and the closing brace. */

@@ -23,18 +23,18 @@ export const closeGraceMs = (limits: HttpLimits, drainMs: number): number => Mat
  * the kernel resets what is still in a listener's queue, although its client may have sent a request.
  */
 export async function untilAccepted(servers: readonly Server[], timeoutMs: number): Promise<void> {
-  let hasAccepted = false
-  const onConnection = () => (hasAccepted = true)
+  const turn = { hasAccepted: false }
+  const onConnection = () => (turn.hasAccepted = true)
   for (const server of servers) server.on('connection', onConnection)
   await nextTurn()
   const startMs = performance.now()
   for (let turnStartMs = startMs; turnStartMs - startMs < timeoutMs;) {
-    hasAccepted = false
+    turn.hasAccepted = false
     await nextTurn()
     const nowMs = performance.now()
     // A connection may have arrived since the turn polled the listener. So wait for a short turn, and settle for a
     // longer one as time passes.
-    if (!hasAccepted && nowMs - turnStartMs < 0.1 + (nowMs - startMs) / 100) break
+    if (!turn.hasAccepted && nowMs - turnStartMs < 0.1 + (nowMs - startMs) / 100) break
     turnStartMs = nowMs
   }
   for (const server of servers) server.off('connection', onConnection)

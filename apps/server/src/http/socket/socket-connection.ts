@@ -1,7 +1,8 @@
-import { Buffer } from 'node:buffer'
+import type { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { receiveInto } from '@caskade/cluster'
+import { ownedBuffer } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
 import type { DelegationReason } from '../../admin/metrics/http-counters.js'
 import type { DirectCall, DirectRoute } from '../direct-route.js'
@@ -99,7 +100,9 @@ export class SocketConnection {
   }
 
   #buffer(bytes: Buffer): void {
-    this.#pending = Buffer.concat(this.#pending === undefined ? [bytes] : [this.#pending, bytes])
+    const pending = ownedBuffer((this.#pending?.length ?? 0) + bytes.length)
+    bytes.copy(pending, this.#pending?.copy(pending))
+    this.#pending = pending
     this.#reads++
     this.#path.port.bodyBudget.reserve(this.#received, bytes.length)
   }

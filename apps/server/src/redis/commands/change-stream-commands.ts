@@ -7,6 +7,7 @@ import {
   type HistoryChange,
   type HistoryPage,
   type HistoryRequest,
+  keptBuffer,
   type MultiMasterState,
   positionOfStreamId,
 } from '@caskade/engine'
@@ -44,7 +45,7 @@ function selectionOf({ database }: Session, args: CommandArguments, at: number):
   const name = streamNameAt(args, at)
   if (name === undefined)
     throw new RangeError(`one XREAD must not mix ordinary stream keys with change streams (${streamName}PREFIX)`)
-  const prefix = storedKey(database, args.view(at), name.length)
+  const prefix = keptBuffer(storedKey(database, args.view(at), name.length))
   return { database, prefix }
 }
 

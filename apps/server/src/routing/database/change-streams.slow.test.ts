@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
-import { createInterface } from 'node:readline'
 import { openStore } from '@caskade/engine'
 import { rounds } from '@caskade/engine/testing'
 import { RespClient, stringsIn } from '@caskade/loadgen/testing'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { streamLines } from '../../cli/client/stream-lines.js'
 import { createTestCluster, type TestClusterOptions } from '../../test-cluster/index.js'
 import { caskade } from '../../testing/caskade-process.js'
 import { clientsOf } from '../../testing/nested-buckets.js'
@@ -52,9 +52,7 @@ async function ask(url: string, query: string, headers = {}): Promise<IncomingMe
 
 /** Opens a change stream. The returned function reads the next `count` lines, or fewer if the stream ends. */
 async function follow(url: string, query: string, headers = {}) {
-  const lines = createInterface(await ask(url, query, headers))
-    .on('error', () => {})
-    [Symbol.asyncIterator]()
+  const lines = streamLines(await ask(url, query, headers))
   return async (count: number): Promise<string[]> => {
     const found: string[] = []
     while (found.length < count) {
@@ -164,6 +162,22 @@ describe.each(deployments)('$where', ({ testNode }) => {
     expect((await run('history', 'off')).out).toBe('history is off\n')
     expect(await run('watch')).toMatchObject({ code: 1, err: expect.stringContaining('caskade history on') })
   })
+})
+
+test('U+2028 and U+2029 are escaped in streams, and caskade watch prints them', async () => {
+  const { url } = await clusterOf({ nodes: 1 })
+  const { oldest } = await switchOn(url)
+  const changes = [
+    { key: 'a\u2028b', value: 'é\u2029\u2028' },
+    { key: 'c', value: { 'd\u2029': '\\\u2028‧' } },
+  ]
+  for (const { key, value } of changes) await put(`${url}/api/v1/kv/${encodeURIComponent(key)}`, { value })
+  const lines = await (await follow(url, `since=${oldest}`))(2)
+  expect(lines.map((line) => JSON.parse(line))).toMatchObject(changes)
+  const events = await (await follow(url, `since=${oldest}`, { accept: 'text/event-stream' }))(4)
+  expect([...lines, ...events].join()).not.toMatch(/[\u2028\u2029]/)
+  const { out } = await caskade(['watch', '--since', oldest, '--limit', '2', '--output', 'ndjson', '--url', url])
+  expect(JSON.parse(`[${out.trimEnd().split('\n')}]`)).toMatchObject(changes)
 })
 
 test('caskade watch goes on without a gap after its node has restarted', async () => {

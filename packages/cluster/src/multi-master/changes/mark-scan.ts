@@ -24,33 +24,32 @@ export function* markRecordsAfter(
   const { store, config } = deps
   const pageSize = Math.min(pageSizeMax, config.pageRecordsMax)
   let partition = 0
-  let after: Uint8Array | undefined
-  let count = 0
+  const page: { after?: Uint8Array; count: number } = { count: 0 }
   const markPage = (): void => {
     const found: { key: Uint8Array; stampMs: number }[] = []
     const visitor = (key: Uint8Array, record: Uint8Array): boolean => {
       const stampMs = recordTimestampMs(record)
       if (stampMs > afterMs) found.push({ key: Uint8Array.from(key), stampMs })
-      return ++count < pageSize
+      return ++page.count < pageSize
     }
-    const last = store.visit(partition, after, noBytes, visitor, newSkipBudget())
+    const last = store.visit(partition, page.after, noBytes, visitor, newSkipBudget())
     for (const { key, stampMs } of found)
       marks.spilled.add({ partition, key, sinceMs: Math.min(stampMs, sinceMs) }, false)
-    after = last
+    page.after = last
   }
   while (partition < deps.routes.topology.partitions) {
     while (store.prepareScan?.() === false) yield true
-    count = 0
+    page.count = 0
     const error = storeErrorOf(markPage)
     if (error === 'CASKADE_CORRUPTION') {
       onCorruption()
-      after = undefined
+      page.after = undefined
     } else if (error !== undefined) {
       yield false
       continue
     }
-    if (after === undefined) partition++
+    if (page.after === undefined) partition++
     // Empty partitions take no turn, so that the scan of a new node ends before its first copies arrive.
-    if (count > 0 || after !== undefined) yield true
+    if (page.count > 0 || page.after !== undefined) yield true
   }
 }

@@ -25,23 +25,23 @@ export class Message {
   readonly #bytes = new Map<number, Buffer>()
 
   constructor(bytes: Buffer) {
-    let at = 0
+    const cursor = { at: 0 }
     const next = (): bigint => {
       let value = 0n
-      for (let shift = 0n; shift < 70n && at < bytes.length; shift += 7n) {
-        const byte = bytes[at++]!
+      for (let shift = 0n; shift < 70n && cursor.at < bytes.length; shift += 7n) {
+        const byte = bytes[cursor.at++]!
         value |= BigInt(byte & 127) << shift
         if (byte < 128) return value
       }
       throw malformed()
     }
-    while (at < bytes.length) {
+    while (cursor.at < bytes.length) {
       const [tag, number] = [next(), next()]
       const [field, type] = [Number(tag >> 3n), tag & 7n]
       if (type === numberType) this.#numbers.set(field, number)
-      else if (type === bytesType && number <= bytes.length - at) {
-        this.#bytes.set(field, bytes.subarray(at, at + Number(number)))
-        at += Number(number)
+      else if (type === bytesType && number <= bytes.length - cursor.at) {
+        this.#bytes.set(field, bytes.subarray(cursor.at, cursor.at + Number(number)))
+        cursor.at += Number(number)
       } else throw malformed()
     }
   }

@@ -95,8 +95,8 @@ export function decodeIndex(bytes: Uint8Array, firstOffset: number, checksumByte
   }
   let at = prefixEnd
   let offset = firstOffset
-  // The varints are decoded inline rather than in a local helper function. Node 26.10 (V8 14.6, Maglev, on-stack
-  // replacement) miscompiles such a closure, which would have to advance `at`.
+  // The varints are decoded inline rather than in a local helper function. V8 miscompiles such a closure, which would
+  // have to advance `at`: see CONTRIBUTING.md#a-bug-of-v8.
   for (let i = 0; i < count; i++) {
     let storedBytes = 0
     let byte = 0x80

@@ -153,13 +153,14 @@ function xclaim(call: CollectionCall): void {
   let [isForced, lastId] = [false, 0n]
   for (let i = 5 + ids.length; i < args.count; i++) {
     const has = (word: string) => i + 1 < args.count && args.is(i, word)
-    const number = () => integerAt(args, ++i, `Invalid ${args.text(i - 1).toUpperCase()} option argument for XCLAIM`)
+    const number = (at: number) =>
+      integerAt(args, at, `Invalid ${args.text(at - 1).toUpperCase()} option argument for XCLAIM`)
     if (args.is(i, 'force')) isForced = true
     else if (args.is(i, 'justid')) claim.justId = true
     else if (args.is(i, 'deleted')) claim.keepsDeleted = true
-    else if (has('idle')) claim.deliveredMs = claim.now - number()
-    else if (has('time')) claim.deliveredMs = number()
-    else if (has('retrycount')) claim.deliveries = number()
+    else if (has('idle')) claim.deliveredMs = claim.now - number(++i)
+    else if (has('time')) claim.deliveredMs = number(++i)
+    else if (has('retrycount')) claim.deliveries = number(++i)
     else if (has('lastid')) lastId = idAt(args, ++i)
     else throw new RangeError(`Unrecognized XCLAIM option '${args.printable(i)}'`)
   }

@@ -145,7 +145,8 @@ export class Waiter {
     const start = keyName(reply, 0, Math.min(reply.length, 80))
     if (start.startsWith('-')) return
     const id = /\r\n(\d+-\d+)\r\n/.exec(start)?.[1] ?? '0-0'
-    this.args = argumentsOf(argumentList(this.args).map((argument, i) => (i === at ? id : argument)))
+    // The clone has its own memory, so that a long wait does not keep Node's pool alive.
+    this.args = argumentsOf(argumentList(this.args).map((argument, i) => (i === at ? id : argument))).clone()
   }
 
   /** Converts the reply of a retry to the client's reply. Returns `undefined` if the client must keep waiting. */

@@ -203,7 +203,7 @@ export class RangeJobs implements SubtaskHost {
       confirm: job.confirm,
       leasedUntilMs: 0,
     }
-    let count = 0
+    const unreported = { count: 0 }
     let lateDeletionsEndMs = 0
     let failure: Error | undefined
 
@@ -214,7 +214,7 @@ export class RangeJobs implements SubtaskHost {
       if (bucket !== undefined && error?.code === 'CASKADE_UNCERTAIN')
         lateDeletionsEndMs = Math.max(runtime.nowMs(), state.leasedUntilMs) + this.lateDeletionMs
       if (error !== undefined) await runtime.sleep(retryMs)
-      count += result.count
+      unreported.count += result.count
       // The job gives up on a partition that has been failing for too long. If this piece of the job (subtask) has
       // failed, count at most one request timeout towards that limit, because a long subtask did useful work for most
       // of its duration.
@@ -240,8 +240,8 @@ export class RangeJobs implements SubtaskHost {
           )
         if (running.size > 0) await Promise.race(running.values())
         last = cursors.lowest
-        const progress = { count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
-        count = 0
+        const progress = { count: unreported.count, last: last === undefined ? undefined : Buffer.from(last, 'latin1') }
+        unreported.count = 0
         yield progress
       }
       if (lateDeletionsEndMs > runtime.nowMs()) await runtime.sleep(lateDeletionsEndMs - runtime.nowMs())
