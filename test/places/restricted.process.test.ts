@@ -41,9 +41,7 @@ test('under the permission model, a directory is refused unchanged, and memory a
 })
 
 test.runIf(process.platform === 'linux').each([
-  // V8 does not reserve guard regions on every processor.
-  ['', /ulimit -v.*--disable-wasm-trap-handler|^42$/],
-  ['--disable-wasm-trap-handler', /^42$/],
+  ['', /^42$/],
   ['--jitless', /without --jitless/],
 ])('under ulimit -v with NODE_OPTIONS=%s, a script runs or names the way out', async (NODE_OPTIONS, reply) => {
   using directory = new TemporaryDirectory()

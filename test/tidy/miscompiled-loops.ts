@@ -20,10 +20,15 @@ interface Place {
   readonly variables: ReadonlyMap<string, Variable>
 }
 
-const childrenOf = (node: Node): Node[] =>
-  Object.values(node)
-    .flat()
-    .filter((value): value is Node => typeof (value as Node | null)?.type === 'string')
+function childrenOf(node: Node): Node[] {
+  const children: Node[] = []
+  for (const field in node) {
+    const value = node[field]
+    if (Array.isArray(value)) children.push(...value.filter(Boolean))
+    else if (typeof value === 'object' && value !== null && 'type' in value) children.push(value as Node)
+  }
+  return children
+}
 
 /** The variables that a pattern declares or assigns. */
 function namesIn(pattern: unknown): string[] {
@@ -34,28 +39,26 @@ function namesIn(pattern: unknown): string[] {
   return /Pattern$|^RestElement$/.test(node?.type ?? '') ? childrenOf(node!).flatMap(namesIn) : []
 }
 
-const declaredIn = (node: Node): string[] =>
-  childrenOf(node)
-    .filter(({ type }) => type === 'VariableDeclaration')
-    .flatMap(childrenOf)
-    .flatMap(({ id }) => namesIn(id))
+const declaredBy = (statement: Node): string[] =>
+  statement.type === 'VariableDeclaration' ? childrenOf(statement).flatMap(({ id }) => namesIn(id)) : []
 
 function visit(node: Node, outer: Place, found: Set<string>): void {
   const isFunction = /^(Arrow)?Function(Declaration|Expression)$/.test(node.type)
   const owner = isFunction ? node : outer.owner
-  const names = isFunction ? (node.params as Node[]).flatMap(namesIn) : declaredIn(node)
+  const children = childrenOf(node)
+  const names = isFunction ? (node.params as Node[]).flatMap(namesIn) : children.flatMap(declaredBy)
   const declared = names.map((name): [string, Variable] => [name, { owner }])
   const variables = names.length === 0 ? outer.variables : new Map([...outer.variables, ...declared])
   const isInLoop = !isFunction && (outer.isInLoop || /^(For|While|DoWhile)/.test(node.type))
   const target = node.type === 'AssignmentExpression' ? node.left : node.type === 'UpdateExpression' && node.argument
-  for (const name of namesIn(target)) {
+  for (const name of target ? namesIn(target) : []) {
     const variable = variables.get(name)
     if (variable === undefined) continue
     if (variable.owner !== owner) variable.isAssignedByClosure = true
     else if (isInLoop) variable.isAssignedByLoop = true
     if (variable.isAssignedByClosure && variable.isAssignedByLoop) found.add(name)
   }
-  for (const child of childrenOf(node)) visit(child, { owner, isInLoop, variables }, found)
+  for (const child of children) visit(child, { owner, isInLoop, variables }, found)
 }
 
 /** No variable is assigned both by a loop of its function and by a closure. See CONTRIBUTING.md#a-bug-of-v8. */

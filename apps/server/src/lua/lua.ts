@@ -106,7 +106,7 @@ function instantiate(interpreter: object, imports: Record<string, unknown>): unk
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause
     throw new RangeError(
-      'Lua cannot start: V8 could not reserve 10 GiB of address space for WebAssembly. Raise ulimit -v (LimitAS in systemd), ' +
+      'Lua cannot start: V8 could not reserve address space for WebAssembly. Raise ulimit -v (LimitAS in systemd), ' +
         'or start the node with NODE_OPTIONS=--disable-wasm-trap-handler',
       { cause },
     )

@@ -11,7 +11,7 @@ function addressLimitBytes(): number {
 }
 
 /**
- * Whether the address space is limited to less than 1 TiB. V8 reserves up to 10 GiB per WebAssembly instance, and
- * aborts the process if a new thread then finds no address space.
+ * Whether the address space is limited to less than 1 TiB. V8 reserves 2 to 8 GiB per WebAssembly instance even
+ * then, and aborts the process if a new thread then finds no address space.
  */
 export const areAddressesScarce = (): boolean => addressLimitBytes() < 2 ** 40

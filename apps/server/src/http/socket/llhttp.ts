@@ -187,7 +187,7 @@ const readLlhttp = installedAsset('llhttp', () => {
 })
 
 function loadLlhttp(): Llhttp | undefined {
-  // Do without the WebAssembly parser under `ulimit -v`. Its memory would reserve 10 GiB of address space, which
+  // Do without the WebAssembly parser under `ulimit -v`. Its memory would reserve up to 8 GiB of address space, which
   // memory-mapped SSTables and Lua need.
   if (areAddressesScarce()) return undefined
   try {

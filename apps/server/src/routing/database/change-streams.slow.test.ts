@@ -191,7 +191,7 @@ test('caskade watch goes on without a gap after its node has restarted', async (
   expect((await watching).out).toMatch(/^\S+ {2}put {2}a .*\n\S+ {2}put {2}b {2}2\n$/)
 })
 
-test('Bitcask refuses, and a shorter prefix leaves a multi-master bucket out', async () => {
+test('Bitcask refuses, and a shorter prefix can leave a multi-master bucket out', async () => {
   const bitcask = await testNode({ store: 'bitcask' })
   expect(await caskade(['history', 'on', '--url', bitcask.url])).toMatchObject({
     code: 1,
@@ -210,7 +210,7 @@ test('Bitcask refuses, and a shorter prefix leaves a multi-master bucket out', a
   const released = await redis.call('CASKADE.HISTORY', 'READ', oldest, '', '', '', '')
   expect([released.includes('cat'), released.includes('cart:1')]).toEqual([true, false])
   for (const since of [oldest, 'snapshot'])
-    expect(await read(url, `prefix=ca&since=${since}`, 1)).toMatchObject([{ key: 'cat' }])
+    expect(await read(url, `prefix=ca&multiMaster=false&since=${since}`, 1)).toMatchObject([{ key: 'cat' }])
 })
 
 describe('multi-master keys', () => {
@@ -289,8 +289,8 @@ describe('multi-master keys', () => {
     })
     expect(await attempt(`watch --since ${oldest} --limit 1`)).toEqual({
       code: 0,
-      out: expect.stringMatching(/put {2}cat {2}strong\n$/),
-      err: 'warning: this stream omits the keys of the multi-master buckets "cart:": add --multi-master to include them\n',
+      out: expect.stringMatching(/put {2}cart:ada {2}tea\n$/),
+      err: '',
     })
     expect((await attempt(`watch --prefix cat --since ${oldest} --limit 1`)).err).toBe('')
   })
