@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { caskadePath } from '@caskade/server/processes'
+import { caskadePath, nodeFlags } from '@caskade/server/processes'
 import { expect, test } from 'vitest'
 
 const inRoot = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
@@ -54,8 +54,24 @@ test.each(commands)('%s turns off the optimisation that miscompiles loops', (...
   expect(hitsAfter(...command)).toBe(1e6)
 })
 
+test('so do the flags of a node', () => {
+  expect(hitsAfter(...nodeFlags, '-e', '0')).toBe(1e6)
+})
+
+test('a command may turn it off while V8 is compiling a loop', () => {
+  const program = `import { setFlagsFromString } from 'node:v8'
+    import { avoidMiscompiledLoops } from '@caskade/engine/node-version'
+    for (let at = 500; at < 6500; at += 30) {
+      setFlagsFromString('--maglev-osr --maglev-inlining')
+      const loop = 'const twice = (x) => 2 * x; for (let i = 0; i < 40000; i++) if (twice(i) === 2 * ' + at + ') avoid()'
+      new Function('avoid', loop)(avoidMiscompiledLoops)
+    }`
+  expect(node('', '--input-type=module', '-e', program)).toMatchObject({ status: 0, stderr: '' })
+})
+
 if (Number.parseInt(process.versions.node, 10) === required)
   test('the required Node still miscompiles loops', () => {
-    const advice = 'require this Node, and delete avoidMiscompiledLoops, the rule noMiscompiledLoops and these tests'
+    const advice =
+      'require this Node, and delete --no-maglev-osr, avoidMiscompiledLoops, the rule noMiscompiledLoops and these tests'
     expect(hitsAfter('-e', '0'), advice).toBeLessThan(1e6)
   })

@@ -33,7 +33,11 @@ describe('the flags of V8', () => {
       const command = `${env} '${firstLine.replace(/^\S+ /, '')}' '${caskadePath}' --resp-port 0 --http-port 0 --peer-port 0`
       const [, pid] = /\(process (\d+)/.exec(await shell.run(`${command} &`, /Ctrl-C/))!
       expect(await shell.run('echo $!')).toBe(pid)
-      expect(readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').slice(1, 3)).toEqual(nodeFlags)
+      expect(
+        readFileSync(`/proc/${pid}/cmdline`, 'utf8')
+          .split('\0')
+          .slice(1, 1 + nodeFlags.length),
+      ).toEqual(nodeFlags)
       expect(await shell.run('kill $!; wait $!; echo $?')).toMatch(/Stopped\.\n0$/)
     },
   )

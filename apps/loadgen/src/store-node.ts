@@ -14,7 +14,10 @@ const outputCharsMax = 4000
 function nodeCommand(): { command: string; leadingArgs: string[] } {
   const command = process.env.CASKADE_BIN ?? 'caskade'
   return /\.[cm]?js$/.test(command)
-    ? { command: process.execPath, leadingArgs: ['--single-threaded-gc', '--v8-pool-size=1', command] }
+    ? {
+        command: process.execPath,
+        leadingArgs: ['--single-threaded-gc', '--v8-pool-size=1', '--no-maglev-osr', command],
+      }
     : { command, leadingArgs: [] }
 }
 

@@ -2,7 +2,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 
 /** V8 flags for a server process. For the reasons, see docs/internals/design.md#v8-gets-few-threads. */
-export const nodeFlags: string[] = ['--single-threaded-gc', '--v8-pool-size=1']
+export const nodeFlags: string[] = ['--single-threaded-gc', '--v8-pool-size=1', '--no-maglev-osr']
 
 /** Whether the runtime is Node.js itself, rather than Bun or Deno, which imitate it. */
 export const isNode: boolean = process.versions.bun === undefined && process.versions.deno === undefined

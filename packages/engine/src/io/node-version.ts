@@ -29,10 +29,10 @@ export function exitOnOldNode(): void {
 }
 
 /**
- * Turns off an optimisation with which V8 14.6 miscompiles loops, in all threads. It is for commands, because a library
- * must not set flags. Call it after loading the command: Node's own modules load at half the speed once a flag has
- * changed. See CONTRIBUTING.md#a-bug-of-v8.
+ * Keeps V8 14.6 from miscompiling loops: see CONTRIBUTING.md#a-bug-of-v8. It is for commands, because a library must not
+ * set flags. Call it after loading the command: Node's own modules load at half the speed once a flag has changed.
  */
 export function avoidMiscompiledLoops(): void {
-  if (isNode()) setFlagsFromString('--no-maglev-osr')
+  // `--no-maglev-osr` costs less, but is safe only at startup. Set later, it aborts a process that is compiling a loop.
+  if (isNode() && !process.execArgv.includes('--no-maglev-osr')) setFlagsFromString('--no-maglev-inlining')
 }
