@@ -69,10 +69,10 @@ export const project = (name: string, { exclude = [], ...options }: TestUserConf
   },
 })
 
-const { always, shards } = readPlan()
+const { always, others } = readPlan()
 /** Knowing no durations in a fresh clone, vitest would begin with the largest files. */
 const listedSeconds = new Map(
-  [always, ...shards].flatMap(Object.entries).map(([path, seconds]) => [resolve(compiledPath(path)), seconds]),
+  [always, others].flatMap(Object.entries).map(([path, seconds]) => [resolve(compiledPath(path)), seconds]),
 )
 const projectOrder = ['quick', 'long', 'apart']
 

@@ -1,11 +1,13 @@
-// Decides from .ci/plan.json which tests a run of CI has. See CONTRIBUTING.md#shards.
+// Decides from .ci/plan.json which tests a run of CI has. See CONTRIBUTING.md#what-a-run-of-ci-tests.
+import { execFileSync } from 'node:child_process'
+import { hash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 /**
  * @typedef {Record<string, number>} Part Seconds that each test file takes, by the path of its source.
  * @typedef {{ seconds: number, files: string[], title?: string }} Sample Files of the third tier, or one test of a file.
- * @typedef {{ counter: number, always: Part, shards: Part[], samples: Sample[] }} Plan
+ * @typedef {{ counter: number, always: Part, others: Part, samples: Sample[] }} Plan
  */
 
 const root = new URL('..', import.meta.url)
@@ -17,8 +19,9 @@ export const readPlan = () => readJson('.ci/plan.json')
 
 /** Number of files that run at once, for two cores: many tests wait for leases, disks or the registry. */
 export const workers = 4
-/** Maximum listed seconds of each part of a run. Installation, checks, `npm test` and the simulator take the rest of 30 minutes. */
-export const secondsMax = { always: 460, shard: 800, sample: 220 }
+/** Maximum listed seconds of each part of a run. Installation, checks, `npm test` and the simulator take the rest of 15 minutes. */
+export const secondsMax = { always: 320, nearest: 200, sample: 220 }
+export const shardCount = 5
 
 /** @type {(source: string) => string} */
 export const compiledPath = (source) => source.replace(/^(.*)\/src\/|^(\w+)\//, '$1$2/dist/').replace(/ts$/, 'js')
@@ -53,29 +56,85 @@ const shareOf = ([path, seconds]) => (path.endsWith('.cluster.test.ts') ? second
  */
 export const secondsOf = (part) => Math.round(Object.entries(part).reduce((sum, entry) => sum + shareOf(entry), 0))
 
+/** @type {(part: Part) => [path: string, seconds: number][]} */
+const longestFirst = (part) => Object.entries(part).sort((a, b) => shareOf(b) - shareOf(a))
+
 /**
- * The long tests and seeds of one run. Shards are numbered from 1.
+ * Divides a part into shards of about equal duration.
+ *
+ * @param {Part} part
+ * @returns {Part[]}
+ */
+export function shardsOf(part) {
+  const shards = Array.from({ length: shardCount }, () => ({}))
+  for (const [path, seconds] of longestFirst(part))
+    shards.reduce((a, b) => (secondsOf(b) < secondsOf(a) ? b : a))[path] = seconds
+  return shards
+}
+
+/**
+ * The files that differ from the commit that gave `counter` its previous value: those of the last finished issue, and all since.
+ *
+ * @returns {string[]}
+ */
+export function changedFiles() {
+  const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).match(/.+/g) ?? []
+  const since = git('log', '-2', '--format=%H', '-G"counter"', '--', planPath).at(-1)
+  return [...git('diff', '--name-only', since), ...git('ls-files', '--others', '--exclude-standard')]
+}
+
+/**
+ * The files of a part that are nearest to the changed ones, and fit into `seconds`. A changed test comes first, then those in
+ * the folder of a changed file, then those one folder further. Equally near files take turns by `counter`.
+ *
+ * @param {Part} part
+ * @param {string[]} changed
+ * @param {number} counter
+ * @param {number} seconds
+ * @returns {string[]}
+ */
+export function nearestFiles(part, changed, counter, seconds) {
+  const enclosing = (path) => path.split('/').map((_, i, names) => names.slice(0, i + 1).join('/'))
+  const touched = new Set(changed.flatMap(enclosing))
+  const distanceOf = (path) => enclosing(path).filter((each) => !touched.has(each)).length
+  const turnOf = (path) => hash('sha1', `${counter} ${path}`)
+  const ranked = Object.entries(part).sort(
+    ([a], [b]) => distanceOf(a) - distanceOf(b) || turnOf(a).localeCompare(turnOf(b)),
+  )
+  const chosen = []
+  let left = seconds
+  for (const entry of ranked)
+    if (shareOf(entry) <= left) {
+      left -= shareOf(entry)
+      chosen.push(entry[0])
+    }
+  return chosen
+}
+
+/**
+ * The long tests and seeds of one run.
  *
  * @param {Plan} plan
- * @param {string} [shard] A number or `all`, in place of the counter's shard.
+ * @param {string} [shard] A number from 1, or `all`, in place of the files nearest to the change.
+ * @param {() => string[]} [changed]
  */
-export function selectRun({ counter, always, shards, samples }, shard = String((counter % shards.length) + 1)) {
-  const all = shards.map((_, i) => i + 1)
-  const chosen = all.filter((number) => shard === 'all' || shard === String(number))
-  if (chosen.length === 0) throw new RangeError(`--shard takes ${all.join(', ')} or all, not "${shard}"`)
+export function selectRun({ counter, always, others, samples }, shard, changed = changedFiles) {
+  const shards = shardsOf(others).filter((_, i) => shard === 'all' || shard === String(i + 1))
+  if (shard !== undefined && shards.length === 0)
+    throw new RangeError(`--shard takes 1 to ${shardCount} or all, not "${shard}"`)
+  const chosen =
+    shard === undefined ? nearestFiles(others, changed(), counter, secondsMax.nearest) : shards.flatMap(Object.keys)
   return {
-    shards: chosen,
-    shardsLeftOut: all.filter((number) => !chosen.includes(number)),
-    files: [always, ...chosen.map((number) => shards[number - 1])].flatMap(Object.keys),
+    files: [...Object.keys(always), ...chosen],
+    leftOut: Object.fromEntries(Object.entries(others).filter(([path]) => !chosen.includes(path))),
     // The first ten seeds are in every run.
     simulatorSeeds: [11 + 20 * counter, 30 + 20 * counter],
-    sample: { ...samples[counter % samples.length], seed: counter + 1 },
+    sample: shard === 'all' ? { ...samples[counter % samples.length], seed: counter + 1 } : undefined,
   }
 }
 
 /**
- * The plan for these files of the second tier. Listed files stay in their parts, so that consecutive counters cover them all.
- * A new file goes to the shortest shard.
+ * The plan for these files of the second tier. A new file goes to `others`.
  *
  * @param {Plan} plan
  * @param {string[]} files
@@ -83,14 +142,8 @@ export function selectRun({ counter, always, shards, samples }, shard = String((
  * @returns {Plan}
  */
 export function updatedPlan(plan, files, measured) {
-  const parts = [plan.always, ...plan.shards].map((part) =>
-    Object.fromEntries(files.filter((path) => path in part).map((path) => [path, measured[path] ?? part[path]])),
-  )
-  const added = files.filter((path) => !parts.some((part) => path in part)).map((path) => [path, measured[path]])
-  for (const [path, seconds] of added.sort((a, b) => shareOf(b) - shareOf(a))) {
-    const shortest = parts.slice(1).reduce((a, b) => (secondsOf(b) < secondsOf(a) ? b : a))
-    shortest[path] = seconds
-  }
-  const [always, ...shards] = parts.map((part) => Object.fromEntries(Object.entries(part).sort()))
-  return { ...plan, always, shards }
+  const seconds = { ...plan.always, ...plan.others, ...measured }
+  const partOf = (paths) => Object.fromEntries(paths.toSorted().map((path) => [path, seconds[path]]))
+  const { always = [], others = [] } = Object.groupBy(files, (path) => (path in plan.always ? 'always' : 'others'))
+  return { ...plan, always: partOf(always), others: partOf(others) }
 }

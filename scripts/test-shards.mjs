@@ -1,4 +1,4 @@
-// `npm run test:shards -- [NAMES]`: measures the long test files that are in no shard or have one of the names in their paths,
+// `npm run test:shards -- [NAMES]`: measures the long test files that are not listed or have one of the names in their paths,
 // and updates .ci/plan.json.
 import './node-version.mjs'
 import { writeFileSync } from 'node:fs'
@@ -29,4 +29,4 @@ const plan = updatedPlan(readPlan(), files, measured)
 writeFileSync(planPath, JSON.stringify(plan, undefined, 2))
 pnpm(['exec', 'biome', 'format', '--write', planPath], { stdout: 'on failure' })
 console.log(`always: ${secondsOf(plan.always)} of ${secondsMax.always} s`)
-console.log(`shards: ${plan.shards.map(secondsOf).join(', ')} of ${secondsMax.shard} s`)
+console.log(`others: ${secondsOf(plan.others)} s`)

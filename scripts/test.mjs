@@ -90,14 +90,12 @@ function sampleStep({ files, title, seed }) {
 }
 
 function printLeftOut() {
-  for (const number of selected.shardsLeftOut) {
-    const part = plan.shards[number - 1]
-    const size = `${Object.keys(part).length} files of .ci/plan.json, about ${secondsOf(part)} s`
-    console.log(`LEFT OUT shard ${number} (${size}): \`bash .ci/run --shard ${number}\` runs it`)
-  }
-  console.log(
-    'LEFT OUT the third tier (all rounds, fresh seeds, chaos), but for one sample: `bash .ci/run --all` runs it',
-  )
+  const count = Object.keys(selected.leftOut).length
+  if (count > 0)
+    console.log(
+      `LEFT OUT ${count} long files, about ${secondsOf(selected.leftOut)} s: \`bash .ci/run --shard all\` runs them`,
+    )
+  console.log('LEFT OUT the third tier (all rounds, fresh seeds, chaos): `bash .ci/run --all` runs it')
 }
 
 function simulate(seeds, options) {
@@ -135,11 +133,11 @@ const steps = [
   checksSources && ['the committed kernel', () => checked(buildKernel('--check'), 'commit what `npm run build` makes')],
   ['build and type-check', () => checked(build(), 'see its output'), true],
   checksSources && ['unused code', () => checked(tool('knip'), '`npm run knip` shows it')],
-  [`unit and integration tests${selected ? `, with shard ${selected.shards.join(', ')}` : ''}`, runTests],
+  [`unit and integration tests${shard ? `, with shard ${shard}` : ''}`, runTests],
   // test/simulator/seeds.test.ts has the first two.
   checksSources && simulation(3, ci ? 10 : rest ? 60 : 150, '--all-situations'),
   selected && simulation(...selected.simulatorSeeds),
-  selected && sampleStep(selected.sample),
+  selected.sample && sampleStep(selected.sample),
   checksSources && hasFreshSeeds && simulation(freshSeed, freshSeed + 99),
 ].filter(Boolean)
 
