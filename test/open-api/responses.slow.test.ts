@@ -42,7 +42,7 @@ async function useStrongKeys(call: Caller): Promise<void> {
   await call('getRecord', { params: { key: 'none' }, status: 404 })
   await call('putRecord', { params, body: { value: 1, condition: 'ifNotExists' }, status: 412 })
   await call('putRecord', { params: { key: 'raw', ttlSeconds: 0.5e3 }, body: 'bytes', contentType: bytes })
-  await call('putRecord', { params: { key: 'past', w: 2 }, body: { value: null, expiresAt: 1_800_000_000 } })
+  await call('putRecord', { params: { key: 'past', w: 2 }, body: { value: null, expiresAt: 1_500_000_000_000 } })
   await call('deleteRecord', { params, body: { condition: { ifVersion: 2 ** 50 } }, status: 412 })
   await call('deleteRecord', { params: { key: 'past', 'caskade-deadline': Date.now() + 600_000 } })
 

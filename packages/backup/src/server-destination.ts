@@ -51,6 +51,7 @@ export class ServerDestination implements Destination {
   #hasClosed = false
   /** Whether the database has the records of a restore that did not close it. */
   #hasUnmarkedPlan = false
+  #nextSaveMs = 0
   readonly #pace: Pace
   readonly #signal: AbortSignal | undefined
   /** The buckets that the database had before this restore, such as the default bucket of a new cluster. */
@@ -135,7 +136,7 @@ export class ServerDestination implements Destination {
       )
     this.#checkTakesUsers(settings, protections)
     if (this.own !== undefined) await this.#close(plan)
-    await this.savePlan(plan)
+    await this.#storePlan(plan)
     await this.createBuckets(settings)
   }
 
@@ -200,7 +201,15 @@ export class ServerDestination implements Destination {
     if (errors.length > 0) throw errors[0]
   }
 
+  /** A cluster syncs all nodes before it stores the progress, so that is limited to a tenth of the time. */
   async savePlan(plan: RestorePlan): Promise<void> {
+    const startMs = performance.now()
+    if (startMs < this.#nextSaveMs) return
+    await this.#storePlan(plan)
+    if (this.#client.rawLeaders().length > 0) this.#nextSaveMs = startMs + 10 * (performance.now() - startMs)
+  }
+
+  async #storePlan(plan: RestorePlan): Promise<void> {
     await this.#request(['CASKADE.LOAD', restoreKey, JSON.stringify(plan), valueTag.json, 0])
   }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { backup, type RestoreOptions, restore } from '@caskade/backup'
+import { restoreKey } from '@caskade/backup/node-side'
 import { connect } from '@caskade/client'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { routePermissions } from '../http/auth/route-permissions.js'
@@ -218,4 +219,18 @@ test('a closed node refuses exactly the routes with data', () => {
     ...['PUT indexes/:name', 'DELETE indexes/:name', 'GET indexes/:name/records', 'GET indexes/:name/check'],
     ...['GET changes', 'PUT buckets/:prefix', 'DELETE buckets/:prefix', 'POST checkpoint'],
   ])
+})
+
+test('a cluster syncs the records of a restore on all nodes before it stores the progress', async () => {
+  const kind = { defaultBucket: 'multi-master' } as const
+  const [target, cluster] = [await newTarget(kind), await newCluster({ nodes: 3, ...kind })]
+  const { server } = cluster.node(1)
+  await abandon(server, target)
+  const { redis } = await clientsOf(server)
+  expect(await redis.last(`CASKADE.LOADING JOIN ${server.router.env.catalog!.loading!.id}`)).toBe('+OK')
+  const syncs = [1, 2, 3].map((number) => vi.spyOn(cluster.node(number).server.partitions!.node, 'syncState'))
+  const journals = vi.spyOn(server.router.env, 'sync')
+  const haveSynced = () => [...syncs, journals].map(({ mock }) => mock.calls.length > 0)
+  expect([await redis.last('CASKADE.LOAD other 1 0 0'), haveSynced()]).toEqual(['+OK', Array(4).fill(false)])
+  expect([await redis.last(`CASKADE.LOAD ${restoreKey} 1 0 0`), haveSynced()]).toEqual(['+OK', Array(4).fill(true)])
 })

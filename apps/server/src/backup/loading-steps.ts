@@ -87,6 +87,16 @@ export async function beginLoading(node: LoadingNode, mark: CatalogLoading, prev
     throw refusal('the database is not empty, because a client has just written to it: stop the clients, and empty it')
 }
 
+/**
+ * Makes a restore's records durable before it stores its progress, which a power cut could otherwise keep without them.
+ * A standalone node has both in one log.
+ */
+export async function syncLoaded({ router, gate }: LoadingNode): Promise<void> {
+  if (!isMember(router) || gate.closure === undefined) return
+  await gate.fence()
+  await router.env.sync()
+}
+
 /** Returns the catalog with those protections of a backup that the database does not have of its own. */
 function withProtections({ router, gate }: LoadingNode, catalog: Catalog, given: Protections): Catalog {
   const { users, awaitsLogin, eviction } = given

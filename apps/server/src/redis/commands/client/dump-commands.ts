@@ -1,4 +1,4 @@
-import { hasEnclosingBucket, listedFraction, loginsOf } from '@caskade/backup/node-side'
+import { hasEnclosingBucket, listedFraction, loginsOf, restoreKey } from '@caskade/backup/node-side'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { lazyImport, withoutUsers } from '@caskade/engine/internal'
 import {
@@ -10,6 +10,7 @@ import {
   rawPage,
 } from '../../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../../backup/raw-load.js'
+import { syncLoaded } from '../../../backup/loading-steps.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Operation } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
@@ -32,6 +33,7 @@ const withFailureReply =
   (session, args) =>
     run(session, args).catch((error: unknown) => failureReply(session.node, name, error))
 
+const progressKey = Buffer.from(restoreKey)
 const ok: Reply = (out) => out.ok()
 const copyOf = (args: CommandArguments, at: number) => Buffer.from(args.view(at))
 const timeAt = (args: CommandArguments, at: number) => wholeNumber(args, at, 'a time', Number.MAX_SAFE_INTEGER)
@@ -95,6 +97,7 @@ export const load = withFailureReply('caskade.load', async ({ node }, args) => {
     const tag = wholeNumber(args, at + 2, 'the tag', valueTag.derived - 1)
     puts.push(putOf(partAt(at), partAt(at + 1), tag, timeAt(args, at + 3)))
   }
+  if (puts[0]?.key.equals(progressKey)) await syncLoaded(node)
   const written = loadRecords(node.router, puts)
   // A restore repeats a slow request, and the first must not arrive after the database has opened.
   node.gate.track(written)
