@@ -72,7 +72,7 @@ describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
     for (const key of ['before', 'after']) {
       await put(key)
       for (const [cursor, next] of cursors) {
-        const read = await changesUpTo(httpPort, cursor, key)
+        const read = await changesUpTo(httpPort, cursor, key, { multiMaster: false })
         expect(read.splice(0, changes.length - next)).toMatchObject(withoutCursors(changes.slice(next)))
         const later = read.map((change) => change.key ?? change.type).filter((each) => isUnbroken || each !== 'reset')
         expect(later[0]).toMatch(/^account:/)

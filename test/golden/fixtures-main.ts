@@ -28,6 +28,7 @@ import {
   hasFeatures,
   hasHistory,
   hasProtocol11Features,
+  releasedProtocolOf,
   writtenAtMs,
 } from './fixture-nodes.js'
 
@@ -207,7 +208,9 @@ async function writeWithPast(fixture: Fixture, directory: string, ports: Ports):
   const client = await connect(`caskade://127.0.0.1:${ports.resp}`)
   const records = [...(await recordsOfServer(client))]
   await client.close()
-  const changes = await changesUpTo(ports.http, firstCursor, lastKey)
+  // Later releases include the multi-master buckets by default.
+  const strongOnly = releasedProtocolOf(fixture) > 11 ? { multiMaster: false } : {}
+  const changes = await changesUpTo(ports.http, firstCursor, lastKey, strongOnly)
   return { firstCursor, lastCursor: await newestCursor(ports.http), changes, records, keys }
 }
 

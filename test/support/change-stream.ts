@@ -16,9 +16,9 @@ export async function changesUpTo(
   httpPort: number,
   since: string,
   lastKey: string,
-  { multiMaster = false } = {},
+  { multiMaster }: { multiMaster?: boolean } = {},
 ): Promise<StreamedChange[]> {
-  const query = `since=${since}${multiMaster ? '&multiMaster=true' : ''}`
+  const query = `since=${since}${multiMaster === undefined ? '' : `&multiMaster=${multiMaster}`}`
   const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/changes?${query}`)
   if (!response.ok) assert.fail(await response.text())
   const input = Readable.fromWeb(response.body!)
