@@ -102,7 +102,7 @@ export class UsedFeatures {
   async #expectChanges({ http }: Ports): Promise<string> {
     let last = ''
     for (const [cursor, before] of this.#cursors) {
-      const changes = await changesUpTo(http, cursor, this.#orders.at(-1)!)
+      const changes = await changesUpTo(http, cursor, this.#orders.at(-1)!, { multiMaster: false })
       const reported = changes.map(({ key, type }) => key ?? type).filter((each) => /^(order:|reset$)/.test(each))
       expect(reported).toEqual(this.#orders.slice(before))
       last = changes.at(-1)!.cursor

@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { routePermissions } from '../http/auth/route-permissions.js'
 import { isClosedRoute } from '../http/input/closed-routes.js'
 import type { Node } from '../node.js'
+import { ClusterEnv } from '../routing/database/cluster-env.js'
 import { createTestCluster, type TestClusterOptions } from '../test-cluster/index.js'
 import { caskade } from '../testing/caskade-process.js'
 import { clientsOf, emptyCluster } from '../testing/nested-buckets.js'
@@ -227,9 +228,10 @@ test('a cluster syncs the records of a restore on all nodes before it stores the
   const { server } = cluster.node(1)
   await abandon(server, target)
   const { redis } = await clientsOf(server)
-  expect(await redis.last(`CASKADE.LOADING JOIN ${server.router.env.catalog!.loading!.id}`)).toBe('+OK')
+  expect(await redis.last(`CASKADE.LOADING JOIN ${server.partitions!.node.topology!.catalog!.value.loading!.id}`)).toBe('+OK')
   const syncs = [1, 2, 3].map((number) => vi.spyOn(cluster.node(number).server.partitions!.node, 'syncState'))
-  const journals = vi.spyOn(server.router.env, 'sync')
+  const journals = vi.spyOn(ClusterEnv.prototype, 'sync')
+  onTestFinished(() => journals.mockRestore())
   const haveSynced = () => [...syncs, journals].map(({ mock }) => mock.calls.length > 0)
   expect([await redis.last('CASKADE.LOAD other 1 0 0'), haveSynced()]).toEqual(['+OK', Array(4).fill(false)])
   expect([await redis.last(`CASKADE.LOAD ${restoreKey} 1 0 0`), haveSynced()]).toEqual(['+OK', Array(4).fill(true)])
