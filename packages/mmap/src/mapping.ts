@@ -2,7 +2,6 @@ import { constants as bufferConstants } from 'node:buffer'
 import { isMainThread } from 'node:worker_threads'
 import { type AddressRange, mapInPool } from './address-pool.js'
 import { checkRange, regularFileSize } from './call-arguments.js'
-import { detach } from './detach.js'
 import { errnoName, MmapError } from './mmap-error.js'
 import {
   mapFixed,
@@ -315,4 +314,17 @@ const hints: Record<string, string> = {
 
 function closedError(what: string): MmapError {
   return new MmapError(what, 'EBADF', 'the mapping is closed')
+}
+
+/**
+ * Detaches `buffer`, so that every array over it has length 0. Returns `false` if this runtime cannot detach it; the
+ * arrays then still reach the memory.
+ */
+function detach(buffer: ArrayBuffer): boolean {
+  try {
+    buffer.transfer(0)
+  } catch {
+    // Ignore the error: the `byteLength` check below shows whether the buffer was detached.
+  }
+  return buffer.byteLength === 0
 }

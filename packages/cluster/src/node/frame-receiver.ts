@@ -15,6 +15,7 @@ import { replyStatus } from '../multi-master/replication/reply-status.js'
 import type { ColdReceiver } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId } from '../port/identity.js'
 import type { Now } from '../port/now.js'
+import type { ReplicaStore } from '../store/replica-store.js'
 import { strongType } from '../strong/commands/command-format.js'
 import { type BlockReply, emptyBlockReplyBytes, readBlockReply } from '../wire/block-messages.js'
 import { ByteReader } from '../wire/byte-reader.js'
@@ -22,6 +23,7 @@ import { type FrameHeader, readFrameHeader } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 import { messageType } from '../wire/message-type.js'
 import {
+  keyMessageLayout,
   type Reply,
   readClientWrite,
   readKeyMessage,
@@ -30,7 +32,6 @@ import {
   requesterKind,
 } from '../wire/replication-messages.js'
 import { EarlyRequests } from './early-requests.js'
-import { hasKey, prefetchKeys } from './key-prefetch.js'
 
 /** The state machines that handle the messages of multi-master requests. */
 export interface Receivers {
@@ -243,3 +244,31 @@ export class FrameReceiver {
     else if (reply.requester === requesterKind.repair) this.#receivers.repair.poll.onReply(from, reply)
   }
 }
+
+/** Size of a message header: type and body length. */
+const headBytes = 5
+
+/** Whether messages of this type begin with a `KeyMessage`. */
+const hasKey = (type: number): boolean =>
+  type === messageType.get || type === messageType.replicate || type === messageType.forward
+
+/**
+ * Prefetches the records for one batch of messages, starting at offset `from` of a frame. Returns the offset at which
+ * the batch ends. Malformed messages are skipped; the decoder reports them.
+ */
+function prefetchKeys(store: ReplicaStore, frame: Uint8Array, from: number): number {
+  if (store.announce === undefined) return frame.length
+  const { partitionAt, keyLengthAt, keyAt } = keyMessageLayout
+  let at = from
+  for (let hasCapacity = true; hasCapacity && at + headBytes <= frame.length;) {
+    const body = at + headBytes
+    const keyEnd = body + keyAt + u16At(frame, body + keyLengthAt)
+    if (hasKey(frame[at]!) && keyEnd <= frame.length)
+      hasCapacity = store.announce(u16At(frame, body + partitionAt), frame, body + keyAt, keyEnd)
+    at = body + u16At(frame, at + 1) + 0x1_0000 * u16At(frame, at + 3)
+  }
+  store.prefetch?.()
+  return at
+}
+
+const u16At = (bytes: Uint8Array, at: number): number => bytes[at]! | (bytes[at + 1]! << 8)

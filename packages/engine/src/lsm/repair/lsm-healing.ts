@@ -1,4 +1,5 @@
 import { basename } from 'node:path'
+import { compareBytes } from '../../bytes/bytes.js'
 import { CorruptionError } from '../../errors/errors.js'
 import type { VerifyReport } from '../../interface/store.js'
 import type { CheckedFile, LostKeys, LostRange, StoreHealing } from '../../interface/store-healing.js'
@@ -11,7 +12,6 @@ import type { LsmBackground } from '../lsm-background.js'
 import type { VerifyJob } from '../lsm-jobs.js'
 import type { MemtableLog } from '../memtable-log.js'
 import type { VersionSet } from '../version-set.js'
-import { lostKeysOf } from './lost-keys.js'
 
 export interface LsmHealingDeps {
   readonly directory: string
@@ -199,4 +199,15 @@ export class LsmHealing implements StoreHealing {
       unpin()
     }
   }
+}
+
+/** Sorts the lost key ranges and merges the overlapping ones. */
+function lostKeysOf(lost: readonly LostRange[]): LostKeys {
+  const ranges: { gte: Uint8Array; lte: Uint8Array }[] = []
+  for (const { gte, lte } of lost.toSorted((a, b) => compareBytes(a.gte, b.gte))) {
+    const last = ranges.at(-1)
+    if (last === undefined || compareBytes(last.lte, gte) < 0) ranges.push({ gte, lte })
+    else if (compareBytes(last.lte, lte) < 0) last.lte = lte
+  }
+  return { gte: ranges[0]?.gte ?? Uint8Array.of(0), lte: ranges.at(-1)?.lte ?? Uint8Array.of(0), ranges }
 }
