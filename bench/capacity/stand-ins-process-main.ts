@@ -2,7 +2,6 @@
 // It sends its parent the first topology, and a second message when the load may begin. A message from the parent
 // makes one stand-in fall behind.
 
-import { existsSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { StrongMessage } from '@caskade/cluster/testing'
@@ -24,11 +23,9 @@ const measured = 1
 const ofServer = (path: string) => import(pathToFileURL(`${program}/${path}.js`).href)
 const ofCluster = (path: string) => import(clusterModule(program, path))
 const { startNode }: typeof import('@caskade/server') = await ofServer('index')
-const { foundTogether }: typeof import('@caskade/cluster') = await ofCluster('index')
+const { foundTogether }: typeof import('@caskade/cluster') = await ofCluster('runtime/founding')
 process.on('disconnect', () => process.exit())
-// `program` may be release 0.5.0, which has no folder `cli/server`.
-const serverFolder = existsSync(`${program}/cli/server`) ? 'cli/server' : 'cli'
-;(await ofServer(`${serverFolder}/server-process`)).prepareServerProcess()
+;(await ofServer('cli/server/server-process')).prepareServerProcess()
 await fixLeaders(program)
 
 const nodes = await Promise.all(configs.map(async (config) => (await startNode(config)).partitions!.node))

@@ -62,7 +62,8 @@ test('each benchmark has a method and tables', () => {
 
 test('the first result of a benchmark moves it from the table into a section, with the same method', () => {
   for (const { name, row, method } of unsavedBenchmarks(page)) {
-    expect(methodOf(name)).toBe(method)
+    const text = methodOf(name)
+    expect(text).toBe(method.replace(/\[|\]\(.+?\)/g, ''))
     const lines = [{ bench: 'first', subject: 'caskade', opsPerSec: 1234 }]
     const saved = { ...results, [name]: { ...results.redis!, lines } }
     const written = withFigures(page, saved)
@@ -70,7 +71,7 @@ test('the first result of a benchmark moves it from the table into a section, wi
     expect(written.split(`<!-- result ${name} -->`)[1]!.split('<!-- end -->')[0]).toMatch(
       /\| first \| (caskade \| )?1,230 \|/,
     )
-    expect(methodOf(name, written)).toBe(method)
+    expect(methodOf(name, written)).toBe(text)
     expect(withFigures(written, saved)).toBe(written)
   }
 })

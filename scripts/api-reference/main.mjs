@@ -19,12 +19,12 @@ const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const moduleNames = new Map(
   published.flatMap(({ path, name, exports, publishConfig }) =>
     Object.keys(publishConfig?.exports ?? exports)
-      .filter((entry) => entry !== './package.json' && entry !== './internal')
+      .filter((entry) => entry !== './package.json' && !entry.startsWith('./internal'))
       .map((entry) => [join(root, path, exports[entry].types), name + entry.slice(1)]),
   ),
 )
 
-/** The home page links to the modules for applications, in the order of the navigation. All others are "Advanced". */
+/** The home page links to the modules in the order of the navigation. */
 const homePath = join(root, 'scripts/api-reference/home.md')
 const mainModules = Array.from(readFileSync(homePath, 'utf8').matchAll(/\{@link "?([^"!]+)"?! /g), ([, name]) => name)
 /** @type {(path: string) => number} */
@@ -60,9 +60,8 @@ application.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflectio
   if (!reflection.kindOf(ReflectionKind.Module)) return
   const { fileName } = context.getSymbolFromReflection(reflection).declarations[0]
   reflection.name = moduleNames.get(normalize(fileName))
-  const group = mainModules.includes(reflection.name) ? 'Packages' : 'Advanced'
   reflection.comment ??= new Comment()
-  reflection.comment.blockTags.push(new CommentTag('@group', [{ kind: 'text', text: group }]))
+  reflection.comment.blockTags.push(new CommentTag('@group', [{ kind: 'text', text: 'Packages' }]))
 })
 
 const project = await application.convert()

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { RespClient } from '@caskade/loadgen/testing'
@@ -17,7 +17,7 @@ export const packagesOf = (checkout: string): string[] =>
 
 const load = (...path: string[]) => import(pathToFileURL(join(...path)).href)
 
-/** All that programs can use of a built checkout, which may be that of an earlier release: one line for each thing. */
+/** All that programs can use of a built checkout, which may be that of the last release: one line for each thing. */
 export async function interfaceOf(checkout: string): Promise<string[]> {
   const parts = [exportsOf, methodsOfStores, commandLineOf, eventsOf, portsOf]
   const lines: string[] = []
@@ -25,9 +25,9 @@ export async function interfaceOf(checkout: string): Promise<string[]> {
   return [...new Set(lines)].sort()
 }
 
-const isPromised = (entry: string) => entry !== './package.json' && entry !== './internal'
+const isPromised = (entry: string) => entry !== './package.json' && !entry.startsWith('./internal')
 
-async function* exportsOf(checkout: string): AsyncGenerator<string> {
+export async function* exportsOf(checkout: string): AsyncGenerator<string> {
   for (const directory of packagesOf(checkout)) {
     const manifest = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
     if (manifest.private) continue
@@ -72,12 +72,11 @@ async function* methodsOfStores(checkout: string): AsyncGenerator<string> {
     ['caskade', 'open', 'database'],
   ] as const) {
     const built = join(checkout, 'packages', name, 'dist')
-    if (!existsSync(built)) continue
     using directory = new TemporaryDirectory()
     const store = await (await load(built, 'index.js'))[opener](directory.path)
     const methods = methodsOf(store)
     await store.close()
-    const types = readFileSync(join(built, `${type}.d.ts`), 'utf8')
+    const types = readFileSync(join(built, globSync(`{.,interface}/${type}.d.ts`, { cwd: built })[0]!), 'utf8')
     for (const method of methods)
       if (new RegExp(`^ +(readonly ${method}\\b|${method}[(<])`, 'm').test(types)) yield `method ${opener}() ${method}`
   }
@@ -116,8 +115,6 @@ async function* commandLineOf(checkout: string): AsyncGenerator<string> {
 
 async function* eventsOf(checkout: string): AsyncGenerator<string> {
   const path = join(checkout, 'apps/server/dist/log/event-table.js')
-  // Releases up to 0.5.0 have no table of events.
-  if (!existsSync(path)) return
   const { eventTable } = (await load(path)) as { eventTable: Record<string, { event: string }[]> }
   for (const { event } of Object.values(eventTable).flat()) yield `log event ${event}`
 }
