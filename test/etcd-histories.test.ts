@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { checkLinearizability, type KeyCommand, type KeyOperation } from '@caskade/cluster/checking'
+import { checkLinearizability, type KeyCommand, type KeyOperation } from '@caskade/cluster/internal/checking'
 import { expect, test } from 'vitest'
 
 /** The file explains its format. */

@@ -23,7 +23,7 @@ const measured = 1
 const ofServer = (path: string) => import(pathToFileURL(`${program}/${path}.js`).href)
 const ofCluster = (path: string) => import(clusterModule(program, path))
 const { startNode }: typeof import('@caskade/server') = await ofServer('index')
-const { foundTogether }: typeof import('@caskade/cluster') = await ofCluster('runtime/founding')
+const { foundTogether }: typeof import('@caskade/cluster/internal') = await ofCluster('runtime/founding')
 process.on('disconnect', () => process.exit())
 ;(await ofServer('cli/server/server-process')).prepareServerProcess()
 await fixLeaders(program)

@@ -1,7 +1,7 @@
 // A cluster whose nodes are in several processes, begin with the same topology, and keep its leaders.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import type { foundTogether } from '@caskade/cluster'
+import type { foundTogether } from '@caskade/cluster/internal'
 
 type Founder = Parameters<typeof foundTogether>[0][number]
 export type FounderInfo = Omit<Founder, 'begin'>

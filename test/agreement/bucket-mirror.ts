@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
-import { PublishedStates } from '@caskade/cluster/checking'
+import { PublishedStates } from '@caskade/cluster/internal/checking'
 import {
   type BucketContents,
   bucketContents,

@@ -60,7 +60,7 @@ test('so do the flags of a node', () => {
 
 test('a command may turn it off while V8 is compiling a loop', () => {
   const program = `import { setFlagsFromString } from 'node:v8'
-    import { avoidMiscompiledLoops } from '@caskade/engine/node-version'
+    import { avoidMiscompiledLoops } from '@caskade/engine/internal/node-version'
     for (let at = 500; at < 6500; at += 30) {
       setFlagsFromString('--maglev-osr --maglev-inlining')
       const loop = 'const twice = (x) => 2 * x; for (let i = 0; i < 40000; i++) if (twice(i) === 2 * ' + at + ') avoid()'

@@ -1,4 +1,4 @@
-import { describeOperation, type Operation } from '@caskade/cluster/checking'
+import { describeOperation, type Operation } from '@caskade/cluster/internal/checking'
 import type { Plan } from './plans/plan.js'
 import type { RunResult } from './simulation-run.js'
 

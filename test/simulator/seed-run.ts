@@ -1,4 +1,4 @@
-import type { Violation } from '@caskade/cluster/checking'
+import type { Violation } from '@caskade/cluster/internal/checking'
 import { EngineBlockCheck } from '@caskade/cluster/testing'
 import { caskadeCluster } from './clusters/caskade-cluster.js'
 import type { MakeCluster } from './clusters/cluster-under-test.js'

@@ -1,5 +1,5 @@
-import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/checking'
-import { check } from '@caskade/cluster/checking'
+import type { History, Operation, ReplicaCopy, Violation } from '@caskade/cluster/internal/checking'
+import { check } from '@caskade/cluster/internal/checking'
 import {
   defaultStrongConfig,
   desiredReplicas,

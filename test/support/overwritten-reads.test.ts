@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { receiveBytes, receiveInto } from '@caskade/cluster'
+import { receiveBytes, receiveInto } from '@caskade/cluster/internal'
 import { expect, test, vi } from 'vitest'
 
 test('in tests, what a socket has read is overwritten when its callback returns', async () => {

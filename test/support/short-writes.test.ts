@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { sendNow } from '@caskade/cluster'
+import { sendNow } from '@caskade/cluster/internal'
 import { expect, test } from 'vitest'
 
 const lines = Array.from({ length: 200 }, (_, i) => `line ${i}\n`)

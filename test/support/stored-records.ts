@@ -1,4 +1,4 @@
-import { decodeRecords } from '@caskade/backup/node-side'
+import { decodeRecords } from '@caskade/backup/internal'
 import type { Client } from '@caskade/client'
 import { type ListedRecord, type Store, valueTag } from '@caskade/engine'
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { bucketFileOf } from '@caskade/backup/node-side'
+import { bucketFileOf } from '@caskade/backup/internal'
 import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import { lazyImport } from '@caskade/engine/internal'

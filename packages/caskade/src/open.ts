@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { checkOptionsObject, checkSignal, MemoryStore, type OpenOptions as StoreOptions } from '@caskade/engine'
 import { checkOpenOptions, describeValue, lazyImport, openWholeStore } from '@caskade/engine/internal'
-import { checkNodeVersion } from '@caskade/engine/node-version'
+import { checkNodeVersion } from '@caskade/engine/internal/node-version'
 import { type CacheOptions, evictionFrom } from './cache-limit.js'
 import type { AsBytes, Database, EmbeddedDatabase, Key } from './database.js'
 import type { Encodings } from './record-codec.js'

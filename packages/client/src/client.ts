@@ -11,7 +11,7 @@ import {
   slotOfKey,
 } from '@caskade/engine'
 import { typeError } from '@caskade/engine/internal'
-import { checkNodeVersion } from '@caskade/engine/node-version'
+import { checkNodeVersion } from '@caskade/engine/internal/node-version'
 import { ClusterClears } from './cluster-clears.js'
 import { ClusterMap } from './cluster-map.js'
 import { compactNodes, requestDiskUsage, type ServerDiskUsage } from './disk-calls.js'

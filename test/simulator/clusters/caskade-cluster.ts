@@ -1,5 +1,5 @@
 import { partitionOfSlot } from '@caskade/cluster'
-import type { Bucket, ReplicaCopy, Rule } from '@caskade/cluster/checking'
+import type { Bucket, ReplicaCopy, Rule } from '@caskade/cluster/internal/checking'
 import {
   type Bucket as ClusterBucket,
   CoordinatedNode,

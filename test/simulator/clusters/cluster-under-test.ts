@@ -1,4 +1,4 @@
-import type { Bucket, ReplicaCopy } from '@caskade/cluster/checking'
+import type { Bucket, ReplicaCopy } from '@caskade/cluster/internal/checking'
 import type { Plan } from '../plans/plan.js'
 import type { NodeFactory } from '../world/node-process.js'
 import type { World } from '../world/world.js'

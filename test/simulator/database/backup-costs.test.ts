@@ -1,4 +1,4 @@
-import { decodeRecords, encodeRecords } from '@caskade/backup/node-side'
+import { decodeRecords, encodeRecords } from '@caskade/backup/internal'
 import { loadCommands, mergeWindow, scanWindows } from '@caskade/backup/testing'
 import { partitionOfSlot } from '@caskade/cluster'
 import { CaskadeError } from '@caskade/engine'

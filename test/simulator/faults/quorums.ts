@@ -1,6 +1,5 @@
-import { bucketLosses } from '@caskade/cluster'
-import { moveBlockers, planChanges } from '@caskade/cluster/changes'
-import { withMovesFinished } from '@caskade/cluster/internal'
+import { bucketLosses, withMovesFinished } from '@caskade/cluster/internal'
+import { moveBlockers, planChanges } from '@caskade/cluster/internal/changes'
 import { bucketOverviews, type Topology, type TopologyChange } from '@caskade/cluster/testing'
 import { randomStream } from '../world/random-stream.js'
 import type { SimulatedNode } from '../world/simulated-node.js'

@@ -1,4 +1,4 @@
-import { PublishedStates } from '@caskade/cluster/checking'
+import { PublishedStates } from '@caskade/cluster/internal/checking'
 import type { Level } from '@caskade/cluster/testing'
 import { cursorOf, type HistoryChange, type HistoryPage, wallMsOf } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'

@@ -1,5 +1,5 @@
-import type { Operation } from '@caskade/cluster/checking'
-import { answersNeeded } from '@caskade/cluster/checking'
+import type { Operation } from '@caskade/cluster/internal/checking'
+import { answersNeeded } from '@caskade/cluster/internal/checking'
 import {
   type ClientRequest,
   canReplaceAll,

@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import { decodeRecord, type Level, storedKey } from '@caskade/cluster/testing'
 import { wallMsOf } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'

@@ -4,7 +4,7 @@ import {
   type CounterOperation,
   checkConditionalWrites,
   checkCounters,
-} from '@caskade/cluster/checking'
+} from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { KeyPipeline, Router, SimulatedServer } from '@caskade/server/simulated'
 import { leaderOf } from '../faults/targeted.js'

@@ -1,4 +1,4 @@
-import { type CounterOperation, checkCounters } from '@caskade/cluster/checking'
+import { type CounterOperation, checkCounters } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { SimulatedServer } from '@caskade/server/simulated'
 import { conditionsBeginMs } from '../plans/condition-plans.js'

@@ -1,5 +1,10 @@
-import type { ReadSharing } from '@caskade/cluster'
-import { checkLinearizability, describeConflict, type KeyCommand, type KeyOperation } from '@caskade/cluster/checking'
+import type { ReadSharing } from '@caskade/cluster/internal'
+import {
+  checkLinearizability,
+  describeConflict,
+  type KeyCommand,
+  type KeyOperation,
+} from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { Plan } from '../plans/plan.js'
 import { randomStream } from '../world/random-stream.js'

@@ -1,4 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 
 /** `value` null: a deletion. `ttlMs` 0: it does not expire. */
 export type DocumentWrite = readonly [key: string, value: string | null, ttlMs: number]

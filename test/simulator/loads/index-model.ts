@@ -1,4 +1,4 @@
-import { WriteCursor } from '@caskade/cluster'
+import { WriteCursor } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/cluster/testing'
 import { type CatalogIndex, hiddenPrefix, isIndexKey, recordKeyOf, valueTag, wallMsOf } from '@caskade/engine'
 import { bytesOf, textOf } from './index-commands.js'

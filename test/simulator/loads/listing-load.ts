@@ -1,5 +1,5 @@
 import { partitionOfSlot } from '@caskade/cluster'
-import type { Bucket, Listing } from '@caskade/cluster/checking'
+import type { Bucket, Listing } from '@caskade/cluster/internal/checking'
 import type { KeyResult, QuorumScanRange, Result, ScanCall, ScannedPage, ScanRounds } from '@caskade/cluster/testing'
 import { slotOfKey } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'

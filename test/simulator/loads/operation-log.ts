@@ -1,4 +1,4 @@
-import type { Operation } from '@caskade/cluster/checking'
+import type { Operation } from '@caskade/cluster/internal/checking'
 
 /** The operations of all clients of a run, in the order of their beginnings. */
 export class OperationLog {

@@ -1,4 +1,4 @@
-import { describeOperation, type History, type Operation, type Violation } from '@caskade/cluster/checking'
+import { describeOperation, type History, type Operation, type Violation } from '@caskade/cluster/internal/checking'
 import { decodeRecord } from '@caskade/cluster/testing'
 import type { Plan } from '../plans/plan.js'
 

@@ -10,7 +10,7 @@ import {
   type ListCommand,
   runListCommand,
   valueAfter,
-} from '@caskade/cluster/checking'
+} from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { Here } from '../world/command-paths.js'
 import { randomStream } from '../world/random-stream.js'

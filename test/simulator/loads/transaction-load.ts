@@ -1,5 +1,5 @@
 import type { CommandOutcome } from '@caskade/cluster'
-import { ListClients, type ListCluster, type ListCommand } from '@caskade/cluster/checking'
+import { ListClients, type ListCluster, type ListCommand } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from '../world/random-stream.js'
 import type { World } from '../world/world.js'

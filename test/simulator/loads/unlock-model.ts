@@ -1,4 +1,4 @@
-import { WriteCursor } from '@caskade/cluster'
+import { WriteCursor } from '@caskade/cluster/internal'
 import { type Entry, hiddenKind, readPartitionWrites } from '@caskade/cluster/testing'
 import { valueTag, wallMsOf } from '@caskade/engine'
 import { textOf } from './index-commands.js'

@@ -1,4 +1,4 @@
-import type { Rule } from '@caskade/cluster/checking'
+import type { Rule } from '@caskade/cluster/internal/checking'
 
 /**
  * A value contains its key, its client and the number of its operation in the plan: `key3/c2.57`. The value of a

@@ -1,4 +1,4 @@
-import { hasWantedOwners } from '@caskade/cluster/changes'
+import { hasWantedOwners } from '@caskade/cluster/internal/changes'
 import type { TopologyChange } from '@caskade/cluster/testing'
 import { ciCases } from '@caskade/engine/testing'
 import { expect, onTestFinished, test } from 'vitest'

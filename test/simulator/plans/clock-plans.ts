@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { PlannedFault } from '../faults/fault.js'
 import { wrongClock } from '../faults/gray.js'
 import { randomStream } from '../world/random-stream.js'

@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { faultKinds } from '../faults/all-faults.js'
 import type { PlannedFault } from '../faults/fault.js'

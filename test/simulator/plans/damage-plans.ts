@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import { bitRot, logDamaged } from '../faults/disk.js'
 import type { PlannedFault } from '../faults/fault.js'
 import { join } from '../faults/topology.js'

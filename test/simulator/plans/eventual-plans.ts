@@ -1,4 +1,4 @@
-import type { Operation } from '@caskade/cluster/checking'
+import type { Operation } from '@caskade/cluster/internal/checking'
 import { type EventualOutage, eventualWritesChecked } from '../faults/eventual-writes.js'
 import { type PlannedFault, someNodes } from '../faults/fault.js'
 import { crash } from '../faults/process.js'

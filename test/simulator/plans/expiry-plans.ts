@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { PlannedFault } from '../faults/fault.js'
 import { type LeaderStall, leaderStalled, shortStallMsMax } from '../faults/stalls.js'
 import { randomStream } from '../world/random-stream.js'

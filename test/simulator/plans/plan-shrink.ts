@@ -1,4 +1,4 @@
-import type { Violation } from '@caskade/cluster/checking'
+import type { Violation } from '@caskade/cluster/internal/checking'
 import type { Plan } from './plan.js'
 
 export interface ShrunkPlan {

@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { Level, NodeConfig, StrongConfig } from '@caskade/cluster/testing'
 import type { PlannedFault } from '../faults/fault.js'
 

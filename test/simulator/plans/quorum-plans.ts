@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { FaultKind, PlannedFault } from '../faults/fault.js'
 import { loss } from '../faults/noise.js'

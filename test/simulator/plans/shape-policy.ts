@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { randomStream } from '../world/random-stream.js'
 import type { Plan, PlannedOperation } from './plan.js'

@@ -1,4 +1,4 @@
-import type { Bucket, Listing } from '@caskade/cluster/checking'
+import type { Bucket, Listing } from '@caskade/cluster/internal/checking'
 import { quorumsChanged } from '../faults/quorums.js'
 import { bucketAltered } from '../faults/topology.js'
 import { randomStream } from '../world/random-stream.js'

@@ -1,4 +1,5 @@
-import type { Asker, EncodedCommand, RunCommand, RunInPlace } from '@caskade/cluster'
+import type { Asker, RunCommand } from '@caskade/cluster'
+import type { EncodedCommand, RunInPlace } from '@caskade/cluster/internal'
 import { type Command, type DirectPut, type Now, type StrongPartitions, storeErrorCode } from '@caskade/cluster/testing'
 
 /* The Redis port of a server brings its commands to their leaders without new objects. Simulated nodes use these ways too. */

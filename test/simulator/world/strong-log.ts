@@ -1,4 +1,4 @@
-import { WriteCursor } from '@caskade/cluster'
+import { WriteCursor } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/cluster/testing'
 import { type HistoryChange, isIndexKey, readHistoryRecord, valueTag } from '@caskade/engine'
 

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/checking'
+import type { Bucket, FinalTopology, SeenChange, TopologySighting } from '@caskade/cluster/internal/checking'
 import {
   type EngineBlockCheck,
   encodeTopology,

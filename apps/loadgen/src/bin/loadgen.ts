@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // A named import would keep an old Node from reaching the check of its version.
 import util from 'node:util'
-import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/internal/node-version'
 
 exitOnOldNode()
 const { loadgenMain } = await import('../loadgen-cli.js')

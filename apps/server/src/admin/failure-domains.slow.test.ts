@@ -1,4 +1,4 @@
-import { foundTogether } from '@caskade/cluster'
+import { foundTogether } from '@caskade/cluster/internal'
 import { RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeConfig } from '../config/node-config.js'

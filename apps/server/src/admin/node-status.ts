@@ -1,4 +1,4 @@
-import type { ClientAddresses } from '@caskade/cluster'
+import type { ClientAddresses } from '@caskade/cluster/internal'
 import { inTurns, type TaskStatus } from '@caskade/engine/internal'
 import { estimatedKeys } from '../keyspace/database-sizes.js'
 import { residentMemoryBytes } from '../resident-memory.js'

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connectTo } from '@caskade/client/internal'
-import { addressFrom } from '@caskade/cluster'
+import { addressFrom } from '@caskade/cluster/internal'
 import type { Pems } from '../config/pem-files.js'
 import { tlsFailureOf } from '../tls/failure-advice.js'
 

@@ -1,5 +1,4 @@
-import type { ClientAddresses } from '@caskade/cluster'
-import type { ClusterClock } from '@caskade/cluster/internal'
+import type { ClientAddresses, ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { Backups } from '../backup/backups.js'
 import type { ClosureGate } from '../backup/closure-gate.js'

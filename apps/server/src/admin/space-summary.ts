@@ -1,5 +1,5 @@
-import type { SpacePlan } from '@caskade/cluster/changes'
 import type { PausedMember } from '@caskade/cluster/internal'
+import type { SpacePlan } from '@caskade/cluster/internal/changes'
 import { bytesText } from '../number-text.js'
 import { nodeNames } from './node-names.js'
 

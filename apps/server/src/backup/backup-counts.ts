@@ -1,4 +1,4 @@
-import { addCounts, bucketBlocksIn, countKeys, type KeyCounts } from '@caskade/backup/node-side'
+import { addCounts, bucketBlocksIn, countKeys, type KeyCounts } from '@caskade/backup/internal'
 import { type EncryptionOptions, openStore, storeKind } from '@caskade/engine'
 import { recordIs } from '@caskade/engine/internal'
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { type BucketBlocks, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/node-side'
+import { type BucketBlocks, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/internal'
 import {
   CaskadeError,
   destroyStore,

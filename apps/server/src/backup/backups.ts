@@ -1,6 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { bucketBlocksIn } from '@caskade/backup/node-side'
+import { bucketBlocksIn } from '@caskade/backup/internal'
 import { type AbortOptions, type Catalog, type EncryptionOptions, LockedError, type Store } from '@caskade/engine'
 import { refuseUnfinishedRestore } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'

@@ -1,12 +1,6 @@
 import { rename, rm } from 'node:fs/promises'
-import {
-  type BucketBlocks,
-  bucketBlocksIn,
-  bucketFileOf,
-  decodeRecords,
-  syncDirectory,
-} from '@caskade/backup/node-side'
-import { presentMembers } from '@caskade/cluster'
+import { type BucketBlocks, bucketBlocksIn, bucketFileOf, decodeRecords, syncDirectory } from '@caskade/backup/internal'
+import { presentMembers } from '@caskade/cluster/internal'
 import type { AbortOptions } from '@caskade/engine'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'

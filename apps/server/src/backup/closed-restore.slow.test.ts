@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { backup, type RestoreOptions, restore } from '@caskade/backup'
-import { restoreKey } from '@caskade/backup/node-side'
+import { restoreKey } from '@caskade/backup/internal'
 import { connect } from '@caskade/client'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { routePermissions } from '../http/auth/route-permissions.js'
@@ -228,7 +228,9 @@ test('a cluster syncs the records of a restore on all nodes before it stores the
   const { server } = cluster.node(1)
   await abandon(server, target)
   const { redis } = await clientsOf(server)
-  expect(await redis.last(`CASKADE.LOADING JOIN ${server.partitions!.node.topology!.catalog!.value.loading!.id}`)).toBe('+OK')
+  expect(await redis.last(`CASKADE.LOADING JOIN ${server.partitions!.node.topology!.catalog!.value.loading!.id}`)).toBe(
+    '+OK',
+  )
   const syncs = [1, 2, 3].map((number) => vi.spyOn(cluster.node(number).server.partitions!.node, 'syncState'))
   const journals = vi.spyOn(ClusterEnv.prototype, 'sync')
   onTestFinished(() => journals.mockRestore())

@@ -1,7 +1,7 @@
 import { readdir, statfs } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { listedFraction } from '@caskade/backup/node-side'
-import { presentMembers } from '@caskade/cluster'
+import { listedFraction } from '@caskade/backup/internal'
+import { presentMembers } from '@caskade/cluster/internal'
 import {
   type AbortOptions,
   CaskadeError,

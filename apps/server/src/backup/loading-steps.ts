@@ -1,6 +1,5 @@
-import type { LoadingStatus, Protections } from '@caskade/backup/node-side'
-import { protocolOf } from '@caskade/cluster'
-import { gates } from '@caskade/cluster/internal'
+import type { LoadingStatus, Protections } from '@caskade/backup/internal'
+import { gates, protocolOf } from '@caskade/cluster/internal'
 import type { Catalog, CatalogLoading } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { RequestError } from '../keyspace/request-error.js'

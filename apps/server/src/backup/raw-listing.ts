@@ -1,6 +1,11 @@
-import { bytesOfPut, encodeRecords, recordOf, writePut } from '@caskade/backup/node-side'
-import { type ListedPage, sharedVersionOf, WriteCursor } from '@caskade/cluster'
-import { conditionalQuorum, publishesChanges } from '@caskade/cluster/internal'
+import { bytesOfPut, encodeRecords, recordOf, writePut } from '@caskade/backup/internal'
+import {
+  conditionalQuorum,
+  type ListedPage,
+  publishesChanges,
+  sharedVersionOf,
+  WriteCursor,
+} from '@caskade/cluster/internal'
 import { viewOf } from '@caskade/engine'
 import { tagIs } from '@caskade/engine/internal'
 import { type BucketTable, comparePrefix, type MultiMasterBucket } from '../keyspace/bucket-table.js'

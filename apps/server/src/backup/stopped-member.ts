@@ -1,4 +1,4 @@
-import { presentMembers, readStoredMember } from '@caskade/cluster'
+import { presentMembers, readStoredMember } from '@caskade/cluster/internal'
 import type { EncryptionOptions } from '@caskade/engine'
 import { BucketTable } from '../keyspace/bucket-table.js'
 import { partitionsHeld } from '../routing/strong/local-replicas.js'

@@ -1,4 +1,4 @@
-import type { BackupState } from '@caskade/backup/node-side'
+import type { BackupState } from '@caskade/backup/internal'
 import type { LocalMember } from '../routing/member/local-member.js'
 
 /** A status report of a continuous backup. A runner of release 0.6.0 sends only the two times while all is well. */

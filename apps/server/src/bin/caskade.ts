@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { constants } from 'node:os'
 import { fileURLToPath } from 'node:url'
-import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/internal/node-version'
 import { endOnStopSignals } from '../cli/stop-signals.js'
 import { restartWithNodeFlags } from '../node-flags.js'
 

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { rmdirSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { avoidMiscompiledLoops } from '@caskade/engine/node-version'
+import { avoidMiscompiledLoops } from '@caskade/engine/internal/node-version'
 import { main } from '#command'
 import type { Parent } from '../cli/command-context.js'
 import type { ChildMessage } from '../cli/server/child-node.js'

@@ -1,4 +1,4 @@
-import type { PeerSecret } from '@caskade/cluster'
+import type { PeerSecret } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 import type { Config } from './resolve-config.js'
 import { readSecretFile } from './secret-file.js'

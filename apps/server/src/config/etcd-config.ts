@@ -1,4 +1,4 @@
-import type { EtcdOptions } from '@caskade/cluster'
+import type { EtcdOptions } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 import { passwordFrom } from './load-config.js'
 import { readPem } from './pem-files.js'

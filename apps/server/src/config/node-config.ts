@@ -1,5 +1,6 @@
 import { hostname } from 'node:os'
-import { type Address, addressFrom, type EtcdOptions, type RunningNodeOptions } from '@caskade/cluster'
+import type { Address, RunningNodeOptions } from '@caskade/cluster'
+import { addressFrom, type EtcdOptions } from '@caskade/cluster/internal'
 import {
   type Durability,
   type EncryptionOptions,

@@ -1,5 +1,4 @@
-import { defaultSettings } from '@caskade/cluster'
-import { replicationFactorRefusal } from '@caskade/cluster/internal'
+import { defaultSettings, replicationFactorRefusal } from '@caskade/cluster/internal'
 import { ConfigError } from './config-error.js'
 
 /** Returns the given replication factor or the default. Throws a `ConfigError` if the factor is not supported. */

@@ -1,4 +1,4 @@
-import { hiddenKeys } from '@caskade/cluster'
+import { hiddenKeys } from '@caskade/cluster/internal'
 import { databasePrefixes } from '@caskade/engine'
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'

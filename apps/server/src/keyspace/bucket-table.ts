@@ -1,5 +1,4 @@
-import { type Bucket, type BucketPrefix, hiddenKeys, type Topology } from '@caskade/cluster'
-import { changesStore } from '@caskade/cluster/internal'
+import { type Bucket, type BucketPrefix, changesStore, hiddenKeys, type Topology } from '@caskade/cluster/internal'
 import { compareBytes, databaseKeys } from '@caskade/engine'
 import { restoreKey } from '@caskade/engine/internal'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from './keys.js'

@@ -1,4 +1,4 @@
-import type { RecordView } from '@caskade/cluster'
+import type { RecordView } from '@caskade/cluster/internal'
 import { CaskadeError, type Entry, isOfCollection, storedCollection, withMembers } from '@caskade/engine'
 import { type MemberPage, readMemberPage } from '@caskade/engine/internal'
 import {

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '@caskade/cluster'
+import { ByteReader, ByteWriter } from '@caskade/cluster/internal'
 import type { EvictionPolicy, EvictionSettings } from '@caskade/engine'
 import type { Victim } from '@caskade/engine/internal'
 import { commandKind } from './forwarded-command-format.js'

@@ -7,7 +7,7 @@ import {
   sharedVersionOf,
   WriteCursor,
   WriteListBuilder,
-} from '@caskade/cluster'
+} from '@caskade/cluster/internal'
 import {
   CaskadeError,
   copyBytes,

@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter, type CommandStore } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import { ByteReader, ByteWriter } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
 import { type GarbageStep, runGarbageStep } from '@caskade/engine/internal'
 import { commandKind, encodeFailure, encodeVersions } from './forwarded-command-format.js'

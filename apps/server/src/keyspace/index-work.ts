@@ -1,4 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 import { CaskadeError, type Catalog, recordKeyOf, workOnIndex } from '@caskade/engine'
 import { decodeIndexWork, encodeFailure, encodeIndexWorkDone } from './forwarded-command-format.js'
 import { loadKeys } from './key-loading.js'

@@ -1,1 +1,1 @@
-export * from '@caskade/engine/json-scanner'
+export * from '@caskade/engine/internal/json-scanner'

@@ -1,4 +1,5 @@
-import type { CommandStore, PartitionStore } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 import {
   type BorrowedRecord,
   databasePrefixes,

@@ -1,4 +1,4 @@
-import { hiddenKeys, isReservedKey } from '@caskade/cluster'
+import { hiddenKeys, isReservedKey } from '@caskade/cluster/internal'
 import {
   compareBytes,
   databaseKeys,

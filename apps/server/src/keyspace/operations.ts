@@ -1,4 +1,5 @@
-import type { CommandStore, PartitionStore, RecordView } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { PartitionStore, RecordView } from '@caskade/cluster/internal'
 import { CaskadeError, type Entry, type RecordLoader, type Store, versionOf } from '@caskade/engine'
 import { kindOf, prefetchAt, withPlainReads } from '@caskade/engine/internal'
 import { type Condition, holds } from './condition.js'

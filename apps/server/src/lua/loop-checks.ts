@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '@caskade/cluster'
+import { ByteReader, ByteWriter } from '@caskade/cluster/internal'
 
 /*
  * Makes the Lua interpreter interruptible, by adding a counter to each loop in its WebAssembly binary. WebAssembly

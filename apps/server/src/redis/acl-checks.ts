@@ -1,4 +1,4 @@
-import { temporaryKeepMs } from '@caskade/backup/node-side'
+import { temporaryKeepMs } from '@caskade/backup/internal'
 import { type Catalog, type HistorySettings, prefixSuccessor } from '@caskade/engine'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Router } from '../routing/router.js'

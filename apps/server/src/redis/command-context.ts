@@ -1,4 +1,5 @@
-import type { CommandStore, PartitionStore } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 import type { ListableStore } from '@caskade/engine/internal'
 import type { CommandArguments } from '../keyspace/command-arguments.js'
 import type { Effects } from '../keyspace/effects.js'

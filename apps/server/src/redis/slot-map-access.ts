@@ -1,4 +1,4 @@
-import { presentMembers, type Topology } from '@caskade/cluster'
+import { presentMembers, type Topology } from '@caskade/cluster/internal'
 
 /*
  * Decides who gets the slot map on the Redis port.

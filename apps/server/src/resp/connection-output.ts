@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { sendNow } from '@caskade/cluster'
+import { sendNow } from '@caskade/cluster/internal'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import type { RespNode, Session } from '../redis/sessions/session.js'
 import type { ReplyMeter } from './reply-meter.js'

@@ -1,4 +1,4 @@
-import { ByteWriter } from '@caskade/cluster'
+import { ByteWriter } from '@caskade/cluster/internal'
 import { keyName } from '../keyspace/keys.js'
 import type { Command, QueuedCommand } from '../redis/command.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { descriptorOf, isTls, type Now, receiveBytes, receiveInto } from '@caskade/cluster'
+import { descriptorOf, isTls, type Now, receiveBytes, receiveInto } from '@caskade/cluster/internal'
 import { type Command, findCommand, type QueuedCommand, type Reply } from '../redis/command.js'
 import { mayLoad } from '../redis/commands/client/dump-commands.js'
 import { dispatch, loadAhead } from '../redis/execution/dispatch.js'

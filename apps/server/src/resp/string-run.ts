@@ -1,5 +1,4 @@
-import type { Now } from '@caskade/cluster'
-import { multiMasterKeyBytesMax } from '@caskade/cluster/internal'
+import { multiMasterKeyBytesMax, type Now } from '@caskade/cluster/internal'
 import { valueTag } from '@caskade/engine'
 import type { FoundValue } from '@caskade/engine/internal'
 import { keyProblem } from '../keyspace/keys.js'

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { queuedBytes, receiveBytes } from '@caskade/cluster'
+import { queuedBytes, receiveBytes } from '@caskade/cluster/internal'
 import { pushChunk } from '@caskade/engine/internal'
 import type { RespNode } from '../redis/sessions/session.js'
 

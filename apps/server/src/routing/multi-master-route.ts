@@ -1,5 +1,5 @@
-import { type CommandStore, joinContexts, type KeyResult, type Level } from '@caskade/cluster'
-import type { RestoredRecord } from '@caskade/cluster/internal'
+import type { CommandStore } from '@caskade/cluster'
+import { joinContexts, type KeyResult, type Level, type RestoredRecord } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
 import {
   bucketLabel,

@@ -1,7 +1,14 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { endStoredTransactions, RunningNode, type StrangerMark, type Topology, watchPeerPort } from '@caskade/cluster'
-import { type ClusterClock, clockOffsetMaxMs } from '@caskade/cluster/internal'
+import { RunningNode } from '@caskade/cluster'
+import {
+  type ClusterClock,
+  clockOffsetMaxMs,
+  endStoredTransactions,
+  type StrangerMark,
+  type Topology,
+  watchPeerPort,
+} from '@caskade/cluster/internal'
 import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
 import { areAddressesScarce, defaultTableMemoryBytes, every, InvariantError } from '@caskade/engine/internal'
 import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js'

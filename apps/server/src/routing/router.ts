@@ -1,5 +1,4 @@
-import type { Level } from '@caskade/cluster'
-import { byPartition } from '@caskade/cluster/internal'
+import { byPartition, type Level } from '@caskade/cluster/internal'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type MemberPage, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'

@@ -1,4 +1,5 @@
-import { type CommandStore, tokenKeys, tokenMs } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import { tokenKeys, tokenMs } from '@caskade/cluster/internal'
 import {
   CaskadeError,
   databaseKeys,

@@ -1,5 +1,5 @@
-import { type Asker, markKeys, type Now, type PartitionStore, type RecordView } from '@caskade/cluster'
-import { byPartition } from '@caskade/cluster/internal'
+import type { Asker } from '@caskade/cluster'
+import { byPartition, markKeys, type Now, type PartitionStore, type RecordView } from '@caskade/cluster/internal'
 import { type Entry, hiddenPrefix, hiddenSpace } from '@caskade/engine'
 import {
   decodeEntries,

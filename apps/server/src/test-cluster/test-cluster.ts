@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { foundTogether } from '@caskade/cluster'
+import { foundTogether } from '@caskade/cluster/internal'
 import { versionMax, wallMsOf } from '@caskade/engine'
 import { checkInteger, leakCheck } from '@caskade/engine/internal'
 import { notReadyReason } from '../admin/cluster-readiness.js'

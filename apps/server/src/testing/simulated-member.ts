@@ -1,5 +1,4 @@
-import type { Now, Topology } from '@caskade/cluster'
-import type { ClusterClock } from '@caskade/cluster/internal'
+import type { ClusterClock, Now, Topology } from '@caskade/cluster/internal'
 import {
   type ClusterHistory,
   type CoordinatedNode,

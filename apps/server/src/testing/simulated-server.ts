@@ -2,8 +2,8 @@
  * `@caskade/server/simulated`: runs the server's key commands, router and background tasks in one process of the
  * simulator (test/simulator). Not published.
  */
-import type { RunningNode, Topology } from '@caskade/cluster'
-import type { LargeRunner } from '@caskade/cluster/internal'
+import type { RunningNode } from '@caskade/cluster'
+import type { LargeRunner, Topology } from '@caskade/cluster/internal'
 import { ClusterHistory, type ModelStrongStore, replayingRunner } from '@caskade/cluster/testing'
 import { argumentsOf, type CommandArguments } from '../keyspace/command-arguments.js'
 import { decodeReplies, encodeRedisCommand, encodeTransaction } from '../keyspace/forwarded-command-format.js'

@@ -1,6 +1,6 @@
 // Bun and Deno accept all `node:tls` options but ignore some, so a node tests the features that it needs before it
 // starts.
-import { hasPeerTls } from '@caskade/cluster'
+import { hasPeerTls } from '@caskade/cluster/internal'
 import { ConfigError } from '../config/config-error.js'
 import type { NodeConfig } from '../config/node-config.js'
 

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
-import { addressFrom, type ClientPorts } from '@caskade/cluster'
+import { addressFrom, type ClientPorts } from '@caskade/cluster/internal'
 import { isLoopback } from '../config/loopback.js'
 import { isWildcardHost, type NodeConfig } from '../config/node-config.js'
 import { manualPage } from '../manual-page.js'

@@ -1,4 +1,4 @@
-/* `@caskade/cluster/checking`: the checkers that `caskade verify` and the simulator share. */
+/* `@caskade/cluster/internal/checking`: the checkers that `caskade verify` and the simulator share. */
 
 export {
   type ConditionalOperation,

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/node-version'
+import { avoidMiscompiledLoops, exitOnOldNode } from '@caskade/engine/internal/node-version'
 
 exitOnOldNode()
 const { convertCli } = await import('../convert/convert-cli.js')

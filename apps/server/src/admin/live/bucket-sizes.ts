@@ -1,4 +1,4 @@
-import { type BucketRecords, clientKeyOf } from '@caskade/cluster'
+import { type BucketRecords, clientKeyOf } from '@caskade/cluster/internal'
 import { Pause, prepareStepWork, type Steps } from '@caskade/engine/internal'
 import type { ClusterParts } from '../../routing/cluster-parts.js'
 import { entryOf, valueBytesOf } from '../../routing/multi-master/multi-master.js'

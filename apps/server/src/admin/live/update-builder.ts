@@ -1,4 +1,4 @@
-import { buildRing, type Topology } from '@caskade/cluster'
+import { buildRing, type Topology } from '@caskade/cluster/internal'
 import { kindNames } from '../../routing/request/operation-kinds.js'
 import { HealthTracker } from './health-tracker.js'
 import { topKeys } from './hot-keys.js'

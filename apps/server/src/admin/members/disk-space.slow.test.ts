@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { foundTogether } from '@caskade/cluster'
+import { foundTogether } from '@caskade/cluster/internal'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeConfig } from '../../config/node-config.js'

@@ -8,8 +8,8 @@ import {
   presentMembers,
   survivorsOf,
   type Topology,
-} from '@caskade/cluster'
-import { withMovesFinished } from '@caskade/cluster/internal'
+  withMovesFinished,
+} from '@caskade/cluster/internal'
 import { slotCount, wallMsOf } from '@caskade/engine'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../../routing/member/local-member.js'

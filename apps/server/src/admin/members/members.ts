@@ -1,6 +1,12 @@
-import { addressFrom, type Topology, type TopologyChange } from '@caskade/cluster'
-import type { Copying } from '@caskade/cluster/changes'
-import { type DiskSpace, replicationFactorRefusal, spaceNeededFor } from '@caskade/cluster/internal'
+import type { TopologyChange } from '@caskade/cluster'
+import {
+  addressFrom,
+  type DiskSpace,
+  replicationFactorRefusal,
+  spaceNeededFor,
+  type Topology,
+} from '@caskade/cluster/internal'
+import type { Copying } from '@caskade/cluster/internal/changes'
 import type { Store } from '@caskade/engine'
 import { lazyImport, until } from '@caskade/engine/internal'
 import { replicationFactorOf } from '../../config/replication-factor.js'
@@ -36,7 +42,7 @@ import {
 } from './replicas-summary.js'
 import { Upgrade } from './upgrade.js'
 
-const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
+const loadChanges = lazyImport(() => import('@caskade/cluster/internal/changes'))
 
 const changeTimeoutMs = 15_000
 const maintenanceMaxMs = 30 * 86_400_000

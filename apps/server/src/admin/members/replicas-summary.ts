@@ -1,5 +1,4 @@
-import { bucketLosses, type Topology } from '@caskade/cluster'
-import { bucketNames } from '@caskade/cluster/internal'
+import { bucketLosses, bucketNames, type Topology } from '@caskade/cluster/internal'
 import { bucketLabel } from '../../keyspace/bucket-table.js'
 import { bytesText, countOf, countText } from '../../number-text.js'
 import { quorumsText } from '../bucket-status.js'

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { foundTogether } from '@caskade/cluster'
+import { foundTogether } from '@caskade/cluster/internal'
 import { encodeCommand, RespClient } from '@caskade/loadgen/testing'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { progressText } from '../../cli/cluster/wait-for-moves.js'

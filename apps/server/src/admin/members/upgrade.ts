@@ -1,4 +1,4 @@
-import { highestProtocol, presentMembers, protocolOf, type Topology, waitingMends } from '@caskade/cluster'
+import { highestProtocol, presentMembers, protocolOf, type Topology, waitingMends } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import type { UpgradeReport } from './member-schema.js'

@@ -1,4 +1,5 @@
-import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
+import type { ClusterOverview } from '@caskade/cluster'
+import type { MemberDamage } from '@caskade/cluster/internal'
 import { lacksQuorum } from '../bucket-status.js'
 
 const recopiesOf = ({ members }: ClusterOverview) => members.flatMap(({ recopy }) => recopy ?? [])

@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
-import type { ClusterOverview, MemberDamage } from '@caskade/cluster'
-import { unfitReasons } from '@caskade/cluster/internal'
+import type { ClusterOverview } from '@caskade/cluster'
+import { type MemberDamage, unfitReasons } from '@caskade/cluster/internal'
 import type { StoreStats } from '@caskade/engine'
 import type { TaskStatus } from '@caskade/engine/internal'
 import { Counter, collectDefaultMetrics, Gauge, Registry } from '@prometheus-io/client'

@@ -1,4 +1,4 @@
-import type { MemberDamage } from '@caskade/cluster'
+import type { MemberDamage } from '@caskade/cluster/internal'
 import { countOf } from '../../number-text.js'
 import type { ClusterReport, NodeSelfReport } from '../cluster-schema.js'
 import { reportedTolerance } from '../redundancy-summary.js'

@@ -1,4 +1,4 @@
-import type { CheckedBytes } from '@caskade/cluster'
+import type { CheckedBytes } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
 import type { Pace, TaskRound, Tasks } from '@caskade/engine/internal'
 

@@ -1,4 +1,4 @@
-import { type CopyReading, type CopyVerdict, judgeCopies, type ScrubRange } from '@caskade/cluster'
+import { type CopyReading, type CopyVerdict, judgeCopies, type ScrubRange } from '@caskade/cluster/internal'
 import type { Runtime } from '@caskade/engine/internal'
 import { type CallNode, expiryMarginMs, type ScrubCalls, type TimedResponse } from './scrub-handlers.js'
 

@@ -1,4 +1,4 @@
-import type { CopyVerdict } from '@caskade/cluster'
+import type { CopyVerdict } from '@caskade/cluster/internal'
 import { escaped } from '@caskade/engine/internal'
 import type { ReplicaComparisonOptions } from './replica-comparison.js'
 import type { ScrubReport } from './scrub-schema.js'

@@ -6,7 +6,7 @@ import {
   type RangeDigests,
   type ReplicaScrubProgress,
   type ScrubRange,
-} from '@caskade/cluster'
+} from '@caskade/cluster/internal'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import type { Cancel, Tasks } from '@caskade/engine/internal'
 import type { LocalMember } from '../../routing/member/local-member.js'

@@ -1,4 +1,4 @@
-import type { ReplicaDifference } from '@caskade/cluster'
+import type { ReplicaDifference } from '@caskade/cluster/internal'
 import { escaped, sleepUnless, type TaskRound } from '@caskade/engine/internal'
 import type { FileProgress } from './file-check.js'
 import { ReplicaComparison, type ReplicaComparisonOptions } from './replica-comparison.js'

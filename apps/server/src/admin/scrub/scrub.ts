@@ -1,4 +1,4 @@
-import type { Topology } from '@caskade/cluster'
+import type { Topology } from '@caskade/cluster/internal'
 import type { EncryptionOptions, Store } from '@caskade/engine'
 import { type Cancel, every, type TaskHandle, type Tasks } from '@caskade/engine/internal'
 import type { LogEvent } from '../../log/event-log.js'

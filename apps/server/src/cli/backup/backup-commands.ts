@@ -9,7 +9,7 @@ import {
   hasLiveKeys,
   isAddress,
   nothingLeft,
-} from '@caskade/backup/node-side'
+} from '@caskade/backup/internal'
 import {
   checkEncryption,
   type EncryptionOptions,

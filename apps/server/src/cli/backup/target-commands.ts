@@ -15,7 +15,7 @@ import {
   type VerifyOptions,
   verifyBackup,
 } from '@caskade/backup'
-import { loadingStatusIn } from '@caskade/backup/node-side'
+import { loadingStatusIn } from '@caskade/backup/internal'
 import type { Client } from '@caskade/client'
 import { omissionMessages, withoutCredentials } from '@caskade/engine/internal'
 import { encryptionFrom } from '../../config/encryption-config.js'

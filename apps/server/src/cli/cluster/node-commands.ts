@@ -1,4 +1,4 @@
-import { addressFrom, addressText } from '@caskade/cluster'
+import { addressFrom, addressText } from '@caskade/cluster/internal'
 import { withoutCredentials } from '@caskade/engine/internal'
 import { durationOf } from '@caskade/loadgen/internal'
 import type { ClusterReport } from '../../admin/cluster-schema.js'

@@ -1,4 +1,4 @@
-import { highestProtocol } from '@caskade/cluster'
+import { highestProtocol } from '@caskade/cluster/internal'
 import type { UpgradeReport } from '../../admin/members/member-schema.js'
 import { type HttpRequest, NodeClient } from '../client/node-client.js'
 import type { Command, CommandContext } from '../command-context.js'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { basename } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { jobsOf } from '@caskade/backup/node-side'
+import { jobsOf } from '@caskade/backup/internal'
 import type { Config } from '../../config/resolve-config.js'
 import { settingNamed } from '../../config/settings.js'
 import { jsonBytesMaxOf } from '../../http/input/write-decoder.js'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { bucketBlocksIn } from '@caskade/backup/node-side'
-import { readStoredMember } from '@caskade/cluster'
+import { bucketBlocksIn } from '@caskade/backup/internal'
+import { readStoredMember } from '@caskade/cluster/internal'
 import type { EncryptionOptions } from '@caskade/engine'
 import { indexDefinitionsIn } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { type LoadingStatus, loadingStatusIn } from '@caskade/backup/node-side'
+import { type LoadingStatus, loadingStatusIn } from '@caskade/backup/internal'
 import type { CatalogLoading } from '@caskade/engine'
 import { CliError, exitCode } from '../exit-code.js'
 import type { RedisConnection } from '../files/redis-connection.js'

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
-import { addressFrom, addressText } from '@caskade/cluster'
+import { addressFrom, addressText } from '@caskade/cluster/internal'
 import { ConfigError } from '../../config/config-error.js'
 import { joinList } from '../../config/node-config.js'
 import type { Config } from '../../config/resolve-config.js'

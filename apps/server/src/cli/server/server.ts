@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { addressText } from '@caskade/cluster'
+import { addressText } from '@caskade/cluster/internal'
 import { commentWarnings } from '../../config/cluster-secret.js'
 import { passwordWarnings } from '../../config/load-config.js'
 import { type NodeConfig, nodeConfigFrom } from '../../config/node-config.js'

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { Readable } from 'node:stream'
-import { bucketFileErrors, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/node-side'
+import { bucketFileErrors, bucketFileOf, syncDirectory, writeBucketFile } from '@caskade/backup/internal'
 import {
   checkEncryption,
   damagedCollections,

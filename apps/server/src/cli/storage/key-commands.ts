@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, realpath, rm, stat } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
-import { bucketFileKeys, rewriteBucketFile } from '@caskade/backup/node-side'
+import { bucketFileKeys, rewriteBucketFile } from '@caskade/backup/internal'
 import { encryptionKeyIds, encryptStore, type FileKey, fileKeys, newEncryptionKey } from '@caskade/engine'
 import { partitionNotesPath } from '../../admin/partition-notes-file.js'
 import { removeScrubResumeKey, scrubNotesPath } from '../../admin/scrub/scrub-schedule.js'

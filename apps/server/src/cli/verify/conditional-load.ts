@@ -5,7 +5,7 @@ import {
   type CounterOperation,
   checkConditionalWrites,
   checkCounters,
-} from '@caskade/cluster/checking'
+} from '@caskade/cluster/internal/checking'
 import type { HttpConnections } from './http-connections.js'
 import { type Check, type Load, type LoadContext, recoveryMsMax, succeedsWithin } from './load.js'
 import { failureOf, type RespConnections } from './resp-connections.js'

@@ -1,4 +1,4 @@
-import { addressText } from '@caskade/cluster'
+import { addressText } from '@caskade/cluster/internal'
 import { urlAt } from '../client/node-address.js'
 import { type HttpRequest, type HttpResponse, NodeClient } from '../client/node-client.js'
 import { ConnectionError } from '../exit-code.js'

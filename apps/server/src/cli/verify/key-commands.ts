@@ -1,5 +1,5 @@
 import { stringsIn } from '@caskade/client/internal'
-import type { CommandResult, KeyCommand } from '@caskade/cluster/checking'
+import type { CommandResult, KeyCommand } from '@caskade/cluster/internal/checking'
 import type { TargetNode } from './load.js'
 import { type Failure, failureOf, type RespConnections } from './resp-connections.js'
 

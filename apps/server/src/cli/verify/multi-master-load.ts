@@ -1,4 +1,4 @@
-import { type Bucket, check, type Operation, type ReplicaCopy } from '@caskade/cluster/checking'
+import { type Bucket, check, type Operation, type ReplicaCopy } from '@caskade/cluster/internal/checking'
 import type { Explanation } from '../../admin/cluster-schema.js'
 import type { HttpConnections } from './http-connections.js'
 import {

@@ -1,4 +1,4 @@
-import type { Bucket } from '@caskade/cluster/checking'
+import type { Bucket } from '@caskade/cluster/internal/checking'
 import { expect, test } from 'vitest'
 import { contextHeader, contextText } from '../../routing/multi-master/context-text.js'
 import type { HttpRequest } from '../client/node-client.js'

@@ -1,5 +1,5 @@
-import { decodeContext } from '@caskade/cluster'
-import { answersNeeded, type Bucket, type Operation } from '@caskade/cluster/checking'
+import { decodeContext } from '@caskade/cluster/internal'
+import { answersNeeded, type Bucket, type Operation } from '@caskade/cluster/internal/checking'
 import { contextFrom, contextHeader } from '../../routing/multi-master/context-text.js'
 import type { HttpRequest, HttpResponse } from '../client/node-client.js'
 import type { HttpConnections } from './http-connections.js'

@@ -1,4 +1,4 @@
-import { checkLinearizability, describeConflict, type KeyOperation } from '@caskade/cluster/checking'
+import { checkLinearizability, describeConflict, type KeyOperation } from '@caskade/cluster/internal/checking'
 import type { CommandResponse, SendCommands, SentCommand } from './key-commands.js'
 import { type Check, recoveryMsMax, succeedsWithin, type TargetNode } from './load.js'
 

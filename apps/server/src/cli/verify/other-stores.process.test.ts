@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { RespClient } from '@caskade/client/internal'
-import { execute } from '@caskade/cluster/checking'
+import { execute } from '@caskade/cluster/internal/checking'
 import { EtcdProcess, hasEtcd } from '@caskade/cluster/testing'
 import { Random } from '@caskade/loadgen'
 import { expect, onTestFinished, test } from 'vitest'

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { stringsIn } from '@caskade/client/internal'
 import type { CommandOutcome } from '@caskade/cluster'
-import { ListClients, type ListCluster, type ListCommand, patienceMs } from '@caskade/cluster/checking'
+import { ListClients, type ListCluster, type ListCommand, patienceMs } from '@caskade/cluster/internal/checking'
 import type { Check, Load, LoadContext } from './load.js'
 import { type Connection, failureOf, type RespConnections } from './resp-connections.js'
 

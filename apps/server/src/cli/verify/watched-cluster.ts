@@ -1,4 +1,4 @@
-import { addressFrom, addressText } from '@caskade/cluster'
+import { addressFrom, addressText } from '@caskade/cluster/internal'
 import type { ClusterReport } from '../../admin/cluster-schema.js'
 import type { Pems } from '../../config/pem-files.js'
 import type { Config } from '../../config/resolve-config.js'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { tokenMs } from '@caskade/cluster'
+import { tokenMs } from '@caskade/cluster/internal'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { startNode } from '../../node.js'
 import { Partitions } from '../../routing/strong/partitions.js'

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer'
 import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
-import { sendNow } from '@caskade/cluster'
+import { sendNow } from '@caskade/cluster/internal'
 import type { DirectCall } from '../direct-route.js'
 
 /** Scratch buffer in which small responses are assembled, so that each is sent with one system call. */

@@ -1,7 +1,7 @@
 import type { Buffer } from 'node:buffer'
 import type { Socket } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import { receiveInto } from '@caskade/cluster'
+import { receiveInto } from '@caskade/cluster/internal'
 import { ownedBuffer } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
 import type { DelegationReason } from '../../admin/metrics/http-counters.js'

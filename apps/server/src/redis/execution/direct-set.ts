@@ -1,5 +1,4 @@
-import type { Now } from '@caskade/cluster'
-import type { DirectPut, EncodePut } from '@caskade/cluster/internal'
+import type { DirectPut, EncodePut, Now } from '@caskade/cluster/internal'
 import { argumentsOf, type CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { CommandRequest } from '../command-request.js'

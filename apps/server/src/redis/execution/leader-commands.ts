@@ -1,4 +1,5 @@
-import type { PrefetchCommands, RunCommand, RunInPlace } from '@caskade/cluster'
+import type { RunCommand } from '@caskade/cluster'
+import type { PrefetchCommands, RunInPlace } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import {

@@ -1,4 +1,5 @@
-import { type Asker, ByteWriter, type CommandOutcome, type EncodedCommand } from '@caskade/cluster'
+import type { Asker, CommandOutcome } from '@caskade/cluster'
+import { ByteWriter, type EncodedCommand } from '@caskade/cluster/internal'
 import { invariant } from '@caskade/engine/internal'
 import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import { tooLongMessage } from '../../routing/request/partition-error.js'

@@ -1,4 +1,5 @@
-import type { CommandStore, EncodedCommand } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { EncodedCommand } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
 import { needsStrongError } from '../../keyspace/bucket-table.js'
 import { CommandArguments } from '../../keyspace/command-arguments.js'

@@ -1,4 +1,4 @@
-import type { KeyResult } from '@caskade/cluster'
+import type { KeyResult } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'

@@ -1,4 +1,4 @@
-import type { EncodedCommand, ReadSharing } from '@caskade/cluster'
+import type { EncodedCommand, ReadSharing } from '@caskade/cluster/internal'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
 import { commandKind, isRedisCommand, readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { type Command, findCommand } from '../command.js'

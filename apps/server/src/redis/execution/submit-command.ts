@@ -1,4 +1,5 @@
-import type { Asker, CommandStore, Now } from '@caskade/cluster'
+import type { Asker, CommandStore } from '@caskade/cluster'
+import type { Now } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeArguments, encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { keyHash } from '../../keyspace/keys.js'

@@ -1,4 +1,5 @@
-import type { Asker, Now } from '@caskade/cluster'
+import type { Asker } from '@caskade/cluster'
+import type { Now } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { decodeReplies, encodeCommands } from '../../keyspace/forwarded-command-format.js'
 import { type Command, findCommand } from '../command.js'

@@ -1,4 +1,4 @@
-import { notLent, type PartitionStore } from '@caskade/cluster'
+import { notLent, type PartitionStore } from '@caskade/cluster/internal'
 import { pageNotLoaded, reads } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { asView, inDatabase } from '../../keyspace/key-view.js'

@@ -1,5 +1,4 @@
-import { type PartitionStore, unappliedKeys } from '@caskade/cluster'
-import { firstIndex } from '@caskade/cluster/internal'
+import { firstIndex, type PartitionStore, unappliedKeys } from '@caskade/cluster/internal'
 import { compareBytes, type Entry, type ScanOptions, scanRange } from '@caskade/engine'
 import { listing, Pause } from '@caskade/engine/internal'
 import { bucketLabel, databaseAdvice, strongBucketAdvice } from '../../keyspace/bucket-table.js'

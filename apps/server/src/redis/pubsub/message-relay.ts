@@ -1,4 +1,4 @@
-import type { ByteWriter } from '@caskade/cluster'
+import type { ByteWriter } from '@caskade/cluster/internal'
 import {
   beginBatch,
   messageBytes,

@@ -1,4 +1,4 @@
-import { ByteWriter } from '@caskade/cluster'
+import { ByteWriter } from '@caskade/cluster/internal'
 import type { Router } from '../../routing/router.js'
 import type { LoggingNode } from '../error-replies.js'
 import type { ClientMemory } from '../resp-limits.js'

@@ -1,4 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { baseStoreOf, databaseOf, inDatabase, withWriteCounter } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'

@@ -1,4 +1,5 @@
-import { type CommandStore, handBack } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import { handBack } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import { type Command, type Commands, keyIndexes, type QueuedCommand } from '../command.js'

@@ -1,4 +1,5 @@
-import { type Address, addressFrom } from '@caskade/cluster'
+import type { Address } from '@caskade/cluster'
+import { addressFrom } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { addressSeenAt } from '../../routing/member/advertised-addresses.js'
 import { idOf, type SlotMap, type SlotNode } from '../../routing/member/slot-map.js'

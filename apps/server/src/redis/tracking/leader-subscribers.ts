@@ -1,5 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
-import { executedWrite } from '@caskade/cluster/internal'
+import { executedWrite, type PartitionStore } from '@caskade/cluster/internal'
 import { type Cancel, every } from '@caskade/engine/internal'
 import { baseStoreOf } from '../../keyspace/key-view.js'
 import type { LocalMember } from '../../routing/member/local-member.js'

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { temporaryKeepMs } from '@caskade/backup/node-side'
+import { temporaryKeepMs } from '@caskade/backup/internal'
 import { connect } from '@caskade/client'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { redisClient } from '../../testing/redis-client.js'

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { isTls } from '@caskade/cluster'
+import { isTls } from '@caskade/cluster/internal'
 import type { Runtime } from '@caskade/engine/internal'
 import { ReplyWriter } from '../../redis/reply-writer.js'
 import { defaultLimits } from '../../redis/resp-limits.js'

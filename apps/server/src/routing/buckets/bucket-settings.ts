@@ -1,5 +1,5 @@
-import type { BucketOptions, PrefixStep, TopologyChange } from '@caskade/cluster'
-import { prefixesOverlap } from '@caskade/cluster/internal'
+import type { TopologyChange } from '@caskade/cluster'
+import { type BucketOptions, type PrefixStep, prefixesOverlap } from '@caskade/cluster/internal'
 import { type Cancel, lazyImport } from '@caskade/engine/internal'
 import {
   bucketChangingError,
@@ -17,7 +17,7 @@ import type { BucketSettings } from './bucket-schema.js'
 import { changedSettings, replicationOf } from './settings-rules.js'
 import { StoreChange, type StoreChangeDeps } from './store-change.js'
 
-const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
+const loadChanges = lazyImport(() => import('@caskade/cluster/internal/changes'))
 
 /**
  * Asks whether a node has applied the topology of `epoch` or a later one. With `bucket`, the topology must also be

@@ -1,6 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import type { BucketOptions } from '@caskade/cluster'
-import { areSmall, majority, originOf } from '@caskade/cluster/internal'
+import { areSmall, type BucketOptions, majority, originOf } from '@caskade/cluster/internal'
 import { bucketLabel, type KeyBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type BucketResponse, type BucketSettings, replicationMembers, siblingsDefault } from './bucket-schema.js'

@@ -1,5 +1,4 @@
-import { WriteCursor } from '@caskade/cluster'
-import { parentOf, storesUnder } from '@caskade/cluster/internal'
+import { parentOf, storesUnder, WriteCursor } from '@caskade/cluster/internal'
 import { firstIn, inTurns } from '@caskade/engine/internal'
 import { BucketTable, bucketLabel, isMultiMaster, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection, isInRange, type KeyRange, rangeUnder } from '../../keyspace/keys.js'

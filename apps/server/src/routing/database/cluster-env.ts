@@ -1,5 +1,4 @@
-import { type ClusterHistory, WriteCursor } from '@caskade/cluster'
-import { sortedByPartition } from '@caskade/cluster/internal'
+import { type ClusterHistory, sortedByPartition, WriteCursor } from '@caskade/cluster/internal'
 import type { Catalog, CatalogIndex, Entry, IndexWork, Store } from '@caskade/engine'
 import type {
   CatalogEdit,

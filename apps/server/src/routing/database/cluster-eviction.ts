@@ -1,5 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
-import { byPartition, sharedVersionOf } from '@caskade/cluster/internal'
+import { byPartition, type PartitionStore, sharedVersionOf } from '@caskade/cluster/internal'
 import { CaskadeError, type EvictionSettings } from '@caskade/engine'
 import {
   areSameSettings,

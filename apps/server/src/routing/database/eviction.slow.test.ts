@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { foundTogether } from '@caskade/cluster'
+import { foundTogether } from '@caskade/cluster/internal'
 import { describe, expect, test, vi } from 'vitest'
 import type { NodeConfig } from '../../config/node-config.js'
 import type { Node } from '../../node.js'

@@ -1,5 +1,6 @@
 import { networkInterfaces } from 'node:os'
-import { type Address, addressFrom, addressText, type ClientAddresses, type ClientPorts } from '@caskade/cluster'
+import type { Address } from '@caskade/cluster'
+import { addressFrom, addressText, type ClientAddresses, type ClientPorts } from '@caskade/cluster/internal'
 import { isLoopback } from '../../config/loopback.js'
 import { isWildcardHost, type NodeConfig, peerAddress } from '../../config/node-config.js'
 

@@ -1,4 +1,4 @@
-import type { ClientPorts } from '@caskade/cluster'
+import type { ClientPorts } from '@caskade/cluster/internal'
 
 /**
  * Selects a node's TLS or plaintext addresses. Returns `undefined` if the node has no such ports, or has not announced

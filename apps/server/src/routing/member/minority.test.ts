@@ -1,4 +1,4 @@
-import type { Topology } from '@caskade/cluster'
+import type { Topology } from '@caskade/cluster/internal'
 import { expect, test } from 'vitest'
 import { isMinority } from './minority.js'
 

@@ -1,4 +1,4 @@
-import type { Topology } from '@caskade/cluster'
+import type { Topology } from '@caskade/cluster/internal'
 
 /** Whether these nodes lack a replica majority in more than half of the partitions, regardless of who leads them. */
 export function isMinority({ rows }: Pick<Topology, 'rows'>, nodes: readonly number[]): boolean {

@@ -1,4 +1,4 @@
-import { protocolOf, type Topology } from '@caskade/cluster'
+import { protocolOf, type Topology } from '@caskade/cluster/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import { becomingMemberError } from '../request/partition-error.js'
 import type { LocalMember } from './local-member.js'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '@caskade/cluster'
+import { ByteReader, ByteWriter } from '@caskade/cluster/internal'
 
 /*
  * Encodes the batches in which pub/sub messages are relayed to peers: docs/internals/server.md#published-message-format

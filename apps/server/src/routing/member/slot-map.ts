@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { ClientAddresses, Topology } from '@caskade/cluster'
+import type { ClientAddresses, Topology } from '@caskade/cluster/internal'
 import { slotCount } from '@caskade/engine'
 import { portsFor } from './client-ports.js'
 import type { LocalMember } from './local-member.js'

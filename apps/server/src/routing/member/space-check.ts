@@ -1,13 +1,13 @@
-import type { Topology, TopologyChange } from '@caskade/cluster'
-import type { Shortage, SpacePlan, SpaceReport } from '@caskade/cluster/changes'
-import type { DiskSpace } from '@caskade/cluster/internal'
+import type { TopologyChange } from '@caskade/cluster'
+import type { DiskSpace, Topology } from '@caskade/cluster/internal'
+import type { Shortage, SpacePlan, SpaceReport } from '@caskade/cluster/internal/changes'
 import { lazyImport } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
 import { bytesText } from '../../number-text.js'
 import { type DeferrableRequest, retryUntilSorted } from './deferrable-request.js'
 import type { LocalMember } from './local-member.js'
 
-const loadChanges = lazyImport(() => import('@caskade/cluster/changes'))
+const loadChanges = lazyImport(() => import('@caskade/cluster/internal/changes'))
 
 interface SpaceRequest extends DeferrableRequest {
   readonly about: 'space'

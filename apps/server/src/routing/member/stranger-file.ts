@@ -1,6 +1,6 @@
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { StrangerMark } from '@caskade/cluster'
+import type { StrangerMark } from '@caskade/cluster/internal'
 import type { LogEvent } from '../../log/event-log.js'
 
 const fileName = 'STRANGER'

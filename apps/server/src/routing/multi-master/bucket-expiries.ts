@@ -1,4 +1,4 @@
-import { type BucketRecords, clientKeyOf } from '@caskade/cluster'
+import { type BucketRecords, clientKeyOf } from '@caskade/cluster/internal'
 import { Pause, type Steps } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { LocalMember } from '../member/local-member.js'

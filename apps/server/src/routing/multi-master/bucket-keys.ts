@@ -1,4 +1,4 @@
-import { BucketRecords, clientKeyOf, type KeyPage } from '@caskade/cluster'
+import { BucketRecords, clientKeyOf, type KeyPage } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'

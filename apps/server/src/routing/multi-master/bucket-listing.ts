@@ -1,4 +1,4 @@
-import type { PageRange } from '@caskade/cluster'
+import type { PageRange } from '@caskade/cluster/internal'
 import { compareBytes } from '@caskade/engine'
 import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
 import { hasKeys, intersection } from '../../keyspace/keys.js'

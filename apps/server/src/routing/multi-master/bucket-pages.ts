@@ -1,6 +1,6 @@
-import type { KeyResult } from '@caskade/cluster'
 import type {
   CompareRequest,
+  KeyResult,
   QuorumScanHost,
   QuorumScanRange,
   ScanCall,

@@ -1,4 +1,4 @@
-import type { KeyResult } from '@caskade/cluster'
+import type { KeyResult } from '@caskade/cluster/internal'
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { encodeCommand } from '@caskade/loadgen/testing'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest'

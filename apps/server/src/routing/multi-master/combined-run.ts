@@ -1,4 +1,4 @@
-import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
+import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import type { FetchedKey } from './fetched-store.js'
 import { errorOf, isDefaultQuorum, type SuccessResult, withoutExpired } from './multi-master.js'

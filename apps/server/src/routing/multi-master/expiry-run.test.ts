@@ -1,4 +1,4 @@
-import type { KeyResult } from '@caskade/cluster'
+import type { KeyResult } from '@caskade/cluster/internal'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'

@@ -1,4 +1,5 @@
-import type { CommandStore, ValueResult } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { ValueResult } from '@caskade/cluster/internal'
 import type { BorrowedRecord, Entry, WriteOptions } from '@caskade/engine'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { keyName } from '../../keyspace/keys.js'

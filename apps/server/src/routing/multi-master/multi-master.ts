@@ -1,11 +1,14 @@
-import type { ErrorResult, KeyResult, Level, ValueResult } from '@caskade/cluster'
 import {
   type ConditionalMint,
   canReplaceAll,
+  type ErrorResult,
   expiresAtMax,
+  type KeyResult,
+  type Level,
   majority,
   mayMissWrites,
   type RestoredRecord,
+  type ValueResult,
 } from '@caskade/cluster/internal'
 import { copyBytes, type Entry } from '@caskade/engine'
 import {

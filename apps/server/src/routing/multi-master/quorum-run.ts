@@ -1,5 +1,12 @@
-import type { CommandStore, ErrorResult, KeyResult, Level } from '@caskade/cluster'
-import { mayMissWrites, mayReplaceAllWith, type RestoredRecord } from '@caskade/cluster/internal'
+import type { CommandStore } from '@caskade/cluster'
+import {
+  type ErrorResult,
+  type KeyResult,
+  type Level,
+  mayMissWrites,
+  mayReplaceAllWith,
+  type RestoredRecord,
+} from '@caskade/cluster/internal'
 import { sameSlices } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'

@@ -1,4 +1,4 @@
-import type { Level } from '@caskade/cluster'
+import type { Level } from '@caskade/cluster/internal'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'

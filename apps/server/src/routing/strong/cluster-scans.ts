@@ -1,4 +1,4 @@
-import { type ListedPage, type PageRange, WriteCursor } from '@caskade/cluster'
+import { type ListedPage, type PageRange, WriteCursor } from '@caskade/cluster/internal'
 import { databasePrefixes, type Entry } from '@caskade/engine'
 import { isListedIn, type RecordPurpose } from '@caskade/engine/internal'
 import { entryAt } from '../../keyspace/forwarded-command-format.js'

@@ -1,12 +1,13 @@
+import type { RunCommand } from '@caskade/cluster'
 import {
+  type CompilePattern,
+  type LargeRunner,
   type PartitionStore,
   type PrefetchCommands,
   type ReadSharing,
-  type RunCommand,
   type RunInPlace,
   writeNothing,
-} from '@caskade/cluster'
-import type { CompilePattern, LargeRunner } from '@caskade/cluster/internal'
+} from '@caskade/cluster/internal'
 import { runMemberPageRead, runMembersRead } from '../../keyspace/collection-read.js'
 import { Effects } from '../../keyspace/effects.js'
 import { commandKind, decodeFence, isRedisCommand } from '../../keyspace/forwarded-command-format.js'

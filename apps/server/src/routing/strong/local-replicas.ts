@@ -1,4 +1,5 @@
-import type { RunningNode, Topology } from '@caskade/cluster'
+import type { RunningNode } from '@caskade/cluster'
+import type { Topology } from '@caskade/cluster/internal'
 import { encodeReads } from '../../keyspace/forwarded-command-format.js'
 import type { LocalMember } from '../member/local-member.js'
 import type { Partitions } from './partitions.js'

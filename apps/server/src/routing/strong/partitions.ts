@@ -1,13 +1,5 @@
-import type {
-  Asker,
-  EncodedCommand,
-  HereOutcome,
-  Now,
-  PartitionStore,
-  RunningNode,
-  Transaction,
-} from '@caskade/cluster'
-import type { DirectPut } from '@caskade/cluster/internal'
+import type { Asker, RunningNode, Transaction } from '@caskade/cluster'
+import type { DirectPut, EncodedCommand, HereOutcome, Now, PartitionStore } from '@caskade/cluster/internal'
 import type { LocalMember } from '../member/local-member.js'
 import { partitionError } from '../request/partition-error.js'
 import type { Deadline } from '../request/request-timeouts.js'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { hasEffect, type PartitionStore, tokenKeys, tokenMs } from '@caskade/cluster'
+import { hasEffect, type PartitionStore, tokenKeys, tokenMs } from '@caskade/cluster/internal'
 import { valueTag, viewOf } from '@caskade/engine'
 import { decodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
 

@@ -1,4 +1,5 @@
-import { type Transaction, tokenMs } from '@caskade/cluster'
+import type { Transaction } from '@caskade/cluster'
+import { tokenMs } from '@caskade/cluster/internal'
 import { encodeFence } from '../../keyspace/forwarded-command-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'

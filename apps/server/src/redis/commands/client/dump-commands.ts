@@ -1,6 +1,7 @@
-import { hasEnclosingBucket, listedFraction, loginsOf, restoreKey } from '@caskade/backup/node-side'
+import { hasEnclosingBucket, listedFraction, loginsOf, restoreKey } from '@caskade/backup/internal'
 import { keyBytesMax, valueBytesMax, valueTag } from '@caskade/engine'
 import { lazyImport, withoutUsers } from '@caskade/engine/internal'
+import { syncLoaded } from '../../../backup/loading-steps.js'
 import {
   bucketPage,
   bucketSettingsOf,
@@ -10,7 +11,6 @@ import {
   rawPage,
 } from '../../../backup/raw-listing.js'
 import { loadRecords, putOf } from '../../../backup/raw-load.js'
-import { syncLoaded } from '../../../backup/loading-steps.js'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { Operation } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'

@@ -1,4 +1,4 @@
-import { addressFrom } from '@caskade/cluster'
+import { addressFrom } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { asSeenAt } from '../../../routing/member/advertised-addresses.js'
 import { portsFor } from '../../../routing/member/client-ports.js'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { Protections } from '@caskade/backup/node-side'
+import type { Protections } from '@caskade/backup/internal'
 import type { CatalogLoading } from '@caskade/engine'
 import { lazyImport } from '@caskade/engine/internal'
 import { beginLoading, discardRestore, endLoading, loadingStatus } from '../../../backup/loading-steps.js'

@@ -1,5 +1,4 @@
-import type { Level } from '@caskade/cluster'
-import { majority } from '@caskade/cluster/internal'
+import { type Level, majority } from '@caskade/cluster/internal'
 import { type MultiMasterBucket, needsStrongError, quorumAdvice } from '../../../keyspace/bucket-table.js'
 import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'

@@ -1,4 +1,5 @@
-import { partitionOfSlot, tokenKeys, tokenMs } from '@caskade/cluster'
+import { partitionOfSlot } from '@caskade/cluster'
+import { tokenKeys, tokenMs } from '@caskade/cluster/internal'
 import { copyBytes, slotOfKey, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import type { CommandContext } from '../../command-context.js'

@@ -1,6 +1,5 @@
 import type { MessagePort } from 'node:worker_threads'
-import type { Topology } from '@caskade/cluster'
-import type { LargeJob, LargeRunEvent } from '@caskade/cluster/internal'
+import type { LargeJob, LargeRunEvent, Topology } from '@caskade/cluster/internal'
 import type { CatalogUser } from '@caskade/engine'
 import type { LogEvent } from '../../../log/event-log.js'
 import type { PublishedMessage } from '../../../routing/member/published-message-format.js'

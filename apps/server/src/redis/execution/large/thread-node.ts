@@ -1,5 +1,5 @@
-import { type PartitionStore, partitionOfSlot } from '@caskade/cluster'
-import { storedKeys } from '@caskade/cluster/internal'
+import { partitionOfSlot } from '@caskade/cluster'
+import { type PartitionStore, storedKeys } from '@caskade/cluster/internal'
 import { type ScanOptions, slotOfKey } from '@caskade/engine'
 import { realRuntime } from '@caskade/engine/internal'
 import { BucketTable } from '../../../keyspace/bucket-table.js'

@@ -1,4 +1,5 @@
-import type { CommandStore, RecordListener } from '@caskade/cluster'
+import type { CommandStore } from '@caskade/cluster'
+import type { RecordListener } from '@caskade/cluster/internal'
 import { baseStoreOf } from '../../../keyspace/key-view.js'
 import type { LocalMember } from '../../../routing/member/local-member.js'
 import type { Partitions } from '../../../routing/strong/partitions.js'

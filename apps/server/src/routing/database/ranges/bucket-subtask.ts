@@ -1,4 +1,4 @@
-import { clientKeyOf, storedKey } from '@caskade/cluster'
+import { clientKeyOf, storedKey } from '@caskade/cluster/internal'
 import { slotOfKey } from '@caskade/engine'
 import type { TaskRound } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, type Level } from '@caskade/cluster'
+import { ByteReader, ByteWriter, type Level } from '@caskade/cluster/internal'
 import { commandKind } from '../../../keyspace/forwarded-command-format.js'
 
 /*

@@ -1,5 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
-import { defaultNodeConfig } from '@caskade/cluster/internal'
+import { defaultNodeConfig, type PartitionStore } from '@caskade/cluster/internal'
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
 import type { Tasks } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'

@@ -1,5 +1,4 @@
-import { type ListedPage, WriteCursor } from '@caskade/cluster'
-import { sortedByPartition } from '@caskade/cluster/internal'
+import { type ListedPage, sortedByPartition, WriteCursor } from '@caskade/cluster/internal'
 import { compareBytes, isOfCollection, slotOfKey } from '@caskade/engine'
 import { compareSlices, kindOf, type TaskRound, tagIs } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'

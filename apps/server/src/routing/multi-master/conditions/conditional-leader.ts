@@ -1,5 +1,13 @@
-import type { ErrorResult, KeyResult, ValueResult } from '@caskade/cluster'
-import { type ConditionalMint, decodeContext, defaultNodeConfig, lowestMint, majority } from '@caskade/cluster/internal'
+import {
+  type ConditionalMint,
+  decodeContext,
+  defaultNodeConfig,
+  type ErrorResult,
+  type KeyResult,
+  lowestMint,
+  majority,
+  type ValueResult,
+} from '@caskade/cluster/internal'
 import type { Runtime } from '@caskade/engine/internal'
 import { keyName } from '../../../keyspace/keys.js'
 import type { RequestError } from '../../../keyspace/request-error.js'

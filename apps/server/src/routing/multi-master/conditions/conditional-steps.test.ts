@@ -1,5 +1,5 @@
-import type { Asker, KeyResult, PartitionStore } from '@caskade/cluster'
-import { respondsLater } from '@caskade/cluster/internal'
+import type { Asker } from '@caskade/cluster'
+import { type KeyResult, type PartitionStore, respondsLater } from '@caskade/cluster/internal'
 import { CaskadeError, valueTag } from '@caskade/engine'
 import { SimulatedRuntime } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'

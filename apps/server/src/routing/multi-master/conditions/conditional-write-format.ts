@@ -1,5 +1,4 @@
-import type { ValueResult } from '@caskade/cluster'
-import type { RestoredRecord } from '@caskade/cluster/internal'
+import type { RestoredRecord, ValueResult } from '@caskade/cluster/internal'
 import { commandKind, readerOf, sharedWriter, takeBytes } from '../../../keyspace/forwarded-command-format.js'
 import { RequestError, type RequestErrorCode } from '../../../keyspace/request-error.js'
 

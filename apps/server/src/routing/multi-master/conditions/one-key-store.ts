@@ -1,4 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
+import type { PartitionStore } from '@caskade/cluster/internal'
 import { type BorrowedRecord, type Entry, LimitError, sameSlices } from '@caskade/engine'
 import { bucketLabel, scriptAdvice, strongBucketAdvice } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'

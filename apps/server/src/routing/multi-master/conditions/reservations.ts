@@ -1,5 +1,4 @@
-import type { PartitionStore } from '@caskade/cluster'
-import { reservationKeys } from '@caskade/cluster/internal'
+import { type PartitionStore, reservationKeys } from '@caskade/cluster/internal'
 import { CaskadeError, valueTag } from '@caskade/engine'
 import { decodeReplies, encodeFailure, encodeReplies } from '../../../keyspace/forwarded-command-format.js'
 import type { LocalMember } from '../../member/local-member.js'

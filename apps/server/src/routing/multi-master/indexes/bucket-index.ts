@@ -1,12 +1,13 @@
-import type {
-  CheckPosition,
-  CheckRequest,
-  CheckResponse,
-  EntriesRequest,
-  EntriesResponse,
-  IndexQuorum,
+import {
+  type CheckPosition,
+  type CheckRequest,
+  type CheckResponse,
+  type EntriesRequest,
+  type EntriesResponse,
+  type IndexQuorum,
+  mayMissWrites,
+  multiMasterKeyBytesMax,
 } from '@caskade/cluster/internal'
-import { mayMissWrites, multiMasterKeyBytesMax } from '@caskade/cluster/internal'
 import { type CatalogIndex, type Entry, type ErrorCode, recordKeyOf } from '@caskade/engine'
 import {
   bufferOf,

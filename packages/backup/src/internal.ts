@@ -1,4 +1,5 @@
-/* `@caskade/backup/node-side`: the backup code that a Caskade server also uses. Applications do not need it. */
+// The backup code that a Caskade server also uses. This entry point has no stability guarantee: any release may change it.
+
 export { restoreKey, temporaryKeepMs } from '@caskade/engine/internal'
 export { syncDirectory } from './atomic-file.js'
 export { jobsOf } from './backup-options.js'
