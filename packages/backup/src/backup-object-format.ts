@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, createHash, diffieHellman, hkdfSync, randomBytes } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHash, diffieHellman, hash, hkdfSync, randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { deflateRaw, deflateRawSync, inflateRaw, inflateRawSync, type ZlibOptions } from 'node:zlib'
 import { damaged } from './errors.js'
@@ -48,7 +48,7 @@ const objectKey = (key: BackupKey, sharedSecret: Buffer, header: Buffer) =>
 const checksum = (aad: Buffer, body: Buffer) =>
   createHash('sha256').update(aad).update(body).digest().subarray(0, tagBytes)
 
-export const sha256Of = (object: Uint8Array): string => createHash('sha256').update(object).digest('hex')
+export const sha256Of = (object: Uint8Array): string => hash('sha256', object)
 
 export function checkSha256(object: Uint8Array, name: string, sha256: string | undefined): void {
   if (sha256 !== undefined && sha256Of(object) !== sha256)

@@ -68,7 +68,7 @@ function cursorsAt(after: Uint8Array, prefix: Uint8Array, count: number): (strin
   const cursors = Array<string | null>(count).fill('')
   if (after.length === 0 || compareToPrefix(after, prefix) !== 0) return cursors
   const partition = Math.floor((slotOfKey(after, 0, after.length) * count) / slotCount)
-  cursors[partition] = Buffer.from(after).toString('base64')
+  cursors[partition] = after.toBase64()
   return cursors.fill(null, 0, partition)
 }
 
@@ -211,7 +211,7 @@ class ClusterScan {
         if (inFlight.size === 0) return
         const { partition, page } = await Promise.race(inFlight.values())
         inFlight.delete(partition)
-        cursors[partition] = page.last === undefined ? null : Buffer.from(page.last).toString('base64')
+        cursors[partition] = page.last === undefined ? null : page.last.toBase64()
         this.#progress = { prefix: name, cursors: [...cursors] }
         yield { ...scannedWindowOf(page), after: start, bucket: this.#progress }
       }

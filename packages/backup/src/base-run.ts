@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { createHash, randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { slotCount, slotOfKey, wallMsOf } from '@caskade/engine'
 import { indexDefinitionsIn } from '@caskade/engine/internal'
 import type { BackupEvent, BackupOptions, BackupTuning } from './backup-options.js'
@@ -75,10 +75,7 @@ const estimateEveryMs = 500
 const defaultProgressEveryMs = (parts: number): number => Math.min(60_000, 1000 + 20 * parts)
 
 export function settingsHashOf({ catalog, buckets }: DatabaseSettings): string {
-  return createHash('sha256')
-    .update(JSON.stringify([buckets, ...indexDefinitionsIn(catalog)]))
-    .digest('hex')
-    .slice(0, 8)
+  return hash('sha256', JSON.stringify([buckets, ...indexDefinitionsIn(catalog)])).slice(0, 8)
 }
 
 /**
@@ -111,7 +108,7 @@ export async function unfinishedBase(
   }
 }
 
-const base64Of = (key: Uint8Array): string => Buffer.from(key).toString('base64')
+const base64Of = (key: Uint8Array): string => key.toBase64()
 
 /** Position at which a scan resumes. */
 interface ScanPosition {

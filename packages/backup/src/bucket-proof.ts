@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { compareBytes } from '@caskade/engine'
 import { type BackupRecord, decodeRecords, encodeRecords } from './backup-record-format.js'
 import { scanWindows } from './base-listing.js'
@@ -78,10 +78,8 @@ class SiblingDigest {
     const last = this.#last.get(power)
     const count = last !== undefined && compareBytes(last.key, key) === 0 ? last.count + 1 : 1
     this.#last.set(power, { key: Buffer.from(key), count })
-    const hash = createHash('sha256')
-      .update(encodeRecords([{ ...record, stamp: count }]))
-      .digest('hex')
-    this.#sums.set(power, (this.#sums.get(power) ?? 0n) + BigInt(`0x${hash}`))
+    const digest = hash('sha256', encodeRecords([{ ...record, stamp: count }]))
+    this.#sums.set(power, (this.#sums.get(power) ?? 0n) + BigInt(`0x${digest}`))
   }
 
   /** Whether two digests are equal, ignoring the values that may have expired by `nowMs`. */

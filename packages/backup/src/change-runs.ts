@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TimeSpan } from '@caskade/engine'
@@ -36,7 +36,7 @@ export class ChangeRuns {
 
   constructor(options: RunOptions) {
     this.#options = options
-    this.#suffix = `${createHash('sha256').update(options.key).digest('hex').slice(0, 8)}.run${runVersion}`
+    this.#suffix = `${hash('sha256', options.key).slice(0, 8)}.run${runVersion}`
   }
 
   readonly #pathOf = ({ from, to }: TimeSpan): string => join(this.#options.directory, `${from}-${to}-${this.#suffix}`)

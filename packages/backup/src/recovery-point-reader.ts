@@ -257,7 +257,7 @@ export class RecoveryPointReader {
     const merged = (slices * jobBytes + bytesRead) / (this.#sliceCount * jobBytes + bytes)
     return {
       window,
-      position: { slices, after: isSliceDone ? undefined : Buffer.from(window.last!).toString('base64') },
+      position: { slices, after: isSliceDone ? undefined : window.last!.toBase64() },
       progress: {
         done: this.#pieceCount + slices,
         total,

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import {
   DeleteObjectCommand,
   GetObjectCommand,
@@ -52,7 +52,7 @@ export class S3Target implements Target {
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
-    const object = { ...this.#object(name), Body: bytes, ContentMD5: createHash('md5').update(bytes).digest('base64') }
+    const object = { ...this.#object(name), Body: bytes, ContentMD5: hash('md5', bytes, 'base64') }
     await this.#request(name, (options) => this.#client.send(new PutObjectCommand(object), options))
   }
 

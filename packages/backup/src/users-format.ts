@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Catalog, CatalogUser } from '@caskade/engine'
 import { timeText } from './object-name-format.js'
 
@@ -27,7 +27,7 @@ export const decodeUsers = (content: Buffer): CatalogUser[] => JSON.parse(conten
 
 export function loginsOf({ users = [] }: Pick<Catalog, 'users'> = {}, hasPassword = false): Logins {
   if (users.length === 0) return { hasPassword }
-  return { hasPassword, users: createHash('sha256').update(encodeUsers(users)).digest('hex').slice(0, 32) }
+  return { hasPassword, users: hash('sha256', encodeUsers(users)).slice(0, 32) }
 }
 
 export const usersName = (number: number, digest: string): string => `${usersFolder}/${timeText(number)}-${digest}`

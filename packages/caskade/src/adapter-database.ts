@@ -84,7 +84,7 @@ export class AdapterDatabase {
     if (warned.get(source) === retries) return
     warned.set(source, retries)
     const consequence = retries ? 'Calls fail for now, and each one tries to open it again' : 'All calls will fail'
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = Error.isError(error) ? error.message : String(error)
     process.emitWarning(`Caskade cannot open its database: ${reason}. ${consequence}.`, { code: 'CASKADE_OPEN_FAILED' })
   }
 }

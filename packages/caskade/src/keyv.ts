@@ -278,8 +278,7 @@ class SharedKeyvState {
   keyvCount = 0
 
   static of(database: Database): SharedKeyvState {
-    const shared = SharedKeyvState.#byDatabase.get(database) ?? new SharedKeyvState()
-    SharedKeyvState.#byDatabase.set(database, shared)
+    const shared = SharedKeyvState.#byDatabase.getOrInsertComputed(database, () => new SharedKeyvState())
     return shared
   }
 

@@ -111,7 +111,7 @@ export function checkText(key: string): void {
 function decodeKey(bytes: Uint8Array, start: number, end: number): string {
   const text = textOf(bytes, start, end)
   if (isLossless(text, bytes, start, end)) return text
-  const hex = Buffer.from(bytes.subarray(start, Math.min(end, start + 32))).toString('hex')
+  const hex = bytes.subarray(start, Math.min(end, start + 32)).toHex()
   throw new TypeError(`the key with the bytes ${hex} is not UTF-8: open the database with keyEncoding: 'bytes'`)
 }
 

@@ -87,7 +87,7 @@ function load(): Native | string {
   try {
     return probe(bind(loadKoffi(), constants))
   } catch (error) {
-    const [firstLine] = String(error instanceof Error ? error.message : error).split('\n')
+    const [firstLine] = String(Error.isError(error) ? error.message : error).split('\n')
     return `the optional dependency koffi cannot be loaded: ${firstLine}`
   }
 }

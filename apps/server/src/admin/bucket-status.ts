@@ -18,7 +18,7 @@ function grouped({ buckets = [] }: Report, describe: (bucket: BucketStatus) => s
   const groups = new Map<string, string[]>()
   for (const bucket of buckets) {
     const text = describe(bucket)
-    if (text) groups.set(text, [...(groups.get(text) ?? []), bucket.prefix])
+    if (text) groups.getOrInsert(text, []).push(bucket.prefix)
   }
   return Array.from(groups, ([text, prefixes]) => `In ${bucketNames(prefixes)}, ${text}.`)
 }

@@ -13,7 +13,7 @@ export function notReadyReason(nodes: readonly RunningNode[]): string | undefine
   if (nodes[0]!.topology!.members.some(({ number, clientAddresses }) => members.has(number) && !clientAddresses))
     return 'a node has not announced its addresses'
   for (const [number, { livingOthers }] of members) {
-    const suspected = [...members.keys()].find((other) => other !== number && !livingOthers.includes(other))
+    const suspected = members.keys().find((other) => other !== number && !livingOthers.includes(other))
     if (suspected !== undefined) return `node ${number} suspects that node ${suspected} is dead`
   }
   for (const [partition, configs] of rows.entries()) {

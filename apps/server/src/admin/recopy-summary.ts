@@ -35,7 +35,7 @@ export function recopyMessages(nodes: ClusterReport['nodes']): string[] {
   for (const each of nodes) {
     if (each.recopy === undefined) continue
     const text = recopyMessage(each.recopy, isUnavailable(each), '')
-    groups.set(text, [...(groups.get(text) ?? []), each])
+    groups.getOrInsert(text, []).push(each)
   }
   const planned = nodes.filter(({ state, maintenanceUntil }) => state === 'alive' && maintenanceUntil !== undefined)
   return [

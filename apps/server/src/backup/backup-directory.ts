@@ -56,7 +56,7 @@ export async function writeBackup(
     if (isNew) await syncDirectory(dirname(path))
   } catch (error) {
     await (isNew ? destroyBackup(path) : removeFiles(path)).catch(() => {})
-    throw error instanceof Error && 'syscall' in error ? storageError('write', path, error) : error
+    throw Error.isError(error) && 'syscall' in error ? storageError('write', path, error) : error
   }
   await rm(workDirectoryOf(path), { recursive: true })
 }

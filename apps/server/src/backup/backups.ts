@@ -216,7 +216,7 @@ export class Backups {
 }
 
 function removalFailed(path: string, error: unknown): never {
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = Error.isError(error) ? error.message : String(error)
   throw new RequestError('CASKADE_IO', `the backup ${path} is complete, but an old one could not be removed: ${reason}`)
 }
 

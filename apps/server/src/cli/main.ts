@@ -27,7 +27,7 @@ const exitCodeOfStore: Partial<Record<string, ExitCode>> = {
 export function describeError(error: unknown): { message: string; code: ExitCode } {
   if (error instanceof CliError) return { message: error.message, code: error.exitCode }
   if (error instanceof ConfigError) return { message: error.message, code: exitCode.usage }
-  if (!(error instanceof Error)) return { message: String(error), code: exitCode.failed }
+  if (!Error.isError(error)) return { message: String(error), code: exitCode.failed }
   const { code } = error as { code?: unknown }
   // Recognise engine errors by code rather than by class, because only some commands load the engine.
   if (typeof code === 'string' && code.startsWith('CASKADE_'))

@@ -158,8 +158,7 @@ export class ConnectionBudget implements ConnectionStats {
     const byServer = new Map<Server, [Socket, Excess][]>()
     let most: [Socket, Excess][] = []
     for (const [tcp, excess] of this.#excess) {
-      const ofServer = byServer.get(excess.server) ?? []
-      byServer.set(excess.server, ofServer)
+      const ofServer = byServer.getOrInsert(excess.server, [])
       if (ofServer.push([tcp, excess]) > most.length) most = ofServer
     }
     invariant(most.length > 0, 'the share must leave room for an excess connection')

@@ -76,7 +76,7 @@ const fastifyCodes = new Map<unknown, RequestErrorCode>(
  */
 export function errorResponse(error: unknown): ErrorResponse {
   const code: unknown = typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined
-  const message = error instanceof Error ? error.message : String(error)
+  const message = Error.isError(error) ? error.message : String(error)
   if (isKnown(code)) {
     const { version, failed } = error instanceof RequestError ? error : {}
     return { status: errorStatus[code], code, message, version, failed }

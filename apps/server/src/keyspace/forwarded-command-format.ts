@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import {
   ByteReader,
   ByteWriter,
@@ -416,7 +416,7 @@ export function encodeOperations(operations: readonly RecordOperation[], hasToke
     writer.longBytes(value)
   }
   const command = takeBytes(writer)
-  if (hasToken) command.set(createHash('sha256').update(command.subarray(start)).digest(), start - fingerprintBytes)
+  if (hasToken) command.set(hash('sha256', command.subarray(start), 'buffer'), start - fingerprintBytes)
   return command
 }
 

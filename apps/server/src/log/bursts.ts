@@ -57,8 +57,7 @@ export class Bursts {
     const perPartition = (partition !== undefined && row.perPartition) || []
     const common = Object.fromEntries(Object.entries(fields).filter(([name]) => !perPartition.includes(name)))
     const key = row.repeats === 'retried' ? JSON.stringify(common).replace(/\d+/g, '') : JSON.stringify(common)
-    const burst = this.#bursts.get(key) ?? newBurst(row, write)
-    this.#bursts.set(key, burst)
+    const burst = this.#bursts.getOrInsertComputed(key, () => newBurst(row, write))
     if (typeof partition === 'number') {
       const entry = [partition, ...perPartition.map((name) => fields[name])] as const
       const text = JSON.stringify(entry)

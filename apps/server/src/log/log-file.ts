@@ -77,7 +77,7 @@ export function createLog({ level, file, hidesData = false, onLine, runtime = re
   try {
     descriptor = file === undefined ? standardError : openPrivately(file)
   } catch (error) {
-    throw new ConfigError(`cannot write the log file: ${error instanceof Error ? error.message : error}`)
+    throw new ConfigError(`cannot write the log file: ${Error.isError(error) ? error.message : error}`)
   }
   // Set when a line was only partly written, as on a full disk. The next line then starts with a line feed.
   let endsMidLine = false

@@ -23,11 +23,11 @@ export class RateLimit {
    * lines are suppressed, `report` gets their count at the end of the minute.
    */
   admits(kind: string, report: Window['report']): boolean {
-    let window = this.#windows.get(kind)
-    if (window === undefined) {
-      window = { lines: 0, cancel: this.#runtime.after(windowMs, () => this.#end(kind)), report }
-      this.#windows.set(kind, window)
-    }
+    const window = this.#windows.getOrInsertComputed(kind, () => ({
+      lines: 0,
+      cancel: this.#runtime.after(windowMs, () => this.#end(kind)),
+      report,
+    }))
     return ++window.lines <= linesMax
   }
 

@@ -28,7 +28,7 @@ const v8LimitMessage = /^(?:Maximum call stack|Array buffer allocation|Invalid [
 export function isCaskadeFailure(error: unknown): boolean {
   if (error instanceof ReplyError) return error instanceof LimitReplyError
   if (error instanceof RangeError) return error instanceof LimitError || v8LimitMessage.test(error.message)
-  return error instanceof Error
+  return Error.isError(error)
 }
 
 /**

@@ -52,13 +52,13 @@ export function failureMessage(node: LoggingNode, command: string, error: unknow
         return `ERR ${error.code} ${error.message}`
     }
   }
-  const reason = error instanceof Error ? error.message : String(error)
+  const reason = Error.isError(error) ? error.message : String(error)
   if (error instanceof RequestError) return errorReply(error)
   if (error instanceof RangeError) return `ERR ${reason}`
   node.log('command-crashed', {
     command,
     reason,
-    stack: error instanceof Error ? error.stack : undefined,
+    stack: Error.isError(error) ? error.stack : undefined,
   })
   return `ERR internal error: ${reason}`
 }

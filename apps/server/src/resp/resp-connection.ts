@@ -281,7 +281,7 @@ export class RespConnection implements SessionLink {
       }
     } catch (error) {
       // A bug must end only this connection, not the server.
-      const stack = error instanceof Error ? error.stack : String(error)
+      const stack = Error.isError(error) ? error.stack : String(error)
       this.#node.log('connection-crashed', { client: this.address, stack })
       this.#out.release()
       this.#meter.failUnwritten()
@@ -728,7 +728,7 @@ export class RespConnection implements SessionLink {
       (error: unknown) => {
         // Close the connection without replying. The client's writes may or may not be durable, so neither a success
         // nor an error reply would be correct.
-        const reason = error instanceof Error ? error.message : String(error)
+        const reason = Error.isError(error) ? error.message : String(error)
         this.#node.log('writes-not-synced', { client: this.address, reason })
         this.#meter.failUnwritten()
         this.kill()

@@ -32,9 +32,7 @@ export function checkLinearizability(
 ): LinearizabilityResult {
   const byKey = new Map<string, KeyOperation[]>()
   for (const operation of operations) {
-    const others = byKey.get(operation.key)
-    if (others === undefined) byKey.set(operation.key, [operation])
-    else others.push(operation)
+    byKey.getOrInsert(operation.key, []).push(operation)
   }
   const undecided: string[] = []
   for (const [key, keyOperations] of byKey) {

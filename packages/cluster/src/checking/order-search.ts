@@ -131,8 +131,7 @@ export class OrderSearch {
   }
 
   #wasVisited({ first, ahead, value, assumed }: SearchState): boolean {
-    const states = this.#visited.get(value) ?? new Map<string, (readonly number[])[]>()
-    this.#visited.set(value, states)
+    const states = this.#visited.getOrInsertComputed(value, () => new Map<string, (readonly number[])[]>())
     return isCovered(states, `${first} ${ahead}`, assumed)
   }
 

@@ -169,7 +169,7 @@ export const encodeJoin = ({ life, after, etcd, host, zone, address, replaces }:
 
 export const decodeJoin = (body: Uint8Array): JoinMessage =>
   read(body, (reader) => ({
-    life: Buffer.from(reader.bytes(8)).toString('hex'),
+    life: reader.bytes(8).toHex(),
     after: reader.u32(),
     etcd: readText(reader, etcdBytesMax),
     host: readText(reader, topologyLimits.name),

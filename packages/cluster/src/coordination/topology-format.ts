@@ -554,4 +554,4 @@ function writeHex(writer: ByteWriter, hex: string): void {
   writer.bytes(Buffer.from(hex, 'hex'))
 }
 
-const readHex = (reader: ByteReader) => Buffer.from(reader.bytes(8)).toString('hex')
+const readHex = (reader: ByteReader) => reader.bytes(8).toHex()

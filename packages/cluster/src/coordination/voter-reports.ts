@@ -31,6 +31,6 @@ export class VoterReports {
   }
 
   votersUpTo(epoch: number): Set<MemberNumber> {
-    return new Set([...this.#epochs.keys()].filter((voter) => this.#epochs.get(voter)! <= epoch))
+    return new Set(this.#epochs.keys().filter((voter) => this.#epochs.get(voter)! <= epoch))
   }
 }

@@ -89,4 +89,4 @@ function readUpdate(reader: ByteReader): GossipUpdate {
   return { id, verdict, incarnation, boot, run, refutation, accuser, address: Buffer.from(address).toString('utf8') }
 }
 
-const readId = (reader: ByteReader) => Buffer.from(reader.bytes(8)).toString('hex')
+const readId = (reader: ByteReader) => reader.bytes(8).toHex()

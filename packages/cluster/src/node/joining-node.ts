@@ -98,8 +98,7 @@ export class JoiningNode {
     this.wakeAtMs = now.monotonicMs + requestIntervalMs * (0.5 + random())
     const seed = seeds[Math.floor(random() * seeds.length)]
     if (seed === undefined) return
-    const queue = this.#queues.get(seed) ?? new PeerQueue(seed)
-    this.#queues.set(seed, queue)
+    const queue = this.#queues.getOrInsertComputed(seed, () => new PeerQueue(seed))
     const body = encodeJoin({
       life: identity.life,
       after: this.#knownIncarnation,

@@ -44,7 +44,7 @@ export function assignPartitions(copysets: readonly Copyset[], shares: Shares, p
       price: 0,
     }),
   )
-  const binsOf = new Map([...shares.keys()].map((member): [MemberNumber, Bin[]] => [member, []]))
+  const binsOf = new Map(shares.keys().map((member): [MemberNumber, Bin[]] => [member, []]))
   for (const bin of bins) for (const replica of bin.replicas) binsOf.get(replica)!.push(bin)
   const items = previous.map((replicas): Item => {
     const kept = new Map<Bin, number>()

@@ -35,7 +35,7 @@ export function preferredLeaders(claim: Claim, copysetRing: readonly MemberNumbe
     leaders[partition] = leader
     counts.set(leader, count(leader) + 1)
   }
-  const copysets = new Map([...counts.keys()].map((member): [MemberNumber, PartitionsByLeader[]] => [member, []]))
+  const copysets = new Map(counts.keys().map((member): [MemberNumber, PartitionsByLeader[]] => [member, []]))
   for (const partitions of groupsBy([...claim.keys()], (partition) => copysetKey(claim[partition]!))) {
     const replicas = claim[partitions[0]!]!
     const byLeader: PartitionsByLeader = new Map(replicas.map((replica) => [replica, []]))

@@ -114,9 +114,7 @@ export function groupsBy<T>(items: readonly T[], labelOf: (item: T) => string): 
   const byLabel = new Map<string, T[]>()
   for (const item of items) {
     const label = labelOf(item)
-    const group = byLabel.get(label)
-    if (group === undefined) byLabel.set(label, [item])
-    else group.push(item)
+    byLabel.getOrInsert(label, []).push(item)
   }
   return [...byLabel.values()]
 }

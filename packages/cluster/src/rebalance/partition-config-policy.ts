@@ -224,7 +224,7 @@ function failoverSteps(
   const { self, deadForMs } = view
   const counts = countsOf(layout)
   const mayLead = (replica: MemberNumber) => isAlive(view, replica) && !view.refuses(replica)
-  const areAllAlive = [...ledPartitions.keys()].every((replica) => isAlive(view, replica))
+  const areAllAlive = ledPartitions.keys().every((replica) => isAlive(view, replica))
   const steps: ConfigStep[] = []
   let transfers = mayLead(self)
     ? 0

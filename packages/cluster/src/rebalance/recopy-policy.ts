@@ -174,7 +174,7 @@ function planInOrder(
       if (full.length > 0) return { member, phase: 'held', brake: 'disk', brakeNode: full[0]! }
       // Re-replication is blocked if a node that would receive replicas has not reported its disk usage. Check that
       // only once re-replication is due, because the first reports take a moment to arrive.
-      const unreported = [...gains.keys()].find((each) => !view.reports.has(each) && !view.dead.includes(each))
+      const unreported = gains.keys().find((each) => !view.reports.has(each) && !view.dead.includes(each))
       if (unreported !== undefined && wait === 0)
         return { member, phase: 'held', brake: 'no-report', brakeNode: unreported }
       planned = { ...planned, target }

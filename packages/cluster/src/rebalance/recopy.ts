@@ -160,7 +160,7 @@ export class Recopy implements ColdReceiver {
    * the others need its disk usage.
    */
   #report(findings: readonly MemberFinding[], living: readonly Member[], nowMs: number): void {
-    if (findings.length === 0 && [...this.#reports.values()].every((report) => report.findings.length === 0)) return
+    if (findings.length === 0 && this.#reports.values().every((report) => report.findings.length === 0)) return
     const { self, send, disk } = this.#deps
     const report = { disk: disk(), findings, atMs: nowMs }
     this.#reports.set(self, report)

@@ -80,7 +80,7 @@ export function planSpace(
     if (bytesOf(growth, number) === 0) continue
     const disk = reports.get(number)?.disk
     const name = `${hostOf(member)} ${disk?.device}`
-    if (disk !== undefined) disks.set(name, [...(disks.get(name) ?? []), number])
+    if (disk !== undefined) disks.getOrInsert(name, []).push(number)
     else if (bytesOf(growth, number) > bytesOf(baseline, number)) unchecked.push(number)
   }
   const shortages = [...disks.values()].flatMap((nodes): Shortage[] => {

@@ -192,7 +192,7 @@ export class Relay implements ColdReceiver {
     const hop = this.#links.get(from)
     if (member === 0 || hop === undefined) return
     const envelope = decodeEnvelope(body)
-    const link = [...this.#links.values()].find((each) => each.member === envelope.member)
+    const link = this.#links.values().find((each) => each.member === envelope.member)
     if (link === undefined || this.#deps.isRefused(link.id)) return
     if (type === relayType.deliver) this.#onEnvelope(envelope, link, hop, now)
     // A relaying node keeps no queue, so it drops the frame if its send buffer is full. The receiver notices the gap in

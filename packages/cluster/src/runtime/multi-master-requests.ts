@@ -73,7 +73,7 @@ export class MultiMasterRequests {
       (request.type === 'put' || request.type === 'delete') &&
       prefix.equals(request.key.subarray(0, prefix.length))
     for (let pending = this.#first; pending !== undefined; pending = pending.next) if (writes(pending)) return true
-    return [...this.#running.values()].some(writes)
+    return this.#running.values().some(writes)
   }
 
   /** Records the result of a request. Pass it as `NodeSink.reply`. */

@@ -69,10 +69,7 @@ export async function openStrongDisk(deps: StrongDiskDeps, options: StrongDiskOp
   }
   // Hold back memtable flushes until the store has been compared with the journal. A flush logs the store's sequence
   // number in the journal, which must not happen before that comparison.
-  let endComparing = () => {}
-  const compared = new Promise<void>((resolve) => {
-    endComparing = resolve
-  })
+  const { promise: compared, resolve: endComparing } = Promise.withResolvers<void>()
   try {
     if (isAdopted && deps.isEmpty !== true) storage.adoptRecords(options.partitions, deps.adoptedTime)
     const beforeFlush = () => compared.then(() => storage.syncStoreSequence())

@@ -257,23 +257,19 @@ export class PeerTransport {
 
   #peerOf(id: NodeId, isBulk: boolean): Peer {
     const peers = isBulk ? this.#bulkPeers : this.#peers
-    let peer = peers.get(id)
-    if (peer === undefined) {
-      peer = {
-        id,
-        isBulk,
-        link: undefined,
-        isDialing: false,
-        seenAt: undefined,
-        nextDialAtMs: 0,
-        retryMs: retryMinMs,
-        timer: undefined,
-        failure: '',
-        waiting: [],
-        waitingBytes: 0,
-      }
-      peers.set(id, peer)
-    }
+    const peer = peers.getOrInsertComputed(id, () => ({
+      id,
+      isBulk,
+      link: undefined,
+      isDialing: false,
+      seenAt: undefined,
+      nextDialAtMs: 0,
+      retryMs: retryMinMs,
+      timer: undefined,
+      failure: '',
+      waiting: [],
+      waitingBytes: 0,
+    }))
     return peer
   }
 

@@ -93,4 +93,8 @@ export class KeydirSnapshotReader {
   close(): void {
     this.#file.close()
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }

@@ -171,9 +171,7 @@ class MergePlan {
     if (all.length === 0) return
     const bySlot = new Map<number, Tombstone[]>()
     for (const tombstone of all) {
-      const list = bySlot.get(tombstone.slot)
-      if (list === undefined) bySlot.set(tombstone.slot, [tombstone])
-      else list.push(tombstone)
+      bySlot.getOrInsert(tombstone.slot, []).push(tombstone)
     }
     const newest = all.reduce((max, { sequence }) => Math.max(max, sequence), 0)
     for (const { data, hint: path, smallestSequence } of this.#job.others) {

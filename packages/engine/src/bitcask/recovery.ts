@@ -143,14 +143,10 @@ class Recovery {
       return undefined
     const path = keydirPath(this.#directory, listed.number)
     try {
-      const reader = new KeydirSnapshotReader(this.#storage, path, listed)
-      try {
-        requireSameFiles(reader.head.files, this.#state, path)
-        reader.restore(this.#target.keydir)
-        return reader.head
-      } finally {
-        reader.close()
-      }
+      using reader = new KeydirSnapshotReader(this.#storage, path, listed)
+      requireSameFiles(reader.head.files, this.#state, path)
+      reader.restore(this.#target.keydir)
+      return reader.head
     } catch (error) {
       if (!(error instanceof CaskadeError)) throw error
       this.#target.onEvent({ level: 'warn', name: 'keydir-unusable', details: { file: path, reason: error.message } })

@@ -209,8 +209,7 @@ export class EncryptedSegmentReader implements ReadFile {
   }
 
   #gapAt(position: PartPosition): Gap {
-    const gap = this.#gaps.get(position.at) ?? this.#search(position)
-    this.#gaps.set(position.at, gap)
+    const gap = this.#gaps.getOrInsertComputed(position.at, () => this.#search(position))
     if (gap.next !== undefined && gap.next.offset > this.#seekPoints.at(-1)!.offset) this.#seekPoints.push(gap.next)
     return gap
   }
@@ -252,6 +251,10 @@ export class EncryptedSegmentReader implements ReadFile {
   close(): void {
     this.#header?.cipher.close()
     this.#file.close()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
   }
 }
 

@@ -195,7 +195,16 @@ function fileOf(path: string, bytes: Uint8Array): ReadFile {
   const read: ReadFile['read'] = (target, start, length, offset) =>
     target.set(bytes.subarray(offset, offset + length), start)
   const readLater: ReadFile['readLater'] = async (...args) => read(...args)
-  return { path, size: bytes.length, mapping: undefined, read, readLater, advise() {}, close() {} }
+  return {
+    path,
+    size: bytes.length,
+    mapping: undefined,
+    read,
+    readLater,
+    advise() {},
+    close() {},
+    [Symbol.dispose]() {},
+  }
 }
 
 const unsupported = (operation: string, path: string): CaskadeError =>

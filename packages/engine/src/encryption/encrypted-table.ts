@@ -230,6 +230,10 @@ export class EncryptedTable implements ReadFile {
     this.#header?.cipher.close()
     this.#file.close()
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }
 
 const storedStart = (offset: number): number => headerBytes + Math.floor(offset / partBytes) * storedPartBytes

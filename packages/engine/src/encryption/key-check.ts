@@ -61,14 +61,10 @@ export function checkKeys(disk: Storage, directory: string, keys: KeyRing | unde
 export function storageOfFile(disk: Storage, path: string, keys: KeyRing | undefined): Storage {
   const encryptable = encryptableFileOf(path)
   if (encryptable === undefined) return disk
-  const file = disk.open(path, false)
-  try {
-    const { header, isPlain } = readStart(file, encryptable)
-    checkKeyIsGiven(keys, header, path)
-    return isPlain ? disk : withEncryption(disk, keys)
-  } finally {
-    file.close()
-  }
+  using file = disk.open(path, false)
+  const { header, isPlain } = readStart(file, encryptable)
+  checkKeyIsGiven(keys, header, path)
+  return isPlain ? disk : withEncryption(disk, keys)
 }
 
 function unlessMissing<T>(call: () => T): T | undefined {

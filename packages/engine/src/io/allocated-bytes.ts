@@ -54,7 +54,7 @@ export async function allocatedBytes(directory: string): Promise<number> {
   try {
     const bytes =
       bytesOf(await stat(directory, { bigint: true })) + (await bytesOfEntries(directory, await readdir(directory)))
-    return [...unseen.values()].reduce((sum, file) => sum + (openFiles.has(file) ? file.size : 0), bytes)
+    return unseen.values().reduce((sum, file) => sum + (openFiles.has(file) ? file.size : 0), bytes)
   } catch (error) {
     throw storageError('measure', directory, error)
   }

@@ -131,6 +131,10 @@ class MappedReadFile implements ReadFile {
     openFiles.delete(this.#listed)
     unmap(this.#mapping)
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }
 
 export class PreadFile implements ReadFile {
@@ -173,6 +177,10 @@ export class PreadFile implements ReadFile {
   close(): void {
     openFiles.delete(this.#listed)
     this.#file.close()
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
   }
 }
 

@@ -5,12 +5,8 @@ import type { Storage } from './storage.js'
  * another thread may truncate the file after `length`, and accessing a truncated page kills the process.
  */
 export function readWhole(storage: Storage, path: string, length?: number): Uint8Array {
-  const file = storage.open(path, false)
-  try {
-    const bytes = new Uint8Array(length ?? file.size)
-    file.read(bytes, 0, bytes.length, 0)
-    return bytes
-  } finally {
-    file.close()
-  }
+  using file = storage.open(path, false)
+  const bytes = new Uint8Array(length ?? file.size)
+  file.read(bytes, 0, bytes.length, 0)
+  return bytes
 }

@@ -180,7 +180,7 @@ export interface Residency {
 
 export type Advice = 'will-need' | 'normal' | 'random' | 'sequential' | 'dont-need'
 
-export interface ReadFile {
+export interface ReadFile extends Disposable {
   readonly path: string
   readonly size: number
   /**

@@ -14,7 +14,7 @@ export interface JobError {
 }
 
 export const packError = (error: unknown): JobError => ({
-  message: error instanceof Error ? error.message : String(error),
+  message: Error.isError(error) ? error.message : String(error),
   code: error instanceof CaskadeError ? error.code : 'CASKADE_IO',
   ...(error instanceof CorruptionError && { file: error.file, offset: error.offset }),
   ...(error instanceof InvariantError && { broken: { rule: error.rule, threadId } }),

@@ -175,7 +175,7 @@ export abstract class BackgroundWork implements Background {
 
   #postpone(error: unknown): void {
     this.#hasOwedFailed = true
-    const message = error instanceof Error ? error.message : String(error)
+    const message = Error.isError(error) ? error.message : String(error)
     this.#options.onEvent({ level: 'warn', name: 'compaction-postponed', details: { message } })
   }
 
@@ -224,7 +224,7 @@ export abstract class BackgroundWork implements Background {
   protected retryLater(error: unknown, event: string): void {
     if (this.failure !== undefined) return
     this.#transientError = error
-    const message = error instanceof Error ? error.message : String(error)
+    const message = Error.isError(error) ? error.message : String(error)
     this.#options.onEvent({ level: 'warn', name: event, details: { message } })
     this.#retry ??= setTimeout(() => {
       this.#retry = undefined

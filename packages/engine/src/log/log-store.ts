@@ -648,7 +648,7 @@ export abstract class LogStore<S extends SegmentWriter> {
     this.live.halt(error)
     if (error instanceof InvariantError) this.background?.abort(error)
     this.catalog?.discardWitness()
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = Error.isError(error) ? error.message : String(error)
     const { onEvent } = this.#options
     if (error instanceof FilesLostError) this.#clockFile.stop()
     if (this.readOnlyReason !== undefined) return
@@ -947,6 +947,6 @@ const ownedValueOf = (record: BorrowedRecord | undefined): Uint8Array | undefine
 export const uncertainError = (cause: unknown) =>
   new CaskadeError(
     'CASKADE_UNCERTAIN',
-    `the write may or may not be on disk: ${cause instanceof Error ? cause.message : String(cause)}`,
+    `the write may or may not be on disk: ${Error.isError(cause) ? cause.message : String(cause)}`,
     { cause },
   )

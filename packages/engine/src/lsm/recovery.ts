@@ -84,7 +84,7 @@ export function recover(storage: Storage, directory: string, options: RecoveryOp
   )
   const memtables = replayed.map(({ index }) => index)
   const sequence = Math.max(flushedSequence, ...memtables.map(({ largestSequence }) => largestSequence))
-  const wasIdle = [...state.segments.keys()].some((number) => number > (memtables.at(-1)?.number ?? 0))
+  const wasIdle = state.segments.keys().some((number) => number > (memtables.at(-1)?.number ?? 0))
   const { jumpInputs } = options
   const sequenceFloor = jumpInputs
     ? recordSequenceJump(state, { ...jumpInputs, sequence, isNew, hasCrashed: numbers.length > 0 }).to

@@ -9,14 +9,10 @@ export function runVerify(storage: Storage, { tables, segments }: VerifyJob): Ve
   const result: VerifyReport = { files: 0, bytes: 0, records: 0, errors: [], unusable: [] }
   for (const { path, number } of tables) {
     verifyFile(result, () => {
-      const reader = openTable(storage, path, number, new BlockCache(1 << 20))
-      try {
-        const { records, bytes } = reader.verify()
-        result.records += records
-        result.bytes += bytes
-      } finally {
-        reader.close()
-      }
+      using reader = openTable(storage, path, number, new BlockCache(1 << 20))
+      const { records, bytes } = reader.verify()
+      result.records += records
+      result.bytes += bytes
     })
   }
   for (const segment of segments) {

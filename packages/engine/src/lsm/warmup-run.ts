@@ -15,12 +15,8 @@ import type { TableContents } from './table/table-cursor.js'
  */
 export function runWarmup(storage: Storage, job: WarmupJob, stopping?: Int32Array): boolean {
   if (!job.verifies) return load(storage, job, undefined, stopping)
-  const reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
-  try {
-    return reader.summary.digest === job.digest && load(storage, job, reader.contents, stopping)
-  } finally {
-    reader.close()
-  }
+  using reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
+  return reader.summary.digest === job.digest && load(storage, job, reader.contents, stopping)
 }
 
 function load(

@@ -24,21 +24,17 @@ export function runCopy(storage: Storage, { from, to, bytes }: CopyJob): void {
 }
 
 export function copyBytes(storage: Storage, from: string, targetStorage: Storage, to: string, bytes: number): void {
-  const source = storage.open(from)
+  using source = storage.open(from)
+  const target = targetStorage.create(to)
   try {
-    const target = targetStorage.create(to)
-    try {
-      const chunk = new Uint8Array(Math.min(chunkBytes, bytes))
-      for (let at = 0; at < bytes; at += chunk.length) {
-        const length = Math.min(chunk.length, bytes - at)
-        source.read(chunk, 0, length, at)
-        target.append(chunk.subarray(0, length))
-      }
-      target.sync()
-    } finally {
-      target.close()
+    const chunk = new Uint8Array(Math.min(chunkBytes, bytes))
+    for (let at = 0; at < bytes; at += chunk.length) {
+      const length = Math.min(chunk.length, bytes - at)
+      source.read(chunk, 0, length, at)
+      target.append(chunk.subarray(0, length))
     }
+    target.sync()
   } finally {
-    source.close()
+    target.close()
   }
 }

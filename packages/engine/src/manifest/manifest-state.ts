@@ -231,7 +231,7 @@ export const emptyState = (): ManifestState => ({
   kept: new Map(),
 })
 
-const toText = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
+const toText = (bytes: Uint8Array) => bytes.toBase64()
 const toBytes = (text: string) => new Uint8Array(Buffer.from(text, 'base64'))
 
 export function tableEntry(meta: TableMeta): TableEntry {

@@ -23,16 +23,12 @@ const epochOffset = 8
 const blockHeaderBytes = 8
 
 function readFile<T>(storage: Storage, path: string, use: (read: (at: number, length: number) => Buffer) => T): T {
-  const file = storage.open(path, false)
-  try {
-    return use((at, length) => {
-      const bytes = Buffer.alloc(Math.max(0, Math.min(length, file.size - at)))
-      if (bytes.length > 0) file.read(bytes, 0, bytes.length, at)
-      return bytes
-    })
-  } finally {
-    file.close()
-  }
+  using file = storage.open(path, false)
+  return use((at, length) => {
+    const bytes = Buffer.alloc(Math.max(0, Math.min(length, file.size - at)))
+    if (bytes.length > 0) file.read(bytes, 0, bytes.length, at)
+    return bytes
+  })
 }
 
 /** Whether the file `BUCKETS` has only settings. See docs/internals/backup-formats.md#the-file-buckets. */

@@ -469,7 +469,7 @@ export class StoredRecordLog implements RecordLog {
     // showing records that never reached the disk.
     this.#removeWitness()
     if (this.#refusal !== undefined) return
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = Error.isError(error) ? error.message : String(error)
     this.#refusal = new CaskadeError(
       'CASKADE_READ_ONLY',
       error instanceof InvariantError

@@ -179,6 +179,9 @@ export class FaultStorage implements Storage {
         if (fault === 'flip' && length > 0) target[start + (length >>> 1)]! ^= 0x10
       },
       advise: (offset, length, advice) => inner.advise(offset, length, advice),
+      [Symbol.dispose]() {
+        this.close()
+      },
       close: () => inner.close(),
     }
   }

@@ -60,4 +60,8 @@ export class MemoryReadFile implements ReadFile {
   advise(): void {}
 
   close(): void {}
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }

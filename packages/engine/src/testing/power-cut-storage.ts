@@ -408,6 +408,10 @@ class OpenFile {
     if (this.#open) this.storage.openFiles--
     this.#open = false
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }
 
 class PowerCutAppendFile extends OpenFile implements AppendFile {

@@ -99,7 +99,7 @@ export class JsonScanner {
           : byte > 0x20 && byte < 0x7f
             ? JSON.stringify(String.fromCharCode(byte))
             : `byte 0x${byte.toString(16).padStart(2, '0')}`
-    const start = Buffer.from(this.bytes.subarray(at, Math.min(at + 3, this.#end))).toString('hex')
+    const start = this.bytes.subarray(at, Math.min(at + 3, this.#end)).toHex()
     if (/^(efbbbf|fffe|feff)/.test(start))
       throw new JsonSyntaxError(
         `expected ${expected}, found a byte order mark`,

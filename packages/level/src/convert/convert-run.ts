@@ -136,7 +136,7 @@ async function compare(
         compareBytes(storedKey(key), copied.key) !== 0 ||
         compareBytes(value, copied.value) !== 0
       )
-        throw new Error(`the copy differs from the source at key ${Buffer.from(key).toString('hex')}`)
+        throw new Error(`the copy differs from the source at key ${key.toHex()}`)
     }
     progress.add(records)
   }

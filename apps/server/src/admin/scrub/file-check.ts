@@ -48,7 +48,7 @@ export class FileCheck implements FileProgress {
     tasks
       .runOnce('file-check', pace, (round) => this.#run(files, round), signal)
       .catch((error: unknown) => {
-        this.failure = error instanceof Error ? error.message : String(error)
+        this.failure = Error.isError(error) ? error.message : String(error)
       })
       .finally(() => {
         this.isDone = true

@@ -87,5 +87,5 @@ export async function* replacedLines(
 
 function textOrBase64(bytes: Uint8Array): string | { base64: string } {
   const text = Buffer.from(bytes).toString()
-  return /[\p{Cc}\p{Cf}\ufffd]/u.test(text) ? { base64: Buffer.from(bytes).toString('base64') } : text
+  return /[\p{Cc}\p{Cf}\ufffd]/u.test(text) ? { base64: bytes.toBase64() } : text
 }

@@ -80,7 +80,7 @@ export class ReplicaComparison {
     const verdicts = await this.#evaluate(range, differing)
     return {
       upTo: range.upTo,
-      records: [...responses.values()].reduce((sum, { records }) => sum + records, 0),
+      records: responses.values().reduce((sum, { records }) => sum + records, 0),
       workedMs: localMs + Math.max(0, ...this.#workedMs.values()),
       verdicts,
       unchecked: [...unchecked, ...differing.filter((partition) => !verdicts.has(partition))],

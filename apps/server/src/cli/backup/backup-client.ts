@@ -22,27 +22,23 @@ export async function clientFrom(config: Config): Promise<Client> {
   const scheme = tls ? 'caskades' : 'caskade'
   const connectTo = (address: string) => connect(`${scheme}://${address}`, { user, credentials, poolSize })
   if (respPort !== undefined) return connectTo(`${url.hostname}:${respPort}`)
-  const http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
-  try {
-    let problem: string | undefined
-    for await (const address of redisAddresses(http)) {
-      let client: Client | undefined
-      try {
-        client = await connectTo(address)
-        if (await isSameDatabase(http, client)) return client
-        problem ??= `${address} belongs to another database than ${url.origin}`
-      } catch (error) {
-        problem ??= (error as Error).message
-      }
-      await client?.close()
+  using http = new NodeClient({ ...access, timeoutMs: config.number('timeout-ms') })
+  let problem: string | undefined
+  for await (const address of redisAddresses(http)) {
+    let client: Client | undefined
+    try {
+      client = await connectTo(address)
+      if (await isSameDatabase(http, client)) return client
+      problem ??= `${address} belongs to another database than ${url.origin}`
+    } catch (error) {
+      problem ??= (error as Error).message
     }
-    throw new CliError(
-      exitCode.failed,
-      `${problem}. Backups and restores need a Redis port: give one with --url ${scheme}://HOST:PORT`,
-    )
-  } finally {
-    http.close()
+    await client?.close()
   }
+  throw new CliError(
+    exitCode.failed,
+    `${problem}. Backups and restores need a Redis port: give one with --url ${scheme}://HOST:PORT`,
+  )
 }
 
 /**

@@ -94,18 +94,14 @@ function checkMember({ missingKeys, caveats }: MemberGaps, config: Config, err: 
 
 async function backUpNode(config: Config, request: BackupRequest): Promise<Backup> {
   // No timeout: a backup can take long, because files that cannot be hard-linked are copied.
-  const client = new NodeClient({ ...(await nodeAccess(config)), timeoutMs: 0 })
-  try {
-    const { body } = await client.ask({
-      method: 'POST',
-      path: '/api/v1/checkpoint',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(request),
-    })
-    return JSON.parse(body.toString()) as Backup
-  } finally {
-    client.close()
-  }
+  using client = new NodeClient({ ...(await nodeAccess(config)), timeoutMs: 0 })
+  const { body } = await client.ask({
+    method: 'POST',
+    path: '/api/v1/checkpoint',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(request),
+  })
+  return JSON.parse(body.toString()) as Backup
 }
 
 async function backUpDirectory(config: Config, request: BackupRequest, err: CommandContext['err']): Promise<Backup> {

@@ -192,4 +192,8 @@ export class NodeClient {
   close(): void {
     this.#agent.destroy()
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }

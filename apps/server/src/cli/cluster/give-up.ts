@@ -4,14 +4,10 @@ import type { Command } from '../command-context.js'
 import { exitCode } from '../exit-code.js'
 
 export const giveUp: Command = async ({ config, args, out }) => {
-  const client = await NodeClient.from(config)
-  try {
-    const query = new URLSearchParams({ nodes: args.join(), acceptLoss: String(config.boolean('accept-loss')) })
-    const { body } = await client.ask({ method: 'POST', path: `/api/v1/cluster/give-up?${query}` })
-    const { summary } = JSON.parse(body.toString()) as GiveUpReport
-    out.write(`${config.text('output') === 'table' ? summary.join('\n') : body}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(config)
+  const query = new URLSearchParams({ nodes: args.join(), acceptLoss: String(config.boolean('accept-loss')) })
+  const { body } = await client.ask({ method: 'POST', path: `/api/v1/cluster/give-up?${query}` })
+  const { summary } = JSON.parse(body.toString()) as GiveUpReport
+  out.write(`${config.text('output') === 'table' ? summary.join('\n') : body}\n`)
+  return exitCode.ok
 }

@@ -54,14 +54,10 @@ export const maintenance: Command = async ({ args, config, out }) => {
   if (forMs === undefined)
     throw new CliError(exitCode.usage, '--for must be a time such as 90s, 10m, 2h or 7d, or 0 to end the maintenance')
   const nodes = args.map(nodeNumber)
-  const client = await NodeClient.from(config)
-  try {
-    const report = await client.json<MaintenanceReport>('/api/v1/cluster/maintenance', { nodes, forMs })
-    out.write(`${config.text('output') === 'table' ? report.summary.join('\n') : JSON.stringify(report)}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(config)
+  const report = await client.json<MaintenanceReport>('/api/v1/cluster/maintenance', { nodes, forMs })
+  out.write(`${config.text('output') === 'table' ? report.summary.join('\n') : JSON.stringify(report)}\n`)
+  return exitCode.ok
 }
 
 async function run(context: CommandContext, request: ChangeRequest) {

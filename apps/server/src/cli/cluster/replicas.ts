@@ -22,31 +22,27 @@ export const replicas: Command = async (context) => {
     )
   const change = { replicas: requested, raiseBuckets }
   const print = (text: string) => isTable && out.write(text)
-  const client = await NodeClient.from(config)
-  try {
-    let result: object
-    if (requested === undefined) {
-      const report = await client.json<ReplicasReport>(path)
-      print(`${report.summary.join('\n')}\n`)
-      result = report
-    } else {
-      const plan = await client.json<ReplicasPlan>(path, { ...change, dryRun: true })
-      print(planText(plan))
-      if (dryRun) print(dryRunText)
-      else {
-        const isLowered = plan.replicas < plan.before
-        if (isLowered && !config.boolean('confirm')) await confirmLowering(plan, context)
-        await client.json(path, { ...change, confirm: isLowered })
-        if (!config.boolean('wait')) print(notWaitingText)
-      }
-      result = { ...plan, dryRun }
+  using client = await NodeClient.from(config)
+  let result: object
+  if (requested === undefined) {
+    const report = await client.json<ReplicasReport>(path)
+    print(`${report.summary.join('\n')}\n`)
+    result = report
+  } else {
+    const plan = await client.json<ReplicasPlan>(path, { ...change, dryRun: true })
+    print(planText(plan))
+    if (dryRun) print(dryRunText)
+    else {
+      const isLowered = plan.replicas < plan.before
+      if (isLowered && !config.boolean('confirm')) await confirmLowering(plan, context)
+      await client.json(path, { ...change, confirm: isLowered })
+      if (!config.boolean('wait')) print(notWaitingText)
     }
-    if (config.boolean('wait') && !dryRun) print(await waitForMoves([client], context))
-    if (!isTable) out.write(`${JSON.stringify(result)}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
+    result = { ...plan, dryRun }
   }
+  if (config.boolean('wait') && !dryRun) print(await waitForMoves([client], context))
+  if (!isTable) out.write(`${JSON.stringify(result)}\n`)
+  return exitCode.ok
 }
 
 function parseFactor(text: string): number {

@@ -58,22 +58,18 @@ export async function inspectNode(member: Member, access: NodeAccess, isSeed: bo
 }
 
 async function probeHttp(access: NodeAccess, { node, peers }: Member) {
-  const client = new NodeClient({ ...access, timeoutMs: 5 * probeTimeoutMs })
+  using client = new NodeClient({ ...access, timeoutMs: 5 * probeTimeoutMs })
   const request = async (method: 'GET' | 'POST', path: string) =>
     JSON.parse(`${(await client.ask({ method, path })).body}`)
-  try {
-    const checkup: Checkup = await request('POST', '/api/v1/checkup')
-    if (checkup.node !== node || (checkup.peers ?? peers) !== peers)
-      throw new Error('a different node answers at this address')
-    const [localMs, startMs] = [Date.now(), performance.now()]
-    const { clockMs, eviction } = await request('GET', '/api/v1/status')
-    return {
-      checkup,
-      eviction,
-      clockOffsetMs: -clockOffsetMs([{ localMs, peerMs: clockMs, roundTripMs: performance.now() - startMs }]),
-    }
-  } finally {
-    client.close()
+  const checkup: Checkup = await request('POST', '/api/v1/checkup')
+  if (checkup.node !== node || (checkup.peers ?? peers) !== peers)
+    throw new Error('a different node answers at this address')
+  const [localMs, startMs] = [Date.now(), performance.now()]
+  const { clockMs, eviction } = await request('GET', '/api/v1/status')
+  return {
+    checkup,
+    eviction,
+    clockOffsetMs: -clockOffsetMs([{ localMs, peerMs: clockMs, roundTripMs: performance.now() - startMs }]),
   }
 }
 

@@ -168,10 +168,6 @@ export async function printCollection(
   collection: ListedCollection,
   out: Output,
 ): Promise<void> {
-  const link = new RedisLink(config, http)
-  try {
-    for await (const line of collectionLines(link, collection)) await write(out, line)
-  } finally {
-    link.close()
-  }
+  using link = new RedisLink(config, http)
+  for await (const line of collectionLines(link, collection)) await write(out, line)
 }

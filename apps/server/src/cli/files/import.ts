@@ -132,26 +132,22 @@ async function withDestination<T>(
 ): Promise<T> {
   const { config } = context
   const [isDryRun, timeoutMs] = [config.boolean('dry-run'), config.number('timeout-ms')]
-  const client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
-  try {
-    const serverInfo = await serverInfoOf(context, client)
-    const infoAtMs = performance.now()
-    using failover = isDryRun ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
-    const layout = await ImportLayout.of({
-      failover,
-      identity: serverInfo.identity,
-      isOrdered: serverInfo.isOrdered,
-      path: text.stamp && text.name,
-      isDryRun,
-      warn: (message) => printTo(context, `warning: ${printable(message)}`),
-    })
-    return await use({ client, failover, serverInfo, infoAtMs, layout }).catch(async (error: unknown) => {
-      await layout.abandon()
-      throw error
-    })
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(config, Number.POSITIVE_INFINITY)
+  const serverInfo = await serverInfoOf(context, client)
+  const infoAtMs = performance.now()
+  using failover = isDryRun ? new Failover(client, timeoutMs, false) : await Failover.of(client, timeoutMs)
+  const layout = await ImportLayout.of({
+    failover,
+    identity: serverInfo.identity,
+    isOrdered: serverInfo.isOrdered,
+    path: text.stamp && text.name,
+    isDryRun,
+    warn: (message) => printTo(context, `warning: ${printable(message)}`),
+  })
+  return await use({ client, failover, serverInfo, infoAtMs, layout }).catch(async (error: unknown) => {
+    await layout.abandon()
+    throw error
+  })
 }
 
 const expires = ({ type, expiresAt, ttlMs, siblings }: ImportWrite['operation']): boolean =>
@@ -345,13 +341,9 @@ function interrupted(error: unknown, { name, stamp }: InputText, stored: number 
 }
 
 async function importServer(context: CommandContext): Promise<ExitCode> {
-  const client = await NodeClient.from(context.config)
-  try {
-    const { valueBytesMax } = await serverInfoOf(context, client)
-    return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(context.config)
+  const { valueBytesMax } = await serverInfoOf(context, client)
+  return await (await import('../move-in/import-from.js')).importFrom(context, client, valueBytesMax)
 }
 
 async function importRdbFile(context: CommandContext, text: InputText, destination: Destination): Promise<ExitCode> {
@@ -375,29 +367,25 @@ export const importFile: Command = async (context) => {
     )
   if (/^(?:redis|valkey)s?:\/\//.test(path))
     throw new CliError(exitCode.usage, 'the argument is the address of a server, not a file: give it with --from')
-  const text = await openText(path, input)
+  using text = await openText(path, input)
   const format = config.optionalText('format')
-  try {
-    if (isRdb(text.head) || format === 'rdb')
-      return await withDestination(context, text, (destination) => importRdbFile(context, text, destination))
-    const outcome = await withDestination(context, text, async (destination) => {
-      const stored = await importRecords(context, text, destination, format, config.boolean('skip-bad-lines'))
-      await destination.layout.finish()
-      return stored
-    })
-    const { records, bytes, badLines } = outcome
-    const dryRun = config.boolean('dry-run')
-    const seconds = (performance.now() - started) / 1000
-    const recordsPerSecond = Math.round(records / seconds)
-    const amount = `${countOf(records, 'record')} (${bytesText(bytes)})`
-    const bad = badLines === 0 ? '' : `; ${dryRun ? 'found' : 'skipped'} ${countOf(badLines, 'bad line')}`
-    if (config.text('output') !== 'table')
-      out.write(`${JSON.stringify({ ...outcome, seconds, recordsPerSecond, dryRun })}\n`)
-    else if (dryRun) out.write(`would import ${amount}${bad}\n`)
-    else out.write(`imported ${amount} in ${seconds.toFixed(2)} s: ${countText(recordsPerSecond)} records/s${bad}\n`)
-    const succeeded = badLines === 0 || (config.boolean('skip-bad-lines') && records + outcome.resumedAfter > 0)
-    return succeeded ? exitCode.ok : exitCode.failed
-  } finally {
-    text.close()
-  }
+  if (isRdb(text.head) || format === 'rdb')
+    return await withDestination(context, text, (destination) => importRdbFile(context, text, destination))
+  const outcome = await withDestination(context, text, async (destination) => {
+    const stored = await importRecords(context, text, destination, format, config.boolean('skip-bad-lines'))
+    await destination.layout.finish()
+    return stored
+  })
+  const { records, bytes, badLines } = outcome
+  const dryRun = config.boolean('dry-run')
+  const seconds = (performance.now() - started) / 1000
+  const recordsPerSecond = Math.round(records / seconds)
+  const amount = `${countOf(records, 'record')} (${bytesText(bytes)})`
+  const bad = badLines === 0 ? '' : `; ${dryRun ? 'found' : 'skipped'} ${countOf(badLines, 'bad line')}`
+  if (config.text('output') !== 'table')
+    out.write(`${JSON.stringify({ ...outcome, seconds, recordsPerSecond, dryRun })}\n`)
+  else if (dryRun) out.write(`would import ${amount}${bad}\n`)
+  else out.write(`imported ${amount} in ${seconds.toFixed(2)} s: ${countText(recordsPerSecond)} records/s${bad}\n`)
+  const succeeded = badLines === 0 || (config.boolean('skip-bad-lines') && records + outcome.resumedAfter > 0)
+  return succeeded ? exitCode.ok : exitCode.failed
 }

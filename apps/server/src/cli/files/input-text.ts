@@ -7,7 +7,7 @@ import { appendOnlyAdvice } from '../../rdb/rdb-format.js'
 import { CliError, exitCode } from '../exit-code.js'
 
 /** An import file, decompressed and converted to UTF-8 without a byte order mark. Invalid UTF-8 is passed through. */
-export interface InputText {
+export interface InputText extends Disposable {
   name: string
   /** Bytes on disk; 0 for a pipe. */
   size: number
@@ -19,7 +19,6 @@ export interface InputText {
   chunks: AsyncIterable<Buffer>
   /** Bytes read from disk so far. */
   read(): number
-  close(): void
 }
 
 const chunkBytes = 64 * 1024
@@ -163,7 +162,7 @@ export async function openText(path: string, input: NodeJS.ReadableStream): Prom
       stamp: stats?.isFile() ? `${stats.size} ${stats.mtimeMs} ${stats.ctimeMs}` : undefined,
       ...(await textOf(stream, name, unsupportedFormats)),
       read: () => file?.bytesRead ?? 0,
-      close: () => stream.destroy(),
+      [Symbol.dispose]: () => void stream.destroy(),
     }
   } catch (error) {
     stream.destroy()

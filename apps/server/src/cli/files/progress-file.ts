@@ -1,5 +1,5 @@
 // Saves the progress of an import or export. It is kept in a file, so that the store contains only the user's keys.
-import { createCipheriv, createDecipheriv, createHash, randomBytes } from 'node:crypto'
+import { createCipheriv, createDecipheriv, hash, randomBytes } from 'node:crypto'
 import { closeSync, openSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -9,7 +9,7 @@ import type { Operation } from '../../keyspace/operations.js'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import type { NodeClient } from '../client/node-client.js'
 
-const digest = (data: string | Buffer) => createHash('sha256').update(data).digest('hex').slice(0, 32)
+const digest = (data: string | Buffer) => hash('sha256', data).slice(0, 32)
 
 /** Progress files older than this are ignored, because the records may have changed too much to resume. */
 const ageMsMax = 7 * 86_400_000
@@ -81,7 +81,7 @@ export class ProgressFile<State> {
       join(dirname(dataPath), `.${basename(dataPath)}.progress`),
       join(tmpdir(), `caskade-${digest(resolve(dataPath))}.progress`),
     ]
-    this.#key = createHash('sha256').update(JSON.stringify(job)).digest()
+    this.#key = hash('sha256', JSON.stringify(job), 'buffer')
   }
 
   read(): State | undefined {

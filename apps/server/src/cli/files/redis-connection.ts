@@ -87,4 +87,8 @@ export abstract class RedisConnection {
   close(): void {
     this.#client?.close()
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }

@@ -19,15 +19,13 @@ import { fetchServerInfo } from './server-info.js'
 const shortBytes = 1 << 20
 
 async function valueBytesMaxOf(config: Config): Promise<number> {
-  const client = await NodeClient.from(config)
+  using client = await NodeClient.from(config)
   try {
     return (await fetchServerInfo(client)).valueBytesMax
   } catch (error) {
     if (error instanceof ConnectionError) throw error
     // A user may have permission to write but not to read the status, so fall back to the store's own limit.
     return storeValueBytesMax
-  } finally {
-    client.close()
   }
 }
 
@@ -89,7 +87,7 @@ export async function readValueFile(path: string, input: NodeJS.ReadableStream, 
   try {
     return await (type === 'json' ? readJson : type === 'text' ? readText : readAll)(stream, name, config)
   } catch (error) {
-    if (!(error instanceof Error && 'syscall' in error)) throw error
+    if (!(Error.isError(error) && 'syscall' in error)) throw error
     throw new CliError(exitCode.failed, `cannot read ${name}: ${error.message}`)
   } finally {
     stream.destroy()

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { connectTo, RespClient } from '@caskade/client/internal'
 import { passwordFrom } from '../../config/load-config.js'
@@ -96,7 +96,7 @@ export class RedisSource extends RedisConnection {
     const line = /^\S+ \S+ myself,.*/m.exec(`${await this.call('CLUSTER', 'NODES')}`)?.[0] ?? ''
     const slots = line.split(' ').slice(8).join()
     if (slots.includes('[')) throw new ConnectionError(`${this.name} is being resharded`)
-    return createHash('sha256').update(slots).digest('hex').slice(0, 16)
+    return hash('sha256', slots).slice(0, 16)
   }
 
   get auth(): string[] | undefined {

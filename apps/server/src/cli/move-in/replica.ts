@@ -72,11 +72,10 @@ export class Replica {
   /** Waits until data arrives or `ms` has passed. Throws if the connection has already failed. */
   async wait(ms = idleTimeoutMs): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
-    let timer: NodeJS.Timeout | undefined
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve
-      timer = setTimeout(resolve, ms)
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#wake = resolve
+    const timer = setTimeout(resolve, ms)
+    await promise
     clearTimeout(timer)
   }
 

@@ -63,4 +63,8 @@ export class Spool {
   close(): void {
     closeSync(this.#descriptor)
   }
+
+  [Symbol.dispose](): void {
+    this.close()
+  }
 }

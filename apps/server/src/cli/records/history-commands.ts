@@ -31,20 +31,16 @@ export const on: Command = (context) => {
 }
 
 async function show({ config, out }: CommandContext, request: HttpRequest): Promise<ExitCode> {
-  const client = await NodeClient.from(config)
-  try {
-    const { body } = await client.ask(request)
-    const history: HistoryStatus = JSON.parse(body.toString())
-    if (config.text('output') !== 'table') out.write(`${body}\n`)
-    else if (!history.isOn) out.write('history is off\n')
-    else
-      out.write(
-        `history is on: ${historyText(history)}\noldest cursor  ${history.oldest}\nnewest cursor  ${history.newest}\n${publicationLine(history.multiMaster)}`,
-      )
-    return exitCode.ok
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(config)
+  const { body } = await client.ask(request)
+  const history: HistoryStatus = JSON.parse(body.toString())
+  if (config.text('output') !== 'table') out.write(`${body}\n`)
+  else if (!history.isOn) out.write('history is off\n')
+  else
+    out.write(
+      `history is on: ${historyText(history)}\noldest cursor  ${history.oldest}\nnewest cursor  ${history.newest}\n${publicationLine(history.multiMaster)}`,
+    )
+  return exitCode.ok
 }
 
 function publicationLine(status: PublicationStatus | undefined): string {
@@ -121,40 +117,35 @@ export const watch: Command = async (context) => {
   const prefix = percentEncode(Buffer.from(config.optionalText('prefix') ?? ''))
   let remaining = config.optionalNumber('limit') ?? Number.POSITIVE_INFINITY
   const controller = new AbortController()
-  const client = await NodeClient.from(config)
-  try {
-    let since = await sinceOf(context, client)
-    const stream: { state: 'new' | 'reading' | 'waiting' } = { state: 'new' }
-    const onLine = (line: string) => {
-      // Skip incomplete lines, which a dropped connection can leave at the end.
-      if (controller.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
-      const change: Change = JSON.parse(line)
-      const { type, cursor, error } = change
-      if (error !== undefined)
-        return controller.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
-      ;[since, stream.state] = [cursor, 'reading']
-      if (!isTable) out.write(`${line}\n`)
-      else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
-      if (type !== 'progress' && --remaining === 0) controller.abort()
-    }
-    const multiMaster = config.isGiven('multi-master') ? `&multiMaster=${config.boolean('multi-master')}` : ''
-    while (remaining > 0) {
-      const path = `/api/v1/changes?prefix=${prefix}${multiMaster}${since === undefined ? '' : `&since=${since}`}`
-      await client
-        .ask({ path, onLine, signal: controller.signal, accept: stream.state === 'new' ? [] : [503] })
-        .catch((error) => {
-          if (!controller.signal.aborted && (stream.state === 'new' || !(error instanceof ConnectionError))) throw error
-        })
-      if (controller.signal.reason instanceof CliError) throw controller.signal.reason
-      if (remaining === 0) break
-      if (since === 'snapshot')
-        throw new ConnectionError('the connection was closed during the snapshot: run the command again')
-      if (stream.state === 'reading') err.write(`the connection was closed: trying to resume after ${since}\n`)
-      stream.state = 'waiting'
-      await sleep(retryMs)
-    }
-    return exitCode.ok
-  } finally {
-    client.close()
+  using client = await NodeClient.from(config)
+  let since = await sinceOf(context, client)
+  const stream: { state: 'new' | 'reading' | 'waiting' } = { state: 'new' }
+  const onLine = (line: string) => {
+    // Skip incomplete lines, which a dropped connection can leave at the end.
+    if (controller.signal.aborted || !/(,"last":(true|false)|"\})\}$/.test(line)) return
+    const change: Change = JSON.parse(line)
+    const { type, cursor, error } = change
+    if (error !== undefined) return controller.abort(new CliError(exitCode.failed, `${error.message} (${error.code})`))
+    ;[since, stream.state] = [cursor, 'reading']
+    if (!isTable) out.write(`${line}\n`)
+    else if (type !== 'progress') out.write(`${changeText(change, line)}\n`)
+    if (type !== 'progress' && --remaining === 0) controller.abort()
   }
+  const multiMaster = config.isGiven('multi-master') ? `&multiMaster=${config.boolean('multi-master')}` : ''
+  while (remaining > 0) {
+    const path = `/api/v1/changes?prefix=${prefix}${multiMaster}${since === undefined ? '' : `&since=${since}`}`
+    await client
+      .ask({ path, onLine, signal: controller.signal, accept: stream.state === 'new' ? [] : [503] })
+      .catch((error) => {
+        if (!controller.signal.aborted && (stream.state === 'new' || !(error instanceof ConnectionError))) throw error
+      })
+    if (controller.signal.reason instanceof CliError) throw controller.signal.reason
+    if (remaining === 0) break
+    if (since === 'snapshot')
+      throw new ConnectionError('the connection was closed during the snapshot: run the command again')
+    if (stream.state === 'reading') err.write(`the connection was closed: trying to resume after ${since}\n`)
+    stream.state = 'waiting'
+    await sleep(retryMs)
+  }
+  return exitCode.ok
 }

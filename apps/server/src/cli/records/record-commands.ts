@@ -58,45 +58,41 @@ function siblingsText(body: Buffer): string {
 }
 
 export const get: Command = async ({ config, args, out }) => {
-  const client = await NodeClient.from(config)
+  using client = await NodeClient.from(config)
   const isTable = config.text('output') === 'table'
-  try {
-    const request = (accept: string) =>
-      client.ask({
-        path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
-        headers: { ...contextHeaders(config), accept },
-        accept: [404, 406],
-      })
-    const response = await request(isTable ? 'application/octet-stream' : 'application/json')
-    const { status, body } = response
-    // A 404 from a proxy or another server says nothing about the record.
-    if (status === 404 && !body.includes('"CASKADE_NOT_FOUND"'))
-      throw new CliError(exitCode.failed, client.refusal(response))
-    if (status === 406) {
-      const { type } = JSON.parse((await request('application/json')).body.toString())
-      if (type === undefined)
-        throw new CliError(
-          exitCode.failed,
-          `another client replaced the key ${args[0]} while it was being read: try again`,
-        )
-      const { printCollection } = await import('../files/collection-export.js')
-      await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
-      return exitCode.ok
-    }
-    if (status === 404) throw missingRecord(config, `there is no record under ${args[0]}`)
-    if (status === 300 && isTable) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
-    if (!isTable) await write(out, Buffer.concat([body, Buffer.from('\n')]))
-    else if (out.isTTY !== true) await write(out, body)
-    else if (isUtf8(body)) await write(out, `${body.toString()}\n`)
-    else
+  const request = (accept: string) =>
+    client.ask({
+      path: keyPath(args[0]!, config, { r: config.optionalNumber('read-quorum') }),
+      headers: { ...contextHeaders(config), accept },
+      accept: [404, 406],
+    })
+  const response = await request(isTable ? 'application/octet-stream' : 'application/json')
+  const { status, body } = response
+  // A 404 from a proxy or another server says nothing about the record.
+  if (status === 404 && !body.includes('"CASKADE_NOT_FOUND"'))
+    throw new CliError(exitCode.failed, client.refusal(response))
+  if (status === 406) {
+    const { type } = JSON.parse((await request('application/json')).body.toString())
+    if (type === undefined)
       throw new CliError(
         exitCode.failed,
-        `the value is ${body.length} bytes of binary data: redirect the output to a file, or use -o json`,
+        `another client replaced the key ${args[0]} while it was being read: try again`,
       )
+    const { printCollection } = await import('../files/collection-export.js')
+    await printCollection(config, client, { key: keyBytes(args[0]!, config), type }, out)
     return exitCode.ok
-  } finally {
-    client.close()
   }
+  if (status === 404) throw missingRecord(config, `there is no record under ${args[0]}`)
+  if (status === 300 && isTable) throw new CliError(exitCode.failed, siblingsText(body).trimEnd())
+  if (!isTable) await write(out, Buffer.concat([body, Buffer.from('\n')]))
+  else if (out.isTTY !== true) await write(out, body)
+  else if (isUtf8(body)) await write(out, `${body.toString()}\n`)
+  else
+    throw new CliError(
+      exitCode.failed,
+      `the value is ${body.length} bytes of binary data: redirect the output to a file, or use -o json`,
+    )
+  return exitCode.ok
 }
 
 export const put: Command = async (context) => {
@@ -112,25 +108,21 @@ export const put: Command = async (context) => {
   if (config.boolean('if-not-exists') || ifVersion === 0) headers['if-none-match'] = '*'
   if (ifVersion !== undefined && ifVersion !== 0) headers['if-match'] = `"${ifVersion}"`
 
-  const client = await NodeClient.from(config)
-  try {
-    const { body } = await client.ask({
-      method: 'PUT',
-      path,
-      headers: { ...headers, 'content-type': type === 'binary' ? 'application/octet-stream' : 'application/json' },
-      body:
-        type === 'binary'
-          ? value
-          : type === 'json'
-            ? Buffer.concat([Buffer.from('{"value":'), value, Buffer.from('}')])
-            : JSON.stringify({ value: value.toString() }),
-    })
-    const { version } = JSON.parse(body.toString()) as { version: number }
-    out.write(config.text('output') === 'table' ? `stored, version ${version}\n${siblingsText(body)}` : `${body}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
-  }
+  using client = await NodeClient.from(config)
+  const { body } = await client.ask({
+    method: 'PUT',
+    path,
+    headers: { ...headers, 'content-type': type === 'binary' ? 'application/octet-stream' : 'application/json' },
+    body:
+      type === 'binary'
+        ? value
+        : type === 'json'
+          ? Buffer.concat([Buffer.from('{"value":'), value, Buffer.from('}')])
+          : JSON.stringify({ value: value.toString() }),
+  })
+  const { version } = JSON.parse(body.toString()) as { version: number }
+  out.write(config.text('output') === 'table' ? `stored, version ${version}\n${siblingsText(body)}` : `${body}\n`)
+  return exitCode.ok
 }
 
 /** Returns the value's bytes, which are valid for its `--type`. */
@@ -170,24 +162,20 @@ export const del: Command = async (context) => {
   const prefix = prefixToDelete(context)
   if (prefix !== undefined)
     return deletePrefix(context, prefix, queryOf(config, { w: config.optionalNumber('write-quorum') }))
-  const client = await NodeClient.from(config)
+  using client = await NodeClient.from(config)
   const ifVersion = config.optionalNumber('if-version')
-  try {
-    const { status, body } = await client.ask({
-      method: 'DELETE',
-      path: keyPath(args[0]!, config, { w: config.optionalNumber('write-quorum') }),
-      headers: { ...contextHeaders(config), 'if-match': ifVersion === undefined ? '*' : `"${ifVersion}"` },
-      accept: [412],
-    })
-    if (status === 412) {
-      const { version } = JSON.parse(body.toString()) as { version: number }
-      const hint = args[0]!.endsWith('*') ? `: --prefix ${args[0]!.slice(0, -1)} deletes all keys with that prefix` : ''
-      if (version === 0) throw missingRecord(config, `there is no record under ${args[0]}${hint}`)
-      throw new CliError(exitCode.failed, `the record is at version ${version}, but --if-version is ${ifVersion}`)
-    }
-    out.write(config.text('output') === 'table' ? `deleted\n${siblingsText(body)}` : `${body}\n`)
-    return exitCode.ok
-  } finally {
-    client.close()
+  const { status, body } = await client.ask({
+    method: 'DELETE',
+    path: keyPath(args[0]!, config, { w: config.optionalNumber('write-quorum') }),
+    headers: { ...contextHeaders(config), 'if-match': ifVersion === undefined ? '*' : `"${ifVersion}"` },
+    accept: [412],
+  })
+  if (status === 412) {
+    const { version } = JSON.parse(body.toString()) as { version: number }
+    const hint = args[0]!.endsWith('*') ? `: --prefix ${args[0]!.slice(0, -1)} deletes all keys with that prefix` : ''
+    if (version === 0) throw missingRecord(config, `there is no record under ${args[0]}${hint}`)
+    throw new CliError(exitCode.failed, `the record is at version ${version}, but --if-version is ${ifVersion}`)
   }
+  out.write(config.text('output') === 'table' ? `deleted\n${siblingsText(body)}` : `${body}\n`)
+  return exitCode.ok
 }

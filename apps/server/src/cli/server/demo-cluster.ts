@@ -162,13 +162,11 @@ export class DemoCluster {
 /** Fetches a node's cluster report, or returns `undefined` if the request fails. */
 async function reportOf({ ports }: DemoNode): Promise<ClusterReport | undefined> {
   const url = new URL(`http://127.0.0.1:${ports.http}`)
-  const client = new NodeClient({ url, timeoutMs: 5000, password: undefined })
+  using client = new NodeClient({ url, timeoutMs: 5000, password: undefined })
   try {
     return JSON.parse((await client.ask({ path: '/api/v1/cluster' })).body.toString())
   } catch {
     return undefined
-  } finally {
-    client.close()
   }
 }
 

@@ -170,21 +170,17 @@ async function fetchStatus(client: NodeClient, showsAllTasks = false): Promise<S
 
 export const status: Command = async (context) => {
   const { config, out } = context
-  const client = await NodeClient.from(config)
+  using client = await NodeClient.from(config)
   const isTable = config.text('output') === 'table'
-  try {
-    if (config.boolean('watch') && isTable && out.isTTY === true) {
-      await watchOnScreen(client, context)
-      return exitCode.ok
-    }
-    const escaping = escapingOutput(out)
-    if (config.boolean('watch')) await watch(client, escaping, isTable)
-    const { ready, text, json } = await fetchStatus(client, config.boolean('all-tasks'))
-    escaping.write(isTable ? text : json)
-    return ready ? exitCode.ok : exitCode.failed
-  } finally {
-    client.close()
+  if (config.boolean('watch') && isTable && out.isTTY === true) {
+    await watchOnScreen(client, context)
+    return exitCode.ok
   }
+  const escaping = escapingOutput(out)
+  if (config.boolean('watch')) await watch(client, escaping, isTable)
+  const { ready, text, json } = await fetchStatus(client, config.boolean('all-tasks'))
+  escaping.write(isTable ? text : json)
+  return ready ? exitCode.ok : exitCode.failed
 }
 
 /**

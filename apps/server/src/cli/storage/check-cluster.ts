@@ -13,29 +13,25 @@ const progressEveryMs = 2000
 
 export const checkCluster: Command = async ({ config, args, out, err }) => {
   if (args.length > 0) throw new CliError(exitCode.usage, '--cluster does not take a directory: give a node with --url')
-  const client = await NodeClient.from(config)
+  using client = await NodeClient.from(config)
   const poll = async (): Promise<ScrubReport> => {
     const { status, body } = await client.ask({ path, accept: [404] })
     if (status === 404)
       throw new CliError(exitCode.failed, `${client.url.origin} has restarted during the check: run it again`)
     return JSON.parse(body.toString())
   }
-  try {
-    let report: ScrubReport = JSON.parse((await client.ask({ method: 'POST', path })).body.toString())
-    for (let shown = { step: '', text: '', atMs: 0 }; report.step !== 'ended';) {
-      const next = { step: report.step, text: progressText(report), atMs: performance.now() }
-      const isDue = next.step !== shown.step || (next.text !== shown.text && next.atMs - shown.atMs >= progressEveryMs)
-      if (isDue && config.boolean('progress')) err.write(`${next.text}\n`)
-      if (isDue) shown = next
-      await sleep(pollMs)
-      report = await poll()
-    }
-    out.write(config.text('output') === 'table' ? `${report.summary.join('\n')}\n` : `${JSON.stringify(report)}\n`)
-    if (hasFoundDamage(report)) return exitCode.corruption
-    return isComplete(report) ? exitCode.ok : exitCode.failed
-  } finally {
-    client.close()
+  let report: ScrubReport = JSON.parse((await client.ask({ method: 'POST', path })).body.toString())
+  for (let shown = { step: '', text: '', atMs: 0 }; report.step !== 'ended';) {
+    const next = { step: report.step, text: progressText(report), atMs: performance.now() }
+    const isDue = next.step !== shown.step || (next.text !== shown.text && next.atMs - shown.atMs >= progressEveryMs)
+    if (isDue && config.boolean('progress')) err.write(`${next.text}\n`)
+    if (isDue) shown = next
+    await sleep(pollMs)
+    report = await poll()
   }
+  out.write(config.text('output') === 'table' ? `${report.summary.join('\n')}\n` : `${JSON.stringify(report)}\n`)
+  if (hasFoundDamage(report)) return exitCode.corruption
+  return isComplete(report) ? exitCode.ok : exitCode.failed
 }
 
 function progressText({ step, done, bytes, records, damagedNodes }: ScrubReport): string {

@@ -63,8 +63,11 @@ export class MultiMasterSession {
     key: BucketKey,
     level: Operation['level'],
   ): Promise<Operation> {
-    const state = this.#keyStates.get(fullKey(key)) ?? { context: undefined, values: [], sessionContexts: [] }
-    this.#keyStates.set(fullKey(key), state)
+    const state = this.#keyStates.getOrInsertComputed(fullKey(key), () => ({
+      context: undefined,
+      values: [],
+      sessionContexts: [],
+    }))
     // If the client has no causal context for the key yet, read instead of deleting, because it would not know which
     // values it deleted.
     const kind = requestedKind === 'delete' && state.context === undefined ? 'get' : requestedKind

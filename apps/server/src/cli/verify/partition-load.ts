@@ -125,8 +125,7 @@ export class PartitionLoad implements Load {
 
   async #sendNext(): Promise<void> {
     const { target, random } = this.#context
-    const tally = this.#tallies.get(this.phase) ?? newTally()
-    this.#tallies.set(this.phase, tally)
+    const tally = this.#tallies.getOrInsertComputed(this.phase, newTally)
     const { length } = this.keys
     const writes = Array.from(
       { length: Math.ceil(length / pipelinesPerPass) },

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer'
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { hash, timingSafeEqual } from 'node:crypto'
 import type { RequestHead } from '../input/request-head.js'
 
-const digest = (text: string) => createHash('sha256').update(text).digest()
+const digest = (text: string) => hash('sha256', text, 'buffer')
 
 /** Compares digests in constant time, so that the timing does not reveal the password. */
 const matchesDigest = (text: string, expected: Buffer): boolean => timingSafeEqual(digest(text), expected)

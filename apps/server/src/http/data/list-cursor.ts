@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { RequestError } from '../../keyspace/request-error.js'
 
 /**
@@ -32,8 +32,8 @@ const hashBytes = 32
  */
 export function cursorAfter(key: Uint8Array): string {
   if (key.length <= inlineKeyBytesMax) return encodeCursor(key)
-  const hash = createHash('sha256').update(key).digest()
-  return `b${Buffer.concat([key.subarray(0, inlineKeyBytesMax), hash]).toString('base64url')}`
+  const digest = hash('sha256', key, 'buffer')
+  return `b${Buffer.concat([key.subarray(0, inlineKeyBytesMax), digest]).toString('base64url')}`
 }
 
 /**

@@ -84,7 +84,7 @@ export function queryValidator(schema: TSchema): (query: { text: string }) => { 
       }
       return { value: parsed }
     } catch (error) {
-      return { error: error instanceof Error ? error : new Error(String(error)) }
+      return { error: Error.isError(error) ? error : new Error(String(error)) }
     }
   }
 }

@@ -17,7 +17,7 @@ function bgsave({ node, inExecOrScript }: Session, args: CommandArguments, out: 
     return
   }
   node.backups.make().catch((error: unknown) => {
-    node.log('backup-failed', { reason: error instanceof Error ? error.message : String(error) })
+    node.log('backup-failed', { reason: Error.isError(error) ? error.message : String(error) })
   })
   out.simple(inExecOrScript ? 'Background saving scheduled' : 'Background saving started')
 }

@@ -72,8 +72,7 @@ export class Sentinel {
     const map = slotMap(isTls)
     const leader = map.byPartition[0]!
     const master = canServe() ? leader : undefined
-    const history = this.#histories.get(isTls) ?? { current: master, announced: leader }
-    this.#histories.set(isTls, history)
+    const history = this.#histories.getOrInsertComputed(isTls, () => ({ current: master, announced: leader }))
     const former = history.current
     history.current = master
     if (former?.number !== master?.number) {

@@ -294,7 +294,7 @@ export class Session {
   listedPartitions(): ReadonlySet<number> | undefined {
     if (!this.isClusterClient) return undefined
     const { self, byPartition } = this.node.slotMap(this.isTls)
-    return new Set([...byPartition.keys()].filter((partition) => byPartition[partition] === self))
+    return new Set(byPartition.keys().filter((partition) => byPartition[partition] === self))
   }
 
   get isSubscribed(): boolean {

@@ -17,11 +17,7 @@ export class LatencyEvents {
   readonly events = new Map<string, LatencyEvent>()
 
   add(name: string, milliseconds: number, timeSeconds: number): void {
-    let event = this.events.get(name)
-    if (event === undefined) {
-      event = { samples: [], maxMs: 0 }
-      this.events.set(name, event)
-    }
+    const event = this.events.getOrInsertComputed(name, () => ({ samples: [], maxMs: 0 }))
     event.maxMs = Math.max(event.maxMs, milliseconds)
     const last = event.samples.at(-1)
     if (last?.timeSeconds === timeSeconds) {

@@ -9,11 +9,10 @@ export class Batch {
   bytes = 0
   /** Whether the leader has responded, so that it watches each of these keys, or has reported it as changed. */
   isConfirmed = false
-  end!: () => void
+  readonly #ending = Promise.withResolvers<void>()
+  readonly end: () => void = this.#ending.resolve
   /** Resolves when the request has ended, with or without a response. */
-  readonly ended: Promise<void> = new Promise((resolve) => {
-    this.end = resolve
-  })
+  readonly ended: Promise<void> = this.#ending.promise
 }
 
 export interface SubscriptionOwner extends Watcher {

@@ -40,7 +40,7 @@ export class PasswordHasher {
     const known = this.#results.get(salt + digest)
     if (known !== undefined) return known
     const result = new Promise<string>((resolve, reject) => {
-      this.#queues.set(queueKey, [...(this.#queues.get(queueKey) ?? []), { salt, digest, resolve, reject }])
+      this.#queues.getOrInsert(queueKey, []).push({ salt, digest, resolve, reject })
     })
     this.#results.set(salt + digest, result)
     if (!this.#isWorking) void this.#work()

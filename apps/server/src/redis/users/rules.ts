@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { CatalogSelector, CatalogUser } from '@caskade/engine'
 import type { Command, Commands } from '../command.js'
 import { Glob } from '../glob.js'
@@ -47,7 +47,7 @@ export interface RuleContext {
   hashOf(salt: string, digest: string): string
 }
 
-export const digestOf = (password: Uint8Array | string): string => createHash('sha256').update(password).digest('hex')
+export const digestOf = (password: Uint8Array | string): string => hash('sha256', password)
 /** Extracts the salt from a stored password hash. */
 export const saltOf = (hash: string): string => hash.split(':')[1]!
 

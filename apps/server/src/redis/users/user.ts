@@ -84,8 +84,7 @@ class Selector {
       const { commands: named = [], firstArgument } = commandsNamed(rule.slice(1), table) ?? {}
       for (const command of named) {
         if (/^\+[^@]/.test(rule)) this.#grantedAt[command.number] = i + 1
-        if (firstArgument !== undefined)
-          this.#firstArguments.set(command, [...(this.#firstArguments.get(command) ?? []), firstArgument])
+        if (firstArgument !== undefined) this.#firstArguments.getOrInsert(command, []).push(firstArgument)
         else {
           this.#firstArguments.delete(command)
           this.#mayRun[command.number] = Number(rule[0] === '+')

@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual } from 'node:crypto'
+import { hash, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
@@ -22,7 +22,7 @@ const sweepMs = 1000
  */
 const memoryBytesPerConnection = 512 * 1024
 
-const digest = (password: string | Uint8Array): Buffer => createHash('sha256').update(password).digest()
+const digest = (password: string | Uint8Array): Buffer => hash('sha256', password, 'buffer')
 
 /**
  * The plain and TLS ports that speak only the Redis Sentinel protocol.

@@ -207,8 +207,9 @@ export class BucketSettingsWriter {
     const bucket = this.#bucketWithPrefix(prefix)
     if (bucket === undefined || bucket.state === 'active') return bucket
     const { since } = bucket
-    const finishing = this.#finishing.get(since) ?? this.#finish(bucket).finally(() => this.#finishing.delete(since))
-    this.#finishing.set(since, finishing)
+    const finishing = this.#finishing.getOrInsertComputed(since, () =>
+      this.#finish(bucket).finally(() => this.#finishing.delete(since)),
+    )
     await finishing
     return this.#bucketWithPrefix(prefix)
   }

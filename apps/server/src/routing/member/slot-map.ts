@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { ClientAddresses, Topology } from '@caskade/cluster/internal'
 import { slotCount } from '@caskade/engine'
 import { portsFor } from './client-ports.js'
@@ -28,8 +28,7 @@ export interface SlotMap {
  * Returns a node's Redis Cluster id, 40 hex digits. The id is stable, because a standalone node keeps its number when
  * it becomes a cluster.
  */
-export const idOf = ({ number }: Pick<SlotNode, 'number'>): string =>
-  createHash('sha1').update(`node ${number}`).digest('hex')
+export const idOf = ({ number }: Pick<SlotNode, 'number'>): string => hash('sha1', `node ${number}`)
 
 /**
  * Returns this node's current view of the slot map. If `isTls` is given, the map lists only TLS or only plaintext

@@ -27,7 +27,7 @@ interface BucketKeysResponse {
 
 const searchKeysMax = 100
 const retryMs = 20
-const textOf = (key: Uint8Array) => Buffer.from(key).toString('base64')
+const textOf = (key: Uint8Array) => key.toBase64()
 const keyOf = (text: string) => Buffer.from(text, 'base64')
 
 export const tooFewReplicas = (bucket: MultiMasterBucket): RequestError =>

@@ -6,7 +6,7 @@ export const convergence: Checker = (history) => {
   const beyondRepair = keysBeyondRepair(history)
   const violations: Violation[] = []
   const keys = new Map<string, ReplicaCopy[]>()
-  for (const copy of copies) keys.set(copy.key, [...(keys.get(copy.key) ?? []), copy])
+  for (const copy of copies) keys.getOrInsert(copy.key, []).push(copy)
   for (const [key, replicas] of keys) {
     if (beyondRepair.has(key)) continue
     const isDamaged = replicas.some(({ damaged }) => damaged)

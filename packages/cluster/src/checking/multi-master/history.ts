@@ -198,9 +198,7 @@ export function byKey(operations: readonly Operation[]): Map<string, Operation[]
   const keys = new Map<string, Operation[]>()
   for (const operation of operations) {
     const name = `${operation.bucket.name}/${operation.key}`
-    const list = keys.get(name)
-    if (list === undefined) keys.set(name, [operation])
-    else list.push(operation)
+    keys.getOrInsert(name, []).push(operation)
   }
   return keys
 }

@@ -10,8 +10,7 @@ export const versions: Checker = ({ operations, finalReads }) => {
   for (const read of [...operations, ...finalReads]) {
     if (read.kind !== 'get' || read.version === undefined) continue
     const name = `${read.bucket.name}/${read.key} ${read.version}`
-    const first = firsts.get(name) ?? read
-    firsts.set(name, first)
+    const first = firsts.getOrInsert(name, read)
     if (first.values.join() === read.values.join()) continue
     violations.push({
       checker: 'versions',

@@ -157,7 +157,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
   #onLostMarks(): void {
     this.#trustedAfterMs = Number.POSITIVE_INFINITY
     this.#isStateStored = false
-    this.#oweResets([...new Set([...this.#marks.spilled.groups.values()].map(({ bucket }) => bucket))])
+    this.#oweResets([...new Set(this.#marks.spilled.groups.values().map(({ bucket }) => bucket))])
   }
 
   // Status
@@ -182,7 +182,7 @@ export class Publication implements ChangeMarks, ColdReceiver {
     const { all, spilled } = this.#marks
     return (
       this.#scanAfterMs !== undefined ||
-      [...spilled.groups.values()].some((group) => group.bucket === bucket) ||
+      spilled.groups.values().some((group) => group.bucket === bucket) ||
       all.some(({ key }) => bucketOfKey(key) === bucket && clientKeyHasPrefix(key, prefix))
     )
   }

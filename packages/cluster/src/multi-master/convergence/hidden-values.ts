@@ -40,7 +40,7 @@ export class HiddenValues {
    * @throws the store's errors
    */
   add(partition: number, key: Uint8Array, record: Uint8Array): void {
-    this.#deps.store.putMeta(`${hiddenPrefix}${partition}/${Buffer.from(key).toString('hex')}`, record)
+    this.#deps.store.putMeta(`${hiddenPrefix}${partition}/${key.toHex()}`, record)
     if (this.wakeAtMs === Number.POSITIVE_INFINITY) this.wakeAtMs = 0
   }
 

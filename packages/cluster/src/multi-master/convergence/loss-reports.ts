@@ -29,8 +29,7 @@ export class LossReports {
 
   /** Counts a loss as permanent. */
   keep(partition: number, buckets: readonly Bucket[]): void {
-    const known = this.#lost.get(partition) ?? new Set()
-    this.#lost.set(partition, known)
+    const known = this.#lost.getOrInsertComputed(partition, () => new Set())
     for (const { number } of buckets) known.add(number)
   }
 

@@ -61,7 +61,7 @@ export class HintReplay {
     // next hints.
     this.#bytesLeft = Math.min(perInterval, this.#bytesLeft + perInterval)
     for (const sent of this.#sent.due(now.monotonicMs)) this.#sent.remove(sent)
-    const inFlight = new Set([...this.#sent.pending.values()].map(({ name }) => name))
+    const inFlight = new Set(this.#sent.pending.values().map(({ name }) => name))
     for (const target of targets) storeErrorOf(() => this.#replay(target, inFlight, now))
   }
 

@@ -72,7 +72,7 @@ export class HintStore {
     freesSpace = false,
   ): ReplyStatus {
     const { store, local, config } = this.#deps
-    const name = `${prefixOf(target)}${hex(partition, 4)}/${Buffer.from(key).toString('hex')}`
+    const name = `${prefixOf(target)}${hex(partition, 4)}/${key.toHex()}`
     try {
       const before = store.getMeta(name)
       const merged = before === undefined ? record : local.merge(before, record, bucket)

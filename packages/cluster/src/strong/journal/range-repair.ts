@@ -219,8 +219,12 @@ export class RangeRepair {
    */
   #requestFrom(member: MemberNumber, waiting: readonly Replica[]): void {
     const { now, config, self } = this.#deps
-    const source = this.#sources.get(member) ?? { request: undefined, timesOutAtMs: 0, timeouts: 0, pausesUntilMs: 0 }
-    this.#sources.set(member, source)
+    const source = this.#sources.getOrInsertComputed(member, () => ({
+      request: undefined,
+      timesOutAtMs: 0,
+      timeouts: 0,
+      pausesUntilMs: 0,
+    }))
     if (source.request !== undefined) return
     const ledReplicas = waiting.filter(({ leaderState }) => leaderState !== undefined)
     if (ledReplicas.length === 0 && now.monotonicMs < source.pausesUntilMs) {

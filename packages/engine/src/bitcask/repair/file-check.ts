@@ -78,15 +78,11 @@ export function checkFile(storage: Storage, location: DataFileLocation): FileChe
  * to at least the size of the file header.
  */
 export function readFile(storage: Storage, { path, listed }: DataFileLocation): SegmentBytes {
-  const file = storage.open(path)
-  try {
-    const bytes = new Uint8Array(Math.max(file.size, framesStart))
-    file.read(bytes, 0, file.size, 0)
-    const withinEnd = listed?.end === undefined ? bytes : bytes.subarray(0, Math.max(listed.end, framesStart))
-    return { bytes: withinEnd, view: viewOf(withinEnd) }
-  } finally {
-    file.close()
-  }
+  using file = storage.open(path)
+  const bytes = new Uint8Array(Math.max(file.size, framesStart))
+  file.read(bytes, 0, file.size, 0)
+  const withinEnd = listed?.end === undefined ? bytes : bytes.subarray(0, Math.max(listed.end, framesStart))
+  return { bytes: withinEnd, view: viewOf(withinEnd) }
 }
 
 /**

@@ -114,8 +114,8 @@ export class Evictor {
         const results = await this.#database.walk(request, round)
         const endedAtMs = runtime.nowMs()
         // Data whose scan failed goes uncounted. That is safe, because underestimating the size only evicts fewer keys.
-        const failure = results.find((result) => result instanceof Error)
-        const censuses = results.filter((result): result is Census => !(result instanceof Error))
+        const failure = results.find((result) => Error.isError(result))
+        const censuses = results.filter((result): result is Census => !Error.isError(result))
         const plan = planEviction(censuses, settings.maxmemory)
         const next = nextWalk(request, plan, this.#last?.plan)
         this.#last = { plan, writtenBytes, endedAtMs, walkMs: endedAtMs - beganMs, records: round.done }

@@ -289,7 +289,7 @@ export function decodeHistoryPage(page: Uint8Array): HistoryPage {
     changes.push(kind === isReset ? resetAt(time, order) : readWrite(bytes, start, at, time, order, kind === 1))
   }
   return {
-    id: Buffer.from(bytes.subarray(0, idBytes)).toString('hex'),
+    id: bytes.subarray(0, idBytes).toHex(),
     changes,
     end: { time: u53(bytes, idBytes), order: u53(bytes, idBytes + 8) },
     latest: u53(bytes, idBytes + 16),

@@ -1,5 +1,5 @@
 import { type Buffer, isUtf8 } from 'node:buffer'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
 import type { CatalogIndex } from '../../interface/catalog.js'
 import { valueTag } from '../../interface/value-tag.js'
@@ -108,7 +108,7 @@ export class IndexShape {
 
   /** Writes the key of a record's entry with these values to the shared buffer `entryKey`, and returns its length. */
   setEntryKey(values: string, key: Uint8Array): number {
-    const name = key.length > indexedKeyBytesMax ? createHash('sha256').update(key).digest() : key
+    const name = key.length > indexedKeyBytesMax ? hash('sha256', key, 'buffer') : key
     return writeIndexKey(entryKey, this.entryPrefix, values, key, name)
   }
 

@@ -73,8 +73,7 @@ export class LsmCensus {
     try {
       const sources: WeightedSamples[] = []
       for (const memtable of memtables.toReversed()) {
-        const sampler = this.#samplers.get(memtable) ?? new MemtableSampler()
-        this.#samplers.set(memtable, sampler)
+        const sampler = this.#samplers.getOrInsertComputed(memtable, () => new MemtableSampler())
         yield* sampler.catchUp(memtable, this.#scope)
         sources.push({ samples: sampler.samples, weight: 1 })
       }
@@ -91,8 +90,7 @@ export class LsmCensus {
    * all other tables.
    */
   #samplingsOf(version: Version): [PlannedTable<LiveTable>, TableSampling][] {
-    const plan = this.#plans.get(version) ?? planCensus(version.tables(), this.#scope, censusLimits)
-    this.#plans.set(version, plan)
+    const plan = this.#plans.getOrInsertComputed(version, () => planCensus(version.tables(), this.#scope, censusLimits))
     const previous = this.#samplings
     this.#samplings = new WeakMap()
     return plan.map((planned) => {

@@ -138,14 +138,10 @@ export class TableOutput {
    */
   #readBack(path: string, number: number, writer: TableWriter): Pick<WrittenTable, 'checked' | 'index'> {
     if (!this.#storage.mapped) return { checked: false }
-    const reader = openTable(this.#storage, path, number, new BlockCache(0))
-    try {
-      if (writer.check === undefined) reader.check()
-      else writer.check(reader)
-      return { checked: true, ...(this.#buildsIndexes && { index: reader.builtIndex() }) }
-    } finally {
-      reader.close()
-    }
+    using reader = openTable(this.#storage, path, number, new BlockCache(0))
+    if (writer.check === undefined) reader.check()
+    else writer.check(reader)
+    return { checked: true, ...(this.#buildsIndexes && { index: reader.builtIndex() }) }
   }
 
   /** Closes and deletes all output tables, finished or not. Call this after an error. */

@@ -13,28 +13,24 @@ import { BlockScratch } from '../table/table-blocks.js'
  * the samples.
  */
 export function runSample(storage: Storage, { input, count }: SampleJob): SampledRecord[] {
-  const reader = openTable(storage, input.path, input.number, new BlockCache(0), input.sequenceShift, false)
-  try {
-    const { blocks, index } = reader.contents
-    const start = blocks.offsetOf(0)
-    const stride = (blocks.offsetOf(index.blocks) - start) / count
-    const [blockRef, scratch] = [newBlockRef(), new BlockScratch('random')]
-    const samples = new Map<number, SampledRecord>()
-    for (let i = 0, block = -1; i < count; i++) {
-      // The jitter prevents the samples from aligning with a periodic pattern in the keys.
-      const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
-      const before = block
-      while (block + 1 < index.blocks && blocks.offsetOf(block + 1) <= position) block++
-      if (block !== before) blocks.readUncached(block, blockRef, scratch, false)
-      const blockStart = blocks.offsetOf(block)
-      const offset = recordOffsetAt(blockRef, (position - blockStart) / (blocks.offsetOf(block + 1) - blockStart))
-      const sample = samples.get(blockStart + offset) ?? sampleAt(blockRef, offset, input.sequenceShift)
-      samples.set(blockStart + offset, { ...sample, bytes: sample.bytes + reader.summary.fileBytes / count })
-    }
-    return [...samples.values()]
-  } finally {
-    reader.close()
+  using reader = openTable(storage, input.path, input.number, new BlockCache(0), input.sequenceShift, false)
+  const { blocks, index } = reader.contents
+  const start = blocks.offsetOf(0)
+  const stride = (blocks.offsetOf(index.blocks) - start) / count
+  const [blockRef, scratch] = [newBlockRef(), new BlockScratch('random')]
+  const samples = new Map<number, SampledRecord>()
+  for (let i = 0, block = -1; i < count; i++) {
+    // The jitter prevents the samples from aligning with a periodic pattern in the keys.
+    const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
+    const before = block
+    while (block + 1 < index.blocks && blocks.offsetOf(block + 1) <= position) block++
+    if (block !== before) blocks.readUncached(block, blockRef, scratch, false)
+    const blockStart = blocks.offsetOf(block)
+    const offset = recordOffsetAt(blockRef, (position - blockStart) / (blocks.offsetOf(block + 1) - blockStart))
+    const sample = samples.get(blockStart + offset) ?? sampleAt(blockRef, offset, input.sequenceShift)
+    samples.set(blockStart + offset, { ...sample, bytes: sample.bytes + reader.summary.fileBytes / count })
   }
+  return [...samples.values()]
 }
 
 /** Returns the in-block offset of the record that lies at `fraction` of the block's record bytes. */

@@ -74,7 +74,7 @@ export class TableGarbage {
   }
 
   get liveSampleCount(): number {
-    return [...this.#tables.values()].reduce((sum, { live }) => sum + live.length, 0)
+    return this.#tables.values().reduce((sum, { live }) => sum + live.length, 0)
   }
 
   /**

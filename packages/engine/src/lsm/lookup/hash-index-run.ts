@@ -18,13 +18,9 @@ import type { TableContents } from '../table/table-cursor.js'
  * block. It reads with `pread`, so that a bad sector cannot raise SIGBUS.
  */
 export function runHashIndex(storage: Storage, job: HashIndexJob, stopping?: Int32Array): HashIndexData | undefined {
-  const reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
-  try {
-    const { digest, entries } = reader.summary
-    return digest === job.digest ? buildHashIndex(newestRecords(reader.contents, entries, stopping)) : undefined
-  } finally {
-    reader.close()
-  }
+  using reader = openTable(storage, job.path, job.number, new BlockCache(0), 0, false)
+  const { digest, entries } = reader.summary
+  return digest === job.digest ? buildHashIndex(newestRecords(reader.contents, entries, stopping)) : undefined
 }
 
 function newestRecords(table: TableContents, entries: number, stopping: Int32Array | undefined): IndexedRecords {

@@ -153,24 +153,20 @@ class Repair {
     const path = tablePath(this.#directory, number)
     const listed = this.#state.tables.get(number)
     try {
-      const reader = openTable(this.#storage, path, number, new BlockCache(1 << 20))
-      try {
-        reader.verify()
-        const { summary } = reader
-        if (listed !== undefined && listed.digest !== summary.digest)
-          throw new CorruptionError(path, 0, digestMismatchMessage)
-        const smallestSequence = summary.smallestSequence + sequenceShift
-        const largestSequence = summary.largestSequence + sequenceShift
-        const shift = sequenceShift === 0 ? {} : { sequenceShift }
-        // Copy the smallest and largest key, which may point into the table's memory mapping. The table is closed
-        // below.
-        const smallestKey = new Uint8Array(summary.smallestKey)
-        const largestKey = new Uint8Array(summary.largestKey)
-        const meta = { ...listed, ...tableSummary(summary), smallestKey, largestKey, smallestSequence, largestSequence }
-        return { ...meta, ...shift, number, level: listed?.level ?? 0 }
-      } finally {
-        reader.close()
-      }
+      using reader = openTable(this.#storage, path, number, new BlockCache(1 << 20))
+      reader.verify()
+      const { summary } = reader
+      if (listed !== undefined && listed.digest !== summary.digest)
+        throw new CorruptionError(path, 0, digestMismatchMessage)
+      const smallestSequence = summary.smallestSequence + sequenceShift
+      const largestSequence = summary.largestSequence + sequenceShift
+      const shift = sequenceShift === 0 ? {} : { sequenceShift }
+      // Copy the smallest and largest key, which may point into the table's memory mapping. The table is closed
+      // below.
+      const smallestKey = new Uint8Array(summary.smallestKey)
+      const largestKey = new Uint8Array(summary.largestKey)
+      const meta = { ...listed, ...tableSummary(summary), smallestKey, largestKey, smallestSequence, largestSequence }
+      return { ...meta, ...shift, number, level: listed?.level ?? 0 }
     } catch (error) {
       this.#reportDamage(path, error)
       return undefined

@@ -9,26 +9,22 @@ import { salvageOpenTable, salvageTable } from './table-salvage.js'
 
 /** Runs a salvage job: copies the readable records of a corrupt table to a new table. */
 export function runSalvage(storage: Storage, { input, outline, output, tables }: SalvageJob): SalvageResult {
-  const file = forSalvage(storage).open(input.path)
+  using file = forSalvage(storage).open(input.path)
+  const lost: LostRange[] = []
+  const { number, sequenceShift } = input
+  const { rangeTombstones, records } =
+    outline === undefined
+      ? salvageTable(file, number, sequenceShift)
+      : {
+          rangeTombstones: new RangeTombstones(outline.rangeTombstones),
+          records: salvageOpenTable(file, number, sequenceShift, outline, lost),
+        }
+  const tableOutput = new TableOutput(storage, [output], Infinity, tables, rangeTombstones)
   try {
-    const lost: LostRange[] = []
-    const { number, sequenceShift } = input
-    const { rangeTombstones, records } =
-      outline === undefined
-        ? salvageTable(file, number, sequenceShift)
-        : {
-            rangeTombstones: new RangeTombstones(outline.rangeTombstones),
-            records: salvageOpenTable(file, number, sequenceShift, outline, lost),
-          }
-    const tableOutput = new TableOutput(storage, [output], Infinity, tables, rangeTombstones)
-    try {
-      for (const record of records) tableOutput.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
-      return { written: tableOutput.finish(), lost }
-    } catch (error) {
-      tableOutput.abandon()
-      throw error
-    }
-  } finally {
-    file.close()
+    for (const record of records) tableOutput.add(record, hashKey(record.keyBytes, record.keyStart, record.keyEnd))
+    return { written: tableOutput.finish(), lost }
+  } catch (error) {
+    tableOutput.abandon()
+    throw error
   }
 }

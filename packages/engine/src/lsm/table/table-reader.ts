@@ -413,6 +413,10 @@ export class TableReader {
     this.#file.close()
   }
 
+  [Symbol.dispose](): void {
+    this.close()
+  }
+
   #closedError(): CaskadeError {
     return new CaskadeError('CASKADE_CLOSED', `cannot read the table ${this.#file.path}: it is closed`)
   }

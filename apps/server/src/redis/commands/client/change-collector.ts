@@ -105,7 +105,7 @@ export class ChangeCollector {
     const bytes = watchedBytes(change)
     // The node would close a connection that holds too much memory, and so end all its watchers.
     if (this.#bytes + bytes > this.#session.node.limits.clientsBytesMax / 2 && this.watchers.size > 1) {
-      const slowest = [...this.watchers.values()].reduce((a, b) => (b.backlog.bytes > a.backlog.bytes ? b : a), watcher)
+      const slowest = this.watchers.values().reduce((a, b) => (b.backlog.bytes > a.backlog.bytes ? b : a), watcher)
       this.#endWatcher(slowest, 'the changes of this connection exceed half of maxmemory-clients')
     }
     if (!this.watchers.has(watcher.id)) return

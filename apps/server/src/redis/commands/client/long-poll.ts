@@ -18,13 +18,12 @@ export class LongPoll {
   async wait(): Promise<void> {
     const session = this.#session
     const { runtime } = session.node.router
-    let cancel!: () => void
-    await new Promise<void>((resolve) => {
-      this.#end = resolve
-      cancel = runtime.after(waitMs, resolve)
-      session.onInput = this.wake
-      runtime.soon(() => session.link.stats().queryBytes > 0 && resolve())
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#end = resolve
+    const cancel = runtime.after(waitMs, resolve)
+    session.onInput = this.wake
+    runtime.soon(() => session.link.stats().queryBytes > 0 && resolve())
+    await promise
     cancel()
     session.onInput = undefined
   }

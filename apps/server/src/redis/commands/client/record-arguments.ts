@@ -32,7 +32,7 @@ export function partitionsIn(digits: Buffer, count: number): Set<number> {
     throw new RangeError(
       `PARTITIONS must be a string of ${count} digits, each 0 or 1, that selects at least one partition`,
     )
-  return new Set([...digits.keys()].filter((partition) => digits[partition] === 0x31))
+  return new Set(digits.keys().filter((partition) => digits[partition] === 0x31))
 }
 
 export function checkDatabase(database: number): void {

@@ -177,11 +177,10 @@ export class Waiter {
       this.isAwake = false
       this.followsWinner = false
       const ms = Math.min(Math.ceil(this.#deadlineMs - this.#runtime.nowMs()), timerMsMax)
-      let cancel!: () => void
-      await new Promise<void>((resolve) => {
-        this.#endSleep = resolve
-        cancel = this.#runtime.after(ms, resolve)
-      })
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.#endSleep = resolve
+      const cancel = this.#runtime.after(ms, resolve)
+      await promise
       cancel()
       this.#endSleep = undefined
     }

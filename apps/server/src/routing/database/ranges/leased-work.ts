@@ -1,4 +1,4 @@
-import type { Cancel, Runtime } from '@caskade/engine/internal'
+import type { Runtime } from '@caskade/engine/internal'
 
 const leaseMs = 2000
 /**
@@ -108,11 +108,10 @@ export class LeasedWork<Result extends object> {
     if (response === undefined || response.result !== undefined) return response
     const work = this.#entries.get(handle.split(' ')[0]!)!
     if (work.unconfirmed.size > 0) return response
-    let cancelTimer!: Cancel
-    await new Promise<void>((resolve) => {
-      cancelTimer = this.#runtime.after(ms, resolve)
-      work.endLongPoll = resolve
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const cancelTimer = this.#runtime.after(ms, resolve)
+    work.endLongPoll = resolve
+    await promise
     cancelTimer()
     return this.poll(handle)
   }

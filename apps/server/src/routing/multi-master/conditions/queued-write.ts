@@ -34,16 +34,12 @@ export class QueuedWrite {
   #hasEnded = false
   readonly #runtime: Runtime
   #cancelTimer: Cancel | undefined
-  #resolve!: (result: ConditionalResult | undefined) => void
-  #reject!: (error: unknown) => void
+  readonly #outcome = Promise.withResolvers<ConditionalResult | undefined>()
 
   constructor(runtime: Runtime, request: LeaderWrite) {
     this.#runtime = runtime
     this.request = request
-    this.result = new Promise((resolve, reject) => {
-      this.#resolve = resolve
-      this.#reject = reject
-    })
+    this.result = this.#outcome.promise
     this.#setTimer(request.mintByMs, this.#refuse)
   }
 
@@ -68,12 +64,12 @@ export class QueuedWrite {
 
   end(result: ConditionalResult | undefined): void {
     this.#stop()
-    this.#resolve(result)
+    this.#outcome.resolve(result)
   }
 
   fail(error: unknown): void {
     this.#stop()
-    this.#reject(error)
+    this.#outcome.reject(error)
   }
 
   readonly #refuse = (): void => this.fail(notRunError(this.#refusal ?? this.waitsFor))

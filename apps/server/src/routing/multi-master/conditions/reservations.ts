@@ -40,9 +40,9 @@ export class Reservations {
 
   /** Commits a new reservation, or joins the commit in flight. Rejects with a `RequestError`. */
   renew(partition: number, stamps: ReservedStamps): Promise<void> {
-    const renewal =
-      this.#renewals.get(stamps) ?? this.#commit(partition, stamps).finally(() => this.#renewals.delete(stamps))
-    this.#renewals.set(stamps, renewal)
+    const renewal = this.#renewals.getOrInsertComputed(stamps, () =>
+      this.#commit(partition, stamps).finally(() => this.#renewals.delete(stamps)),
+    )
     return renewal
   }
 
