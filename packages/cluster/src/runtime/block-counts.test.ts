@@ -48,7 +48,6 @@ async function start() {
           },
         },
       })
-      node.enableBlocks()
       for (let partition = 0; partition < partitions; partition++)
         node.adopt(partition, [{ term: 1, leader: 1, owners: [1, 2, 3], settled: true }], [], now)
       return { node, log, store, inbox }

@@ -302,7 +302,7 @@ export class EngineStrongStore implements StrongStore {
     )
   }
 
-  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
+  discardDamaged(done: (lost: LostKeys | undefined) => void): void {
     if (this.#isDiscarding) return
     this.#isDiscarding = true
     const discarded = (lost: LostKeys | undefined): void => {
@@ -310,7 +310,7 @@ export class EngineStrongStore implements StrongStore {
       this.records.writeListener?.onRange(new Uint8Array())
       done(lost)
     }
-    this.#discard(checksAll)
+    this.#discard()
       .then(discarded, this.#options.onDiscardFailed ?? (() => {}))
       .finally(() => {
         this.#isDiscarding = false
@@ -318,9 +318,9 @@ export class EngineStrongStore implements StrongStore {
       })
   }
 
-  async #discard(checksAll: boolean): Promise<LostKeys | undefined> {
+  async #discard(): Promise<LostKeys | undefined> {
     const healing = this.records.healing!
-    const lost = checksAll ? undefined : await healing.discardDamagedBlocks()
+    const lost = await healing.discardDamagedBlocks()
     if (lost === undefined) await healing.discardDamaged()
     return lost
   }

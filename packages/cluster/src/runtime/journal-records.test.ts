@@ -19,9 +19,8 @@ async function open(disk: PowerCutStorage) {
 
 // These bytes must never change, because existing logs must stay readable.
 test('the records of a commit are one record of the log, with the bytes of format version 2', async () => {
-  const { log, records, add } = await open(new PowerCutStorage({ mapped: true }))
-  add('old!')
-  records.writesBlocks = true
+  const { log, add } = await open(new PowerCutStorage({ mapped: true }))
+  log.append(Buffer.from('old!'), 0, 4)
   for (const texts of [['a', 'four', 'seven..'], ['b']]) {
     for (const text of texts) add(text)
     log.commit()
@@ -45,9 +44,9 @@ test.each([true, false])('each record is found at its place, also after a crash 
       expect(found.slice(found.length - model.length)).toEqual(model)
       let committed = model.length
       for (let step = 0; step < 200; step++) {
-        records.writesBlocks = step > 20
         const text = `${step};`.repeat(1 + random.below(random.chance(0.03) ? 3000 : 30))
-        const offset = add(text)
+        // The log begins with records of format version 1.
+        const offset = start === 0 && step <= 20 ? log.append(Buffer.from(text), 0, text.length) : add(text)
         expect(offset).toBeGreaterThan(model.at(-1)?.[0] ?? 0)
         expect(offset).toBeLessThan(log.end)
         model.push([offset, text])

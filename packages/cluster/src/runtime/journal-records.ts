@@ -20,12 +20,11 @@ const firstVerifiedBytes = 256
 export const offsetAfter = (offset: number, bytes: number): number => offset + bytes / bytesPerOffsetUnit
 
 /**
- * Stores journal records in an engine `RecordLog`, for `LogJournal`. Since format version 2, all journal records of one
- * commit are packed into a single log record, called a block. Each journal record (a "part" of the block) still has its
- * own offset, and can be read individually.
+ * Stores journal records in an engine `RecordLog`, for `LogJournal`. All journal records of one commit are packed into a
+ * single log record, called a block. Each journal record (a "part" of the block) still has its own offset, and can be
+ * read individually. In logs of format version 1, each is a log record of its own.
  */
 export class JournalRecords {
-  writesBlocks = false
   /** Total bytes that this process has written. */
   written = 0
   readonly #log: RecordLog
@@ -75,14 +74,8 @@ export class JournalRecords {
   /** Appends the record, and returns its offset. If it throws, nothing has changed. */
   end(): number {
     const writer = this.#writer
-    if (this.writesBlocks) {
-      sealPart(writer)
-      return this.appendParts(writer.buffer, 0, writer.length)
-    }
-    const offset = this.#log.append(writer.buffer, partHeaderBytes, writer.length)
-    this.#hasBlock = false
-    this.written += writer.length - partHeaderBytes
-    return offset
+    sealPart(writer)
+    return this.appendParts(writer.buffer, 0, writer.length)
   }
 
   /**

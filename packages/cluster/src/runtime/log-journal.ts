@@ -2,7 +2,7 @@ import type { RecordLog } from '@caskade/engine'
 import { isShortage } from '../store/store-error-policy.js'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
 import {
-  journalVersions,
+  journalVersion,
   readEntry,
   replayRecord,
   writeEntry,
@@ -45,6 +45,7 @@ export class LogJournal implements JournalStorage {
   readonly hadPowerLoss: boolean
   reservedTime: number
   timeFloorMs: number
+  /** The format version of the log. `compare` raises it, or `markRecovered` if the log is corrupt. */
   version: number
   /**
    * Whether the journal contained neither a partition's state nor a sequence number of the record store when it was
@@ -84,7 +85,6 @@ export class LogJournal implements JournalStorage {
     this.#records = new JournalRecords(log)
     this.#records.replay((reader, offset) => replayRecord(reader, offset, replay))
     this.version = replay.version
-    this.#records.writesBlocks = this.version > 1
     this.#sequence = replay.storeSequence ?? 0
     this.reservedTime = replay.reservedTime
     this.timeFloorMs = replay.timeFloorMs
@@ -124,6 +124,7 @@ export class LogJournal implements JournalStorage {
       this.#heldStore = store
       return loss
     }
+    if (this.version < journalVersion) this.#writeVersion()
     if (loss !== undefined) this.#stored = recordStoreLoss(this, this.#stored, loss)
     this.#trackStore(store)
     return loss
@@ -135,11 +136,10 @@ export class LogJournal implements JournalStorage {
     this.#writeSequence(store.sequence)
   }
 
-  raiseVersion(version: number = journalVersions.blocks): void {
-    writeVersion(this.#records.begin(), version)
+  #writeVersion(): void {
+    writeVersion(this.#records.begin())
     this.#records.end()
-    this.version = version
-    this.#records.writesBlocks = true
+    this.version = journalVersion
   }
 
   /** Verifies the log's checksums, yielding the size of each record in bytes. Any corruption is added to `damages`. */
@@ -186,6 +186,7 @@ export class LogJournal implements JournalStorage {
   }
 
   markRecovered(): void {
+    if (this.version < journalVersion) this.#writeVersion()
     if (this.hadPowerLoss) this.#recordPowerLoss(false)
     if (this.#heldStore !== undefined) this.#trackStore(this.#heldStore)
     this.#heldStore = undefined
@@ -255,7 +256,7 @@ export class LogJournal implements JournalStorage {
     this.#writeSequence(this.#sequence)
     this.reserve(this.reservedTime)
     if (this.timeFloorMs > 0) this.saveTimeFloor(this.timeFloorMs)
-    if (this.version > 1) this.raiseVersion(this.version)
+    this.#writeVersion()
   }
 
   #recordSequence(): void {

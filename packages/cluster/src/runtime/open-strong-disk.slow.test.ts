@@ -1,5 +1,6 @@
 import { openInline, openInlineRecordLog, PowerCutStorage, rounds, SeededRandom } from '@caskade/engine/testing'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { allKeys } from '../strong/journal/key-ranges.js'
 import { type CommitOutcome, defaultStrongConfig, type StrongConfig } from '../strong/journal/strong-deps.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
@@ -68,7 +69,6 @@ class TestReplica {
         healed: () => {},
       },
     })
-    if (boot > 2) this.#node.raiseVersion()
     this.adopt([])
   }
 
@@ -305,39 +305,64 @@ describe('the comparison of journal and store at a start', () => {
     expect((await openDisk(after)).storage.hadPowerLoss).toBe(true)
   })
 
-  test.each(['/store', '/records'])(
-    'finds damage if %s is empty, also after an interrupted start',
-    async (directory) => {
-      let after = (await written({ checkpointBytes: 100 })).storage.processCrashClone()
-      for (const name of after.list(directory)) after.remove(`${directory}/${name}`)
-      await openDisk(after, true)
-      after = after.processCrashClone()
-      expect((await TestReplica.start(after, 2, {})).losses).toEqual(['may'])
-    },
-  )
+  // The store is rebuilt from the journal, which is still whole. Without the journal, its records are all that is left.
+  test.each([
+    ['/store', []],
+    ['/records', ['damaged', 'may']],
+  ])('finds damage if %s is empty, also after an interrupted start', async (directory, losses) => {
+    const { storage, contents } = await written({ checkpointBytes: 100 })
+    let after = storage.processCrashClone()
+    for (const name of after.list(directory)) after.remove(`${directory}/${name}`)
+    await openDisk(after, true)
+    after = after.processCrashClone()
+    const replica = await TestReplica.start(after, 2, {})
+    expect([replica.losses, replica.contents()]).toEqual([losses, contents])
+  })
 
   test('repairs a store that cannot be opened, and then distrusts it', async () => {
     const after = (await written({ checkpointBytes: 100 })).storage.processCrashClone()
     flip(after, '/store', 'value 5;')
     await expect(openDisk(after)).rejects.toMatchObject({ code: 'CASKADE_CORRUPTION' })
     const { storage: journal, store } = await openDisk(after, true)
-    expect([...journal.stored()]).toMatchObject([{ state: { damaged: true } }])
+    expect([...journal.stored()]).toMatchObject([{ state: { damagedRanges: allKeys } }])
     expect(store.records.healing!.wasRepaired).toBe(false)
   })
 })
 
-test.each([1, 2])(
-  'an entry that was read from a journal of version %i stays valid after later calls',
-  async (version) => {
-    const log = await openInlineRecordLog(new PowerCutStorage({ mapped: true }))
-    const journal = new LogJournal(log, { onSynced: () => {}, onSyncFailed: () => {} })
-    if (version > 1) journal.raiseVersion()
-    const texts = ['short', 'long '.repeat(20_000), 'last']
-    const offsets = texts.map((text, number) =>
-      journal.append(0, { number, term: 1 }, { term: 1, time: number, writes: Buffer.from(text) }, 0),
-    )
-    const entries = offsets.map((offset) => journal.read(offset))
-    await log.close()
-    expect(entries.map(({ writes }) => Buffer.from(writes).toString())).toEqual(texts)
+const journalOptions = { onSynced: () => {}, onSyncFailed: () => {} }
+
+test('an entry that was read from a journal stays valid after later calls', async () => {
+  const log = await openInlineRecordLog(new PowerCutStorage({ mapped: true }))
+  const journal = new LogJournal(log, journalOptions)
+  const texts = ['short', 'long '.repeat(20_000), 'last']
+  const offsets = texts.map((text, number) =>
+    journal.append(0, { number, term: 1 }, { term: 1, time: number, writes: Buffer.from(text) }, 0),
+  )
+  const entries = offsets.map((offset) => journal.read(offset))
+  await log.close()
+  expect(entries.map(({ writes }) => Buffer.from(writes).toString())).toEqual(texts)
+})
+
+test.each([false, true])(
+  'a journal of version 1 is raised at open, but a corrupt one only after its marks (corrupt: %s)',
+  async (isDamaged) => {
+    const disk = new PowerCutStorage({ mapped: true })
+    const log = await openInlineRecordLog(disk)
+    onTestFinished(() => log.close())
+    // Version 1 has no blocks. This is entry 1 of partition 0, in term 1, without writes.
+    log.append(Uint8Array.of(1, 0, 0, 0, 0, 1, 9), 0, 7)
+    log.commit()
+    const journal = Object.assign(new LogJournal(log, journalOptions), { isDamaged })
+    const end = journal.lsn
+    async function stored() {
+      await journal.syncStoreSequence()
+      await using reopened = await openInlineRecordLog(disk.processCrashClone())
+      const found = new LogJournal(reopened, journalOptions)
+      return [found.version, [...found.stored()][0]!.journal.last]
+    }
+    journal.compare({ sequence: 0, syncedSequence: 0 }, false)
+    expect([journal.lsn > end, await stored()]).toEqual(isDamaged ? [false, [1, 1]] : [true, [3, 1]])
+    journal.markRecovered()
+    expect(await stored()).toEqual([3, 1])
   },
 )

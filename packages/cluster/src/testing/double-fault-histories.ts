@@ -1,6 +1,6 @@
 import { SeededRandom } from '@caskade/engine/testing'
 import { Violation } from './checked-partition.js'
-import { healedKeys } from './healing-bugs.js'
+import { healedKeys } from './healing-history.js'
 import { RepairHistory } from './repair-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory } from './strong-history.js'

@@ -17,7 +17,6 @@ import { partitionOfSlot } from '../placement/partition.js'
 import { StoreError } from '../store/store-error.js'
 import { BlockCursor, partHeaderBytes, readEntryHeader } from '../strong/journal/block-format.js'
 import type { Entry, EntryId } from '../strong/journal/entry.js'
-import { journalVersions } from '../strong/journal/journal-format.js'
 import { JournalReplay } from '../strong/journal/journal-replay.js'
 import type {
   JournalStorage,
@@ -67,7 +66,6 @@ export class ModelJournalStorage implements JournalStorage {
   /** If true, writes throw `CASKADE_DISK_FULL`. */
   isFull = false
   wasDamaged = false
-  version = 1
   /** Stores the log entries that absent replicas have missed. It is on the same simulated disk as the journal. */
   readonly backlog: ModelBacklog = new ModelBacklog()
   #syncing = 0
@@ -82,9 +80,17 @@ export class ModelJournalStorage implements JournalStorage {
     return this.#powerLossLsn > this.#recoveredLsn
   }
 
-  raiseVersion(version: number = journalVersions.blocks): void {
-    this.checkSpace()
-    this.version = version
+  /** Marks the records of all partitions as `damaged`, as old journals may have them. Call it before a restart. */
+  markRecordsDamaged(): void {
+    const { isFull } = this
+    this.crashProcess()
+    if (this.isDamaged) return
+    this.isFull = false
+    for (const { partition, state, commit, journal } of [...this.stored()])
+      this.save(partition, { ...state, commit, last: journal.last, damaged: state.damaged || !state.partial })
+    this.isFull = isFull
+    this.sync()
+    this.completeSync()
   }
 
   /**
@@ -243,12 +249,12 @@ export class ModelJournalStorage implements JournalStorage {
   /** Copies the log. The returned function puts the copy back, without the backlog, while the node is down. */
   snapshot(): () => void {
     const changes = this.#changes.slice(0, this.committedLsn - this.#begin)
-    const { version, syncedLsn } = this
+    const { syncedLsn } = this
     const state = [this.#begin, this.#powerLossLsn, this.#recoveredLsn] as const
     return () => {
       this.#changes = [...changes]
       ;[this.#begin, this.#powerLossLsn, this.#recoveredLsn] = state
-      Object.assign(this, { version, syncedLsn, committedLsn: this.lsn })
+      Object.assign(this, { syncedLsn, committedLsn: this.lsn })
       this.#syncing = syncedLsn
       this.crashProcess()
       this.backlog.clear()
@@ -470,7 +476,7 @@ export class ModelStrongStore implements StrongStore {
     this.#corruptBlocks.push({ gte: textOf(keys[0]!), lte: textOf(keys.at(-1)!) })
   }
 
-  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void {
+  discardDamaged(done: (lost: LostKeys | undefined) => void): void {
     this.#endDiscarding = () => {
       const blocks = this.#corruptBlocks
       const single = [...this.#corruptKeys].filter((key) => !blocks.some(({ gte, lte }) => gte <= key && key <= lte))
@@ -478,7 +484,7 @@ export class ModelStrongStore implements StrongStore {
         .sort((a, b) => (a.gte < b.gte ? -1 : 1))
         .map(({ gte, lte }) => ({ gte: Buffer.from(gte, 'latin1'), lte: Buffer.from(lte, 'latin1') }))
       this.#discard()
-      done(checksAll || ranges.length === 0 ? undefined : { gte: ranges[0]!.gte, lte: ranges.at(-1)!.lte, ranges })
+      done(ranges.length === 0 ? undefined : { gte: ranges[0]!.gte, lte: ranges.at(-1)!.lte, ranges })
     }
     if (this.#storage.syncsImmediately) this.#endDiscarding()
   }
@@ -494,10 +500,11 @@ export class ModelStrongStore implements StrongStore {
   }
 
   /** Simulates an offline `repairStore` and the following startup. Call it while the node is down. */
-  repair(): void {
+  repair(hasOldMarks = false): void {
     if (this.#corruptKeys.size === 0) return
     this.#discard()
-    this.#storage.recordStoreLoss('records')
+    this.#storage.recordStoreLoss(hasOldMarks ? 'tail' : 'records')
+    if (hasOldMarks) this.#storage.markRecordsDamaged()
   }
 
   /** Drops the corrupt records. About half of their keys become absent, and the others expose an older value. */

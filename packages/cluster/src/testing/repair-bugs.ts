@@ -1,18 +1,16 @@
 import type { MemberNumber } from '../port/identity.js'
 import { Violation } from './checked-partition.js'
-import { HealingHistory } from './healing-bugs.js'
+import { HealingHistory } from './healing-history.js'
 import { inFile, type StrongBug } from './strong-bugs.js'
 import type { StrongModules } from './strong-cluster.js'
 import type { StrongHistoryOptions } from './strong-history.js'
 
 /**
- * A scripted test cluster (`HealingHistory`) that repairs only the corrupt key ranges, as in protocol 8 and later. The
- * entries that wrote the initial 100 records are already trimmed from the journals.
+ * A `HealingHistory` in which the entries that wrote the initial 100 records are already trimmed from the journals.
  */
 export class RepairHistory extends HealingHistory {
   constructor(options: StrongHistoryOptions = {}) {
-    super({ keptBytes: 20, checkpointBytes: 20, ...options })
-    this.beginRepairs()
+    super({ hasBacklog: true, keptBytes: 20, checkpointBytes: 20, ...options })
     for (const member of this.members) this.syncTopology(member)
     this.writeMany(80)
     this.run(200)

@@ -3,7 +3,6 @@ import type { Now } from '../port/now.js'
 import type { PartitionConfigs } from '../port/partition-config.js'
 import { storeErrorCode } from '../store/store-error.js'
 import type { CommandView } from '../strong/journal/command-view.js'
-import { journalVersions } from '../strong/journal/journal-format.js'
 import type { StrongConfig, StrongSink } from '../strong/journal/strong-deps.js'
 import type { Heartbeat, StrongMessage } from '../strong/journal/strong-message.js'
 import { StrongNode } from '../strong/journal/strong-node.js'
@@ -23,8 +22,10 @@ import { TranscribedJournal, TranscribedStore } from './transcribed-disk.js'
 import { messageText, partitionText } from './transcript.js'
 
 export interface ScriptOptions extends Partial<StrongConfig> {
-  /** The protocol's features: 6 adds blocks, 8 range repair and the backlog, and 9 `saveRecords`. */
-  readonly protocol?: 5 | 6 | 8 | 9
+  /** Whether a leader sends blocks. By default, all entries take the general path, in appends. */
+  readonly hasBlocks?: boolean
+  /** False for a node that keeps no backlog, and so trims its journal without asking its peers. */
+  readonly hasBacklog?: boolean
   readonly owners?: readonly MemberNumber[]
   readonly partitions?: readonly number[]
 }
@@ -73,15 +74,16 @@ export class ScriptedNode {
   readonly dead: Set<MemberNumber> = new Set()
   readonly givenUp: Set<MemberNumber> = new Set()
   readonly gone: Set<MemberNumber> = new Set()
-  readonly #protocol: number
+  readonly #hasBacklog: boolean
   readonly #known = new Map<number, readonly [PartitionConfigs, readonly MemberNumber[]]>()
   #heartbeats: (readonly [MemberNumber, Heartbeat])[] = []
   #commands = 0
 
-  constructor(self: MemberNumber, { protocol = 5, owners: _, partitions: __, ...settings }: ScriptOptions = {}) {
+  constructor(self: MemberNumber, options: ScriptOptions = {}) {
+    const { hasBlocks, hasBacklog = true, owners: _, partitions: __, ...settings } = options
     this.self = self
-    this.#protocol = protocol
-    this.config = { ...scriptConfig, ...settings }
+    this.#hasBacklog = hasBacklog
+    this.config = { ...scriptConfig, blockBytesMax: hasBlocks ? undefined : 0, ...settings }
     this.start()
   }
 
@@ -102,7 +104,7 @@ export class ScriptedNode {
       storage,
       store,
       now: this.now,
-      backlog: storage.backlog,
+      backlog: this.#hasBacklog ? storage.backlog : undefined,
       terms: new Map([...this.#known.keys()].map((partition) => [partition, newest(partition)!.term])),
       isGone: (member) => this.gone.has(member),
       membership: {
@@ -113,10 +115,6 @@ export class ScriptedNode {
       },
       sink: this.#sink(),
     })
-    if (this.#protocol >= 6) this.node.enableBlocks()
-    if (this.#protocol >= 8) this.node.raiseVersion(journalVersions.ranges)
-    this.node.backlog.isEnabled = this.#protocol >= 8
-    this.node.lastCopySaver.isEnabled = this.#protocol >= 9
     for (const [partition, [configs, learners]] of this.#known) this.node.adopt(partition, configs, learners, this.now)
     return this.turn()
   }
@@ -240,6 +238,19 @@ export class ScriptedNode {
     for (const key of keys) this.store.corruptKey(storedKeyOf(key))
     this.store.scrub()
     return this.turn()
+  }
+
+  /** Lets a leader overwrite an applied entry of partition 3, so that the node distrusts its whole journal. */
+  fork(): string[] {
+    this.adopt([settled(1, 3, [3, this.self])], [], 3)
+    this.receive(3, append(1, '0/0', [1], { commit: 1, partition: 3 }))
+    return this.receive(3, append(2, '1/2', [], { partition: 3 }))
+  }
+
+  /** Restarts with a journal that marks all records as `damaged`, although its entries are intact. */
+  startDamaged(): string[] {
+    this.storage.markRecordsDamaged()
+    return this.start()
   }
 
   /** Returns the newest message of this kind that the node has sent. */

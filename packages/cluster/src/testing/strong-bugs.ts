@@ -138,13 +138,12 @@ export const strongBugs: Record<string, StrongBug> = {
     '{ number: last, term: replica.journal.lastTerm }',
   ),
   'a new entry gets the time of a lost one': restore('hadPowerLoss || isDamaged ? reserved : 0', '0'),
-  'a store removes damage, and its partitions go on': healing('this.distrust(replica);', ';'),
-  'a leader with damaged records serves': leaderRecovery('!leaderState.isResigning', 'true'),
-  'an owner that has given up its damaged journal stays whole': data('this.setLogIntact(replica, false);', ''),
-  'an owner is whole again without the entries that it has given up': followerRole(
-    'matchIndex < acknowledged',
-    'false',
+  'a store removes damage, and its partitions go on': healing(
+    'replicas())\n                this.#markAllKeys(replica);',
+    'replicas());',
   ),
+  'a leader with damaged records serves': leaderRecovery('!leaderState.isResigning &&\n        !needsRepair', 'true'),
+  'an owner that has given up its damaged journal stays whole': data('this.setLogIntact(replica, false);', ''),
   'the journal of an owner with damaged records does not count': leaderRecovery(
     'isCertain && hasDamagedJournal(ack)',
     'isCertain && ack.damaged',

@@ -2,7 +2,6 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import { isValidNextReplicaSet, type PartitionConfig, type PartitionConfigs } from '../port/partition-config.js'
 import { storeErrorCode, storeErrorOf } from '../store/store-error.js'
-import { journalVersions } from '../strong/journal/journal-format.js'
 import type { StrongConfig } from '../strong/journal/strong-deps.js'
 import { readStrong, writeStrong } from '../strong/journal/strong-format.js'
 import type { StrongMessage } from '../strong/journal/strong-message.js'
@@ -24,6 +23,8 @@ const realModules: StrongModules = { StrongNode, isValidNextReplicaSet }
 export interface StrongClusterOptions {
   readonly modules?: StrongModules | undefined
   readonly config: StrongConfig
+  /** Whether members keep a backlog. Without one, a replica that needs trimmed entries gets a snapshot. */
+  readonly hasBacklog?: boolean | undefined
   /** The speed of each member's clock, as a multiple of real time. */
   readonly rates: readonly number[]
   /** Offset between the wall clocks of consecutive members. */
@@ -67,15 +68,15 @@ export abstract class StrongCluster {
   nowMs = 0
   readonly #modules: StrongModules
   readonly #clockSkewMs: number
-  #hasBlocks = false
-  #hasRepairs = false
+  readonly #hasBacklog: boolean
   /** Members that the others consider dead. `givenUp` has the members that an operator has given up as lost. */
   readonly dead: Set<MemberNumber> = new Set()
   readonly givenUp: Set<MemberNumber> = new Set()
 
-  constructor({ modules = realModules, config, rates, owners, clockSkewMs = 0 }: StrongClusterOptions) {
+  constructor({ modules = realModules, config, hasBacklog, rates, owners, clockSkewMs = 0 }: StrongClusterOptions) {
     this.#modules = modules
-    this.config = config
+    this.#hasBacklog = hasBacklog === true
+    this.config = { ...config, blockBytesMax: 0 }
     this.#clockSkewMs = clockSkewMs
     this.partitions = owners.map((each, i) => new CheckedPartition(i + 1, each, modules))
     this.partition = this.partitions[0]!
@@ -130,7 +131,7 @@ export abstract class StrongCluster {
       store,
       now: this.clock(member),
       isGone: () => false,
-      backlog: storage.backlog,
+      backlog: this.#hasBacklog ? storage.backlog : undefined,
       membership: {
         isDead: (other) => this.dead.has(other),
         isGivenUp: (other) => this.givenUp.has(other),
@@ -159,35 +160,14 @@ export abstract class StrongCluster {
         },
       },
     })
-    if (this.#hasBlocks) member.node.enableBlocks()
-    if (this.#hasRepairs) this.beginRepairs()
     for (const partition of this.partitions) partition.forget((id) => (id >> 2) % 8 === number)
     for (const [partition, { partitionConfigs, learners }] of member.knownConfigs)
       member.node.adopt(partition, partitionConfigs, learners, this.clock(member))
   }
 
-  /**
-   * Enables batched replication (one block of entries per follower and event loop turn) on all members, including after
-   * restarts.
-   */
+  /** Lets leaders send blocks. Until then, all entries take the general path, in appends. */
   enableBlocks(): void {
-    this.#hasBlocks = true
-    for (const { node } of this.members) node.enableBlocks()
-  }
-
-  /**
-   * Enables the recovery features of protocols 8 and 9 on all members:
-   * - Replicas repair only their corrupt key ranges.
-   * - Replicas retain the log entries that absent replicas have missed (`backlog`).
-   * - A replica takes a checkpoint before it erases what may be the last copy of a write.
-   */
-  beginRepairs(): void {
-    this.#hasRepairs = true
-    for (const { node } of this.members) {
-      node.raiseVersion(journalVersions.ranges)
-      node.backlog.isEnabled = true
-      node.lastCopySaver.isEnabled = true
-    }
+    Object.assign(this.config, { blockBytesMax: undefined })
   }
 
   /**

@@ -3,13 +3,9 @@ import { Violation } from './checked-partition.js'
 import type { StrongModules } from './strong-cluster.js'
 import { StrongHistory } from './strong-history.js'
 
-/**
- * Returns a scripted test cluster in which only members 1 and `other` have an acknowledged write. All three members
- * have journals of format version 2.
- */
+/** Returns a scripted test cluster in which only members 1 and `other` have an acknowledged write. */
 function withWriteAt(other: number, modules: StrongModules | undefined): StrongHistory {
   const history = new StrongHistory({ modules })
-  for (const { node } of history.members) node.raiseVersion()
   history.write(1)
   history.work(5, [1, other])
   return history
@@ -37,38 +33,16 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
 
   'an owner that has given up its damaged journal stays whole'(modules) {
     const history = withWriteAt(3, modules)
-    history.member(3).node.distrust([1])
+    history.startDamaged(3)
     history.deliver('append', 1, 3)
     history.work(5, [3])
     history.appoint(2)
     history.work(300, [2, 3])
   },
 
-  'an owner is whole again without the entries that it has given up'(modules) {
-    const history = new StrongHistory({ modules })
-    history.restartMachine(3, 1)
-    history.work(100, [1, 2, 3])
-    history.member(3).node.distrust([1])
-    history.work(100, [1, 2, 3])
-    history.write(1)
-    history.work(5, [1, 3])
-    history.member(3).node.distrust([1])
-    for (let times = 0; times < 2; times++) {
-      history.deliver(
-        'append',
-        1,
-        3,
-        ({ prevIndex, last, followerBoot }) => prevIndex === 0 && last === 1 && followerBoot > 0,
-      )
-      history.work(5, [3])
-    }
-    history.appoint(2)
-    history.work(300, [2, 3])
-  },
-
   'the journal of an owner with damaged records does not count'(modules) {
     const history = withWriteAt(3, modules)
-    history.member(3).node.distrust([1])
+    history.startDamaged(3)
     history.appoint(2)
     history.work(300, [2, 3])
     if (history.member(3).store.contents(1).a === undefined)

@@ -13,6 +13,7 @@ type Filter = (message: StrongMessage, to: MemberNumber) => boolean
 
 export interface StrongHistoryOptions extends Partial<StrongConfig> {
   readonly modules?: StrongModules | undefined
+  readonly hasBacklog?: boolean
   /** The clock rate of each member, where 1 is real time. */
   readonly rates?: readonly number[]
   readonly owners?: readonly MemberNumber[]
@@ -30,6 +31,7 @@ export class StrongHistory extends StrongCluster {
 
   constructor({
     modules,
+    hasBacklog,
     rates = [1, 1, 1],
     owners = rates.map((_, i) => i + 1),
     secondReplicas,
@@ -49,7 +51,7 @@ export class StrongHistory extends StrongCluster {
       scannedPerTurn: 1000,
     } as const
     const replicaSets = secondReplicas === undefined ? [owners] : [owners, secondReplicas]
-    super({ modules, rates, owners: replicaSets, config: { ...usual, ...config } })
+    super({ modules, hasBacklog, rates, owners: replicaSets, config: { ...usual, ...config } })
     for (const member of this.members) this.syncTopology(member)
     this.work(150, owners)
   }
@@ -62,6 +64,12 @@ export class StrongHistory extends StrongCluster {
   appoint(leader: MemberNumber, owners = this.partitionConfigs.at(-1)!.owners): void {
     this.partition.addConfig(leader, owners)
     this.syncTopology(this.member(leader))
+  }
+
+  /** Restarts the member with a journal that marks all records as `damaged`, although its entries are intact. */
+  startDamaged(number: MemberNumber): void {
+    this.member(number).storage.markRecordsDamaged()
+    this.start(this.member(number))
   }
 
   write(leader: MemberNumber, key = 'a'): void {

@@ -115,7 +115,6 @@ export class StrongLoad {
         healed: () => {},
       },
     })
-    node.enableBlocks()
     this.#replicas.push({ node, inbox })
   }
 

@@ -9,7 +9,7 @@ export interface StrongWorldOptions {
   readonly seed: number
   readonly modules?: StrongModules
   readonly hasBlocks?: boolean
-  /** Whether replicas repair only their corrupt key ranges (see `beginRepairs`). Such runs also get more corruption. */
+  /** Whether there is more corruption to repair, and members keep backlogs. */
   readonly hasRepairs?: boolean
   /** Whether checkpoints trim all entries that no replica needs, and stores throttle their writers. Needs `hasRepairs`. */
   readonly isSmall?: boolean
@@ -70,6 +70,8 @@ export class StrongWorld extends StrongCluster {
   #isQuiet = false
   readonly #storeRandom: SeededRandom
   readonly #storeFaultChance: number
+  /** Whether an offline repair marks whole replicas as `damaged`, as in journals before version 3. */
+  readonly #hasOldMarks: boolean
   /** The chance that a store is throttled in a given millisecond. */
   #throttleChance: number
 
@@ -95,7 +97,7 @@ export class StrongWorld extends StrongCluster {
       scannedPerTurn: random.pick([1, 1000]),
       ...(isSmall && { keptBytes: 1000, checkpointBytes: 5, earlyTrim: { bytesMin: 1, liveShare: 0 } }),
     }
-    super({ modules, config, rates, owners, clockSkewMs: random.pick([0, 0, 1000]) })
+    super({ modules, config, hasBacklog: hasRepairs, rates, owners, clockSkewMs: random.pick([0, 0, 1000]) })
     this.random = random
     for (const { storage } of this.members) storage.syncsImmediately = random.chance(0.5)
     this.#changes = random.chance(0.6)
@@ -112,13 +114,11 @@ export class StrongWorld extends StrongCluster {
     this.#delayMaxMs = random.pick([2, 20, 200])
     this.#storeRandom = new SeededRandom(seed ^ 0x5ca1ab1e)
     this.#storeFaultChance = this.#storeRandom.pick(hasRepairs ? [0, 0.02, 0.05, 0.2] : [0, 0, 0.01, 0.05])
-    if (this.#storeRandom.chance(0.7)) for (const { node } of this.members) node.raiseVersion()
+    this.#hasOldMarks = this.#storeRandom.chance(0.7) && !hasRepairs
     this.#throttleChance = isSmall ? this.#storeRandom.pick([0, 0.5, 0.95]) : 0
     if (hasBlocks) this.enableBlocks()
-    if (hasRepairs) {
-      this.beginRepairs()
+    if (hasRepairs)
       for (const { storage } of this.members) storage.backlog.bytesMax = this.#storeRandom.pick([0, 10, 1000, 1000])
-    }
     for (const member of this.members) this.#syncTopology(member)
   }
 
@@ -301,7 +301,7 @@ export class StrongWorld extends StrongCluster {
     } else if (kind === 'entry') member.storage.corrupt(random.next())
     else if (kind === 'scrub') member.store.scrub()
     else {
-      if (kind === 'repair') member.store.repair()
+      if (kind === 'repair') member.store.repair(this.#hasOldMarks)
       else member.store.loseTail(random.next())
       this.#restart(member)
     }

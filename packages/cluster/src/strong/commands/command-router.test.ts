@@ -204,8 +204,10 @@ test('no command outlives its deadline', () => {
   expect(of.replied).toEqual(['unavailable '])
 })
 
-test('a command whose reply is too long to be passed on has no effect', () => {
+test('a command whose reply is too long to be passed on has no effect, and goes to a worker thread', () => {
   const of = pair()
+  const started: unknown[] = []
+  Object.assign(of.router, { submitLarge: (command: unknown) => started.push(command) })
   of.leader.reply = 'x'.repeat(13 << 20)
   of.send('read', false)
   of.send('write')
@@ -213,7 +215,8 @@ test('a command whose reply is too long to be passed on has no effect', () => {
   of.arrive()
   expect(of.leader.done).toEqual([])
   of.answer()
-  expect(of.replied).toEqual(['too long ', 'too long '])
+  of.turn()
+  expect([of.replied, started.length]).toEqual([[], 1])
 })
 
 test('an answer to a command of an earlier process answers no other one', () => {
@@ -330,13 +333,13 @@ test('while too many bytes of commands wait, others are refused at once', () => 
   expect(of.replied).toEqual([])
 })
 
-test('a message with commands has a bounded length, and one that is too long for any ends at once', () => {
+test('a message with commands has a bounded length, and one that is too long for any waits for a worker thread', () => {
   const of = pair()
   const long = 'x'.repeat(600 << 10)
   for (const end of 'abc') of.submit(long + end)
   of.submit('x'.repeat(16 << 20))
   of.turn()
-  expect(of.replied).toEqual(['too long '])
+  expect(of.replied).toEqual([])
   of.arrive()
   expect(of.ran.map((command) => command.at(-1))).toEqual(['a', 'b'])
   of.turn()
@@ -474,7 +477,7 @@ describe('shared reads', () => {
   test('reads do not wait for one that runs in a worker thread', () => {
     const of = sharingPair()
     const started: unknown[] = []
-    Object.assign(of.router, { hasLargeCommands: true, submitLarge: (command: unknown) => started.push(command) })
+    Object.assign(of.router, { submitLarge: (command: unknown) => started.push(command) })
     for (const client of [1, 2]) of.from(client, `get ${'x'.repeat(13 << 20)}`)
     for (let i = 0; i < 4; i++) {
       of.turn()

@@ -121,7 +121,6 @@ export class CommandRouter implements PendingCommandHost {
   prefetch: PrefetchCommands | undefined
   runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
-  hasLargeCommands = false
   /**
    * Starts a command that is offloaded from its leader to a worker thread. The command must be answered in a later
    * event loop turn.
@@ -341,7 +340,7 @@ export class CommandRouter implements PendingCommandHost {
     const { isTooLong } = view
     if (mustWait || isTooLong) {
       this.#strong.abort()
-      if (mustWait || !this.hasLargeCommands) return mustWait ? 'submit' : 'too long'
+      if (mustWait) return 'submit'
     }
     const run = this.#commandOf(asker, replySlot, view.partition, command, writes, timeoutMs)
     if (isTooLong) {
@@ -726,7 +725,7 @@ export class CommandRouter implements PendingCommandHost {
    */
   #countFitting(leader: MemberNumber, route: Route): number {
     if (this.now.monotonicMs < (this.#fullUntilMs.get(leader) ?? 0)) return 0
-    if ((route.isStep || !this.hasLargeCommands) && route.waiting.some(isLong)) {
+    if (route.isStep && route.waiting.some(isLong)) {
       const long = route.waiting.filter(isLong)
       route.waiting = route.waiting.filter((command) => !isLong(command))
       for (const command of long) this.#reply(command, 'too long')

@@ -36,8 +36,6 @@ export interface PendingCommandHost {
   readonly prefetch: PrefetchCommands | undefined
   readonly runInPlace: RunInPlace | undefined
   readonly runStep: RunStep | undefined
-  /** Whether the cluster's protocol allows offloading oversized commands to a worker thread. */
-  readonly hasLargeCommands: boolean
   /** Delivers the result of a command submitted on this node. The methods below also apply only to such commands. */
   finish(command: Command, status: CommandStatus, reply: ByteRange, version: number): void
   answeredHere(run: Command, status: CommitOutcome): void
@@ -235,7 +233,7 @@ export class PendingCommands {
   }
 
   #tooLong(store: CommandView, pending: PendingCommand): void {
-    if (pending.isStep || !this.#host.hasLargeCommands) return void this.#reject(pending, 'too long')
+    if (pending.isStep) return void this.#reject(pending, 'too long')
     store.isHandedBack = true
     this.#rejectLaterCommands(pending)
     this.#finish(pending, 'large')

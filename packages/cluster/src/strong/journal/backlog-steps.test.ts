@@ -29,7 +29,7 @@ function setUp(storage = new ModelBacklog()) {
   } as unknown as StrongDeps
   const replica = Object.assign(modelReplica([1, 1, 1, 1, 2, 2, 2, 2], 7), { lastSynced: idOf('7/2') })
   const replicas = [undefined, replica]
-  const backlog = Object.assign(new Backlog(deps, replicas, storage), { isEnabled: true })
+  const backlog = new Backlog(deps, replicas, storage)
   const report = (member: number, number: number): void =>
     backlog.positions.receive(member, { kind: 'positionsResponse', applied: [0, number] })
   /** Copies, fsyncs and trims the entries up to `number`. */
@@ -136,13 +136,6 @@ describe('copying', () => {
       [false, 2],
       [true, 2],
     ])
-  })
-
-  test('is skipped before protocol 8', () => {
-    const { backlog, lines } = setUp()
-    backlog.isEnabled = false
-    backlog.prepare()
-    expect([backlog.copyBeforeTrim(8, false), backlog.bytes, lines]).toEqual([true, 0, []])
   })
 
   const noSpace =
@@ -342,7 +335,7 @@ test('a node reports its applied entries only once they are fsynced in its log',
 
 describe('a leader that has the entries 3/1 to 6/1 only in its backlog', () => {
   function trimmed(): ScriptedNode {
-    const script = scriptedLeader({ protocol: 8 })
+    const script = scriptedLeader({ hasBlocks: true })
     script.write(...'bcdef')
     script.receive(2, appendAck(1, 6, 6))
     script.receive(3, appendAck(1, 2, 1))

@@ -39,8 +39,6 @@ interface ChunkChain {
  */
 export class Backlog {
   readonly positions: ReplicaPositions
-  /** Whether the cluster protocol lets all members report how far their journals reach, which the backlog requires. */
-  isEnabled = false
   readonly #deps: StrongDeps
   readonly #replicas: readonly (Replica | undefined)[]
   readonly #storage: BacklogStorage | undefined
@@ -155,7 +153,7 @@ export class Backlog {
    * checkpoint begins.
    */
   prepare(): void {
-    if (this.isEnabled && this.#storage !== undefined) this.positions.request()
+    if (this.#storage !== undefined) this.positions.request()
   }
 
   /**
@@ -175,7 +173,7 @@ export class Backlog {
   copyBeforeTrim(offset: number, isUrgent: boolean): boolean {
     const storage = this.#storage
     this.#wakeAtMs = never
-    if (!this.isEnabled || storage === undefined) return true
+    if (storage === undefined) return true
     if (this.isLoading || (this.#copying === undefined && this.positions.isWaiting)) return false
     if (this.#copying === undefined) {
       this.#dueAtWritten = this.#deps.storage.written

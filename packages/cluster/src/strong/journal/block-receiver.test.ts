@@ -18,8 +18,7 @@ import { writeLock } from './transaction-format.js'
 import { WriteListBuilder } from './write-list.js'
 
 /** Returns a follower that has applied entry 1/1 in partitions 1 and 2. */
-const follower = (options?: ScriptOptions): ScriptedNode =>
-  scriptedFollower([1], 1, { protocol: 6, partitions: [1, 2], ...options })
+const follower = (options?: ScriptOptions): ScriptedNode => scriptedFollower([1], 1, { partitions: [1, 2], ...options })
 
 const commits = (number: number, committedAfter: number, committedUpTo: number, uncommitted: number[] = []) =>
   block(number, '', { committedAfter, committedUpTo, uncommitted })
@@ -91,7 +90,7 @@ describe('a follower refuses the entries of a block', () => {
       },
     ],
     ['during a snapshot', (script) => script.receive(1, chunk(1, '5/1', 0)), 1, '1/1'],
-    ['with damaged records', (script) => script.node.distrust([1])],
+    ['with a damaged journal', (script) => script.fork()],
     [
       "before the term's first entry is fsynced",
       (script) => {
@@ -107,10 +106,6 @@ describe('a follower refuses the entries of a block', () => {
     steps(script)
     script.turn()
     expect(script.receive(from, block(2, entries))).toEqual([`to ${from}: blockAck number=2 refused=[1]`])
-  })
-
-  test('while its journal has version 1', () => {
-    expect(follower({ protocol: 5 }).receive(1, block(1, '2/1'))).toEqual(['to 1: blockAck number=1 refused=[1]'])
   })
 })
 
@@ -134,7 +129,7 @@ test('an entry beyond the reserved time is acknowledged after the fsync of a new
 test('a follower that has discarded entries of a block needs them again for an intact log', () => {
   const script = follower()
   script.receive(1, block(1, '2/1 3/1'))
-  script.node.distrust([1])
+  script.fork()
   script.receive(1, append(1, '3/1'))
   const isIntactAfter = (terms: number[]): boolean => {
     script.receive(1, append(1, '0/0', terms, { followerBoot: 1 }))
@@ -185,22 +180,23 @@ describe('after the blocks [2/1 p2:2/1 3/1] and [p2:3/1]', () => {
       3,
     ],
     ['has promised a higher term', (script) => script.receive(3, prepare(2)), ['apply p2:2/1'], 1],
-    ['is damaged', (script) => script.node.distrust([1]), ['apply p2:2/1'], 1],
+    ['is damaged', (script) => script.fork(), [], 0],
     [
       'has discarded its journal and fetched only a part again',
       (script) => {
-        script.node.distrust([1])
+        script.fork()
         script.receive(1, append(1, '3/1'))
         script.receive(1, append(1, '0/0', [1], { commit: 1 }))
       },
-      ['apply p2:2/1'],
-      1,
+      [],
+      0,
     ],
   ])('a partition that %s gets only what it can apply', (_, steps, applies, count) => {
     const script = withTwoBlocks()
     steps(script)
     script.turn()
-    expect(script.receive(1, commits(3, 0, 1))).toEqual([...applies, `to 1: blockAck number=3 applied=${count}`])
+    const ack = `to 1: blockAck number=3${count > 0 ? ` applied=${count}` : ''}`
+    expect(script.receive(1, commits(3, 0, 1))).toEqual([...applies, ack])
   })
 
   test('a write that the store refuses leaves the commit indexes as they were', () => {

@@ -129,7 +129,7 @@ export class BlockReceiver {
   #tryFollowTerm(partition: number, leader: MemberNumber, term: number): boolean {
     const replica = this.#replicas[partition]
     const { storage } = this.#deps
-    if (replica === undefined || storage.version === 1 || replica.waiters.length > 0) return false
+    if (replica === undefined || replica.waiters.length > 0) return false
     const isSynced = Math.max(replica.promiseLsn, replica.termLsn) <= storage.syncedLsn
     const isCaughtUp =
       replica.hasIntactLog && replica.wasCaughtUp && hasIntactRecords(replica) && replica.journal.lastTerm === term

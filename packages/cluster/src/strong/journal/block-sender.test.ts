@@ -5,7 +5,7 @@ import { hiddenKind } from './locks.js'
 import { attemptId, writeLock } from './transaction-format.js'
 
 const leader = (options?: ScriptOptions): ScriptedNode =>
-  scriptedLeader({ protocol: 6, partitions: [1, 2], ...options })
+  scriptedLeader({ hasBlocks: true, partitions: [1, 2], ...options })
 const toBoth = (text: string, prefix = ''): string[] => [`${prefix}to 2: ${text}`, `${prefix}to 3: ${text}`]
 
 /** Writes a key in each of these partitions, and ends the turn. */
@@ -236,7 +236,6 @@ describe('a partition is not packed', () => {
 
   test.each<[string, ScriptOptions, (script: ScriptedNode) => void, boolean]>([
     ['unless all is well', {}, () => {}, true],
-    ['before protocol 6', { protocol: 5 }, () => {}, false],
     ['with machine durability', { durability: 'machine' }, () => {}, false],
     ['while a read waits', {}, (script) => script.get('b'), false],
     ['while a key is locked', {}, (script) => lock(script, [Buffer.from('\x01b')]), false],

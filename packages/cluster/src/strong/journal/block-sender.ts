@@ -91,8 +91,6 @@ const none: readonly never[] = []
  * follower `Progress`. Entries held only as bytes (packed) therefore need no timer other than their block's timeout.
  */
 export class BlockSender {
-  /** Whether the cluster protocol allows batched replication with `Block` messages. */
-  isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #leaderRole: LeaderRole
@@ -157,9 +155,9 @@ export class BlockSender {
    * batch acknowledgements alone, without an fsync at the leader.
    */
   #pack(replica: Replica): boolean {
-    const { self, storage, table } = this.#deps
+    const { self, table } = this.#deps
     const { partition, journal, commit } = replica
-    if (!this.isEnabled || replica.isDirty || commit < journal.last || storage.version === 1) return false
+    if (replica.isDirty || commit < journal.last) return false
     const { progress, termStartIndex, partitionConfig, reads, term } = replica.leaderState!
     if (this.#needsSync(replica) || replica.waiters.length > 0 || reads.length > 0 || replica.locks!.hasLockedKeys)
       return false
@@ -195,7 +193,7 @@ export class BlockSender {
    */
   #addUnpacked(replica: Replica, entry: SealedEntry): boolean {
     const { progress, termStartIndex, partitionConfig } = replica.leaderState!
-    if (!this.isEnabled || replica.commit < termStartIndex || progress.length === 0) return false
+    if (replica.commit < termStartIndex || progress.length === 0) return false
     const serial = this.#ring.add(entry)
     let added = 0
     for (const each of progress)
@@ -215,8 +213,8 @@ export class BlockSender {
   ): boolean {
     const { config, now } = this.#deps
     const { window } = queue
-    if (!window.isCaughtUp(partition, number, termStartIndex) || window.inFlightBytes >= config.messageBytes)
-      return false
+    const isFull = window.inFlightBytes >= (config.blockBytesMax ?? config.messageBytes)
+    if (isFull || !window.isCaughtUp(partition, number, termStartIndex)) return false
     const bytes = entryOverheadBytes + end - start
     queue.entries.push(serial)
     queue.bytes += bytes

@@ -70,7 +70,7 @@ test.each([
 )
 
 test('a leader closes the time that a majority has logged, but stays below its first uncommitted entry', () => {
-  const script = scriptedLeader({ protocol: 6 })
+  const script = scriptedLeader({ hasBlocks: true })
   script.run(10)
   expect(request(script)).toEqual(['to 2: timeFloor round=1 ms=110', 'to 3: timeFloor round=1 ms=110'])
   const closed = (): number => script.node.closeTime([1]).time

@@ -34,7 +34,7 @@ test('a follower applies a long stretch of its journal only as fast as the throt
 })
 
 test('blocks and appends keep their order while they wait, and behind those that wait', () => {
-  const script = scriptedFollower([1], 1, { protocol: 6 })
+  const script = scriptedFollower([1], 1)
   allow(script, 0)
   expect(script.receive(1, block(1, '2/1'), block(2, '3/1', { committedUpTo: 1 }))).toEqual([])
   allow(script, 1)
@@ -50,7 +50,7 @@ test('blocks and appends keep their order while they wait, and behind those that
 })
 
 test('a block that commits a long stretch stops at the throttle, and reports only what is applied', () => {
-  const script = scriptedFollower([1, 1, 1, 1], 1, { protocol: 6 })
+  const script = scriptedFollower([1, 1, 1, 1], 1)
   script.receive(1, block(1, '5/1 6/1'), block(2, '7/1'))
   allow(script, 2)
   expect(script.receive(1, block(3, '', { committedUpTo: 2 }))).toEqual([
@@ -61,7 +61,7 @@ test('a block that commits a long stretch stops at the throttle, and reports onl
 })
 
 test('of two committed blocks, the second is not applied if the first has throttled the store', () => {
-  const script = scriptedFollower([1], 1, { protocol: 6 })
+  const script = scriptedFollower([1], 1)
   script.receive(1, block(1, '2/1'), block(2, '3/1'))
   allow(script, 1)
   expect(script.receive(1, block(3, '', { committedUpTo: 2 }))).toEqual([
@@ -88,13 +88,13 @@ test('messages beyond the memory limit are dropped', () => {
   expect(script.turn().filter((line) => line.startsWith('log'))).toEqual(['log 2/1', 'log 3/1', 'log 4/1'])
 })
 
-test.each([5, 6] as const)(
-  'with protocol %i, a throttled leader answers its clients as the store takes their writes',
-  (protocol) => {
-    const script = scriptedLeader({ protocol })
+test.each([false, true])(
+  'a throttled leader answers its clients as the store takes their writes (blocks: %s)',
+  (hasBlocks) => {
+    const script = scriptedLeader({ hasBlocks })
     script.write('a', 'b', 'c')
     allow(script, 0)
-    const ack = protocol === 5 ? appendAck(1, 4) : blockAck(script.lastSent('block').number)
+    const ack = hasBlocks ? blockAck(script.lastSent('block').number) : appendAck(1, 4)
     expect(applied([...script.receive(2, ack), ...script.run(30)])).toEqual([])
     expect(script.readsNow('other')).toBe(true)
     allow(script, 2)

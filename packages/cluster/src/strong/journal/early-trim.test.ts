@@ -82,7 +82,7 @@ test('an absent replica holds back no more of the log than fixed sizes keep', ()
 
 /** Returns member 2, which has applied 30 of 31 entries. */
 function follower(options: ScriptOptions = {}) {
-  const script = scriptedFollower(Array(31).fill(1), 30, { protocol: 8, ...sizes, ...options })
+  const script = scriptedFollower(Array(31).fill(1), 30, { ...sizes, ...options })
   const report = (member: number, number: number) =>
     script.receive(member, { kind: 'positionsResponse', applied: [0, number] })
   /** Runs until the node is idle, and returns how many entries it has trimmed. */
@@ -112,19 +112,13 @@ test.each<[string, (follower: Follower) => unknown, number]>([
 })
 
 test('a partition whose configuration is not known yet keeps its entries', () => {
-  const script = new ScriptedNode(2, { protocol: 8, ...sizes })
+  const script = new ScriptedNode(2, { hasBlocks: true, ...sizes })
   script.run(100)
   script.receive(1, append(1, '0/0', Array(30).fill(1), { commit: 30 }))
   for (const member of [1, 3]) script.receive(member, { kind: 'positionsResponse', applied: [0, 30] })
   expect(script.run(idleMs).filter((line) => line.endsWith('trim'))).toEqual([])
   script.adopt([settled(1, 1)])
   expect(script.run(300).filter((line) => line.endsWith('trim'))).toHaveLength(1)
-})
-
-test('before protocol 8, the log keeps its fixed sizes', () => {
-  const { report, trimmed } = follower({ protocol: 6 })
-  for (const member of [1, 3]) report(member, 31)
-  expect(trimmed()).toBe(0)
 })
 
 test('positions are requested once per chunkRetryMs, but not while the log must stay for a dead member', () => {

@@ -30,10 +30,10 @@ export class EarlyTrim {
     this.#fileSize = earlyTrim && new LogFileSize(earlyTrim, checkpointBytes)
   }
 
-  /** Whether the store is small, and the cluster's protocol lets the members report their positions. */
+  /** Whether the store is small enough for early trims. */
   get isEnabled(): boolean {
     const { config, store } = this.#deps
-    if (config.earlyTrim === undefined || !this.#backlog.isEnabled) return false
+    if (config.earlyTrim === undefined) return false
     return Number.isFinite(fileBytesFor(config.earlyTrim, config.checkpointBytes, store.liveBytes, 0))
   }
 
@@ -41,7 +41,7 @@ export class EarlyTrim {
   poll(): void {
     const { storage, store, now, config, membership } = this.#deps
     this.isDue = false
-    if (this.#fileSize === undefined || !this.#backlog.isEnabled) return
+    if (this.#fileSize === undefined) return
     const fileBytes = this.#fileSize.update(now.monotonicMs, storage.written, store.liveBytes)
     storage.resize(fileBytes)
     const freesFile = (offset: number): boolean => storage.bytesBefore(offset) > fileBytes / 2

@@ -443,27 +443,9 @@ describe('a snapshot', () => {
   })
 })
 
-describe('before protocol 8, a follower with damaged records', () => {
-  test('deletes only the damaged range, and then offers the rest as a resume point', () => {
-    const script = scriptedFollower([1, 1, 1, 1], 3, { protocol: 6 })
-    expect(script.corrupt('k2')).toEqual(['damaged', 'state t1 commit=3 last=4 damaged', 'fsync'])
-    const resume = 'resume=(k2,k1\xff\xff\xff\xff,3,3/1)'
-    const lines = script.receive(1, append(1, '4/1'))
-    expect(lines.filter((line) => line !== 'remove k2')).toEqual([
-      'state t1 commit=3 last=4 lossy damaged',
-      'state t1 lossy partial',
-      'fsync store',
-      `state t1 lossy partial ${resume}`,
-    ])
-    expect(script.receive(1, append(1, '4/1'))).toEqual([`to 1: appendReject t1 after=4 ${resume}`])
-    expect(script.store.contents(1)).toEqual({ k1: '1', k3: '1' })
-  })
-
-  test('deletes all records if it has restarted and forgotten the range', () => {
-    const script = scriptedFollower([1, 1, 1], 3, { protocol: 6 })
-    script.corrupt('k2')
-    script.start()
-    expect(script.receive(1, append(1, '3/1')).at(-1)).toBe('to 1: appendReject t1 after=3')
-    expect(script.store.contents(1)).toEqual({})
-  })
+test('a follower whose journal marks its records as damaged deletes them all', () => {
+  const script = scriptedFollower([1, 1, 1], 3)
+  script.startDamaged()
+  expect(script.receive(1, append(1, '3/1')).at(-1)).toBe('to 1: appendReject t1 after=3')
+  expect(script.store.contents(1)).toEqual({})
 })

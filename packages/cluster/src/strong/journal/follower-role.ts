@@ -5,7 +5,7 @@ import { noRanges } from './key-ranges.js'
 import type { LastCopySaver } from './last-copy-saver.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
-import { type ResumePoint, type RetainedKeys, sameResumePoint } from './resume-point.js'
+import { sameResumePoint } from './resume-point.js'
 import { RangeDeleter } from './store-pass.js'
 import type { StorePasses } from './store-passes.js'
 import type { StrongDeps } from './strong-deps.js'
@@ -93,9 +93,6 @@ export class FollowerRole {
       !incomingSnapshot.complete
     )
       this.deleteRecords(replica)
-    // Do not reply while a damaged key range is being deleted. Only afterwards can the reply say which records are
-    // kept, and without that the leader would send a full snapshot.
-    if (replica.rangeDeleter?.retainedKeys !== undefined) return
     // Check the preceding entry. Below the commit index no check is needed, because the leader has all committed
     // entries.
     if (replica.partial || (prevIndex >= replica.commit && journal.termAt(prevIndex) !== prevTerm)) {
@@ -154,7 +151,7 @@ export class FollowerRole {
   #checkAppliedEntries(replica: Replica, prevIndex: number, prevTerm: number, entries: readonly Entry[]): boolean {
     const { journal, commit, maybeAppliedIndex, promisedTerm, partitionConfig } = replica
     if (replica.damaged) {
-      this.#discardDamagedState(replica)
+      this.discardState(replica)
       return true
     }
     const end = prevIndex + entries.length
@@ -228,39 +225,16 @@ export class FollowerRole {
   /** Discards the partition's journal and starts deleting its records. The promised term is kept. */
   discardState(replica: Replica): void {
     const isEmpty = replica.journal.last === 0 && !replica.partial && !replica.damaged
-    // A partition with an empty journal has no records, except any that the corruption resurrected. So only the damaged
-    // key range needs deleting.
-    const retainedKeys = replica.journal.last === 0 ? replica.intactKeys : undefined
     this.#data.discardState(replica)
     if (isEmpty) return
-    this.deleteRecords(replica, retainedKeys)
-    if (retainedKeys !== undefined || !replica.needsRepair) return
+    this.deleteRecords(replica)
+    if (!replica.needsRepair) return
     this.#data.save(replica, { damagedRanges: noRanges })
     replica.unrepaired = noRanges
   }
 
-  /**
-   * Discards a damaged replica's state (strong.md, rule 31). If the damage is confined to a known range, only that
-   * range is deleted, and the intact records then count as a partly received snapshot (strong.md, rule 38).
-   */
-  #discardDamagedState(replica: Replica): void {
-    const { intactKeys, commit, maybeAppliedIndex, journal } = replica
-    if (intactKeys === undefined || commit === 0) {
-      this.discardState(replica)
-      return
-    }
-    const number = Math.max(maybeAppliedIndex, commit)
-    const resume = { ...intactKeys, added: commit, newest: { number, term: journal.termAt(number)! } }
-    this.#data.discardState(replica)
-    this.deleteRecords(replica, intactKeys, resume)
-    replica.incomingSnapshot = { leader: 0, snapshot: 0, nextChunk: 0, complete: undefined }
-  }
-
-  /**
-   * Starts deleting the partition's records in the background, except for `retainedKeys`. When the deletion is done,
-   * `resume` is logged as the point from which a snapshot can continue.
-   */
-  deleteRecords(replica: Replica, retainedKeys?: RetainedKeys, resume?: ResumePoint): void {
+  /** Starts deleting the partition's records in the background. */
+  deleteRecords(replica: Replica): void {
     const { store } = this.#deps
     invariant(
       replica.partial,
@@ -275,9 +249,8 @@ export class FollowerRole {
       replica.storeLsn = store.ticket
       this.#markDirty(replica)
       store.sync()
-      this.#data.setResume(replica, resume)
     }
-    replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted, retainedKeys)
+    replica.rangeDeleter = new RangeDeleter(replica.partition, store, onDeleted)
     // At a voting replica, always delete without a rate limit. The partition may be unable to commit until this replica
     // has recovered, and a follower cannot tell whether that is so.
     replica.rangeDeleter.isUrgent = () => replica.isInConfig

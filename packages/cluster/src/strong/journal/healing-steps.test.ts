@@ -13,24 +13,20 @@ import {
 import { type ScriptedNode, scriptedFollower, scriptedLeader } from '../../testing/scripted-node.js'
 
 describe('corruption in the store', () => {
-  test.each([
-    [5, 'lossy damaged'],
-    [6, 'damaged'],
-    [8, 'ranges=[..]'],
-  ] as const)('with protocol %i is removed only after all partitions are durably marked as %s', (protocol, flags) => {
-    const script = scriptedFollower([1], 1, { protocol, partitions: [1, 2] })
+  test('is removed only after all partitions are durably marked', () => {
+    const script = scriptedFollower([1], 1, { partitions: [1, 2] })
     const discard = vi.spyOn(script.store, 'discardDamaged')
     script.storage.syncsImmediately = false
     expect(script.corrupt('k1')).toEqual([
       'damaged',
-      `state t1 commit=1 last=1 ${flags}`,
-      `state p2:t1 commit=1 last=1 ${flags}`,
+      'state t1 commit=1 last=1 ranges=[..]',
+      'state p2:t1 commit=1 last=1 ranges=[..]',
       'fsync',
     ])
     expect([script.run(50), discard.mock.calls.length, script.node.damagedPartitions]).toEqual([[], 0, 2])
     script.storage.completeSync()
     script.turn()
-    expect([discard.mock.calls.map(([checksAll]) => checksAll), script.node.isHealing]).toEqual([[false], true])
+    expect([discard.mock.calls.length, script.node.isHealing]).toEqual([1, true])
     script.run(4999)
     expect(discard).toHaveBeenCalledTimes(1)
     script.run(1)
@@ -39,22 +35,19 @@ describe('corruption in the store', () => {
     expect([script.node.isHealing, script.corrupt('k1')[0]]).toEqual([false, 'damaged'])
     script.storage.completeSync()
     script.turn()
-    // Before protocol 8, a second corruption during the recovery makes the store verify all its files.
-    expect(discard.mock.calls.map(([checksAll]) => checksAll)).toEqual([false, false, protocol < 8])
+    expect(discard).toHaveBeenCalledTimes(3)
   })
 
-  test.each([
-    [6, []],
-    [8, ['log 2/1', 'log 3/1', 'to 1: appendAck t1 match=2 applied=1', 'to 1: blockAck number=1']],
-  ] as const)('with protocol %i lets entries pass or not while it is removed, but no snapshot', (protocol, lines) => {
-    const script = scriptedFollower([1], 1, { protocol })
+  test('lets entries pass while it is removed, but no snapshot', () => {
+    const lines = ['log 2/1', 'log 3/1', 'to 1: appendAck t1 match=2 applied=1', 'to 1: blockAck number=1']
+    const script = scriptedFollower([1], 1)
     script.storage.syncsImmediately = false
     script.corrupt('k1')
     expect(script.receive(1, append(1, '1/1', [1]), block(1, '3/1'), chunk(1, '9/1', 0))).toEqual(lines)
   })
 
-  test('with protocol 8 is removed before a replica with a damaged journal discards its records', () => {
-    const script = scriptedFollower([1], 1, { protocol: 8 })
+  test('is removed before a replica with a damaged journal discards its records', () => {
+    const script = scriptedFollower([1], 1)
     script.storage.damage(0, 1)
     script.start()
     script.storage.syncsImmediately = false
@@ -62,19 +55,22 @@ describe('corruption in the store', () => {
     expect([script.receive(1, append(1, '1/1')), script.node.status(1)!.partial]).toEqual([[], false])
   })
 
-  test('during a deletion makes that begin again', () => {
-    const script = scriptedFollower([1, 1, 1], 3, { protocol: 6, passBytesPerSecond: 1000 })
+  test('during a deletion lets that end', () => {
+    const script = scriptedFollower([1, 1, 1], 3, { passBytesPerSecond: 1000 })
     expect(script.adopt([settled(2, 1, [1, 3])]).at(-1)).toBe('remove k1')
     script.node.distrust([1])
-    expect([script.turn(), script.node.held]).toEqual([['fsync'], { storePassReaders: 1 }])
+    expect([script.turn(), script.node.held]).toEqual([
+      ['state t2 partial ranges=[..]', 'fsync'],
+      { repairs: 1, storePassReaders: 1 },
+    ])
     script.run(200)
     expect([script.store.contents(1), script.node.status(1)!.partial, script.node.held]).toEqual([{}, false, {}])
   })
 
   test('that was found in this turn is already reported in a promise', () => {
-    const script = scriptedFollower([1], 1, { protocol: 6 })
+    const script = scriptedFollower([1], 1)
     script.store.damage = 'a record'
-    expect(script.receive(3, prepare(2)).at(-1)).toBe('to 3: prepareAck t2 last=1/1 damaged')
+    expect(script.receive(3, prepare(2)).at(-1)).toBe('to 3: prepareAck t2 last=1/1')
   })
 
   test('stays while the node is the only replica in any configuration of a partition', () => {
@@ -110,7 +106,7 @@ describe('corruption in the store', () => {
   })
 
   test('makes a leader commit its pending write, serve nothing more, and step down', () => {
-    const script = scriptedLeader({ protocol: 6 })
+    const script = scriptedLeader({ hasBlocks: true })
     script.hidden.add('block')
     script.write('a')
     script.corrupt('b')
@@ -119,18 +115,28 @@ describe('corruption in the store', () => {
     expect(script.run(20)).toEqual(['20 to 2: leaseRelease t1', '20 to 3: leaseRelease t1'])
   })
 
-  test('makes a replica with half a snapshot delete its records', () => {
-    const script = scriptedFollower([], 0, { protocol: 6 })
+  test('lets a replica with half a snapshot keep it, and repair it later', () => {
+    const script = scriptedFollower([], 0)
     script.receive(1, chunk(1, '9/1', 0, { writes: writesOf('a=1') }))
     script.node.distrust([1])
-    expect([script.turn(), script.node.held]).toEqual([['fsync', 'remove a', 'fsync store', 'state t1'], {}])
+    expect([script.turn(), script.node.held]).toEqual([
+      ['state t1 partial ranges=[..]', 'fsync'],
+      { incomingSnapshots: 1, repairs: 1 },
+    ])
   })
+})
+
+test('a forked journal makes a replica with half a snapshot delete its records', () => {
+  const script = scriptedFollower([], 0)
+  script.receive(1, chunk(1, '9/1', 0, { writes: writesOf('a=1') }))
+  script.fork()
+  expect([script.store.contents(1), script.node.status(1)!.partial]).toEqual([{}, false])
 })
 
 describe('a partition counts as damaged', () => {
   function discarded(): ScriptedNode {
-    const script = scriptedFollower([1], 1, { protocol: 6, partitions: [1, 2] })
-    script.node.distrust([1, 2])
+    const script = scriptedFollower([1], 1, { partitions: [1, 2] })
+    script.startDamaged()
     script.receive(1, append(1, '1/1'), append(1, '1/1', [], { partition: 2 }))
     return script
   }
@@ -138,26 +144,26 @@ describe('a partition counts as damaged', () => {
   test('until its log is intact again, and the node reports the last recovery', () => {
     const script = discarded()
     expect([script.run(25), script.node.damagedPartitions]).toEqual([[], 2])
-    script.receive(1, append(1, '0/0', [1], { followerBoot: 1 }))
+    script.receive(1, append(1, '0/0', [1], { followerBoot: 2 }))
     expect([script.run(25), script.node.damagedPartitions]).toEqual([[], 1])
     script.adopt([settled(2, 1, [1, 3])], [], 2)
     expect([script.run(50), script.node.damagedPartitions]).toEqual([['25 healed'], 0])
   })
 
-  test.each<[string, 6 | 8, (script: ScriptedNode) => void, number]>([
-    ['with damaged records', 6, (script) => script.node.distrust([1]), 1],
-    ['with damaged ranges', 8, (script) => script.node.distrust([1]), 1],
+  test.each<[string, number[], (script: ScriptedNode) => void, number]>([
+    ['with damaged records', [1], (script) => script.startDamaged(), 1],
+    ['with damaged ranges', [1], (script) => script.node.distrust([1]), 1],
     [
       'with a lossy log during a snapshot',
-      6,
+      [],
       (script) => script.losePower().concat(script.receive(1, chunk(1, '9/1', 0))),
       1,
     ],
-    ['but not with only a lossy log', 6, (script) => script.losePower(), 0],
-    ['but not with only half a snapshot', 6, (script) => script.receive(1, chunk(1, '9/1', 0)), 0],
-  ])('after a restart %s', (_, protocol, steps, count) => {
-    const script = scriptedFollower([], 0, { protocol })
-    script.receive(1, append(1, '0/0', protocol === 8 ? [1] : []))
+    ['but not with only a lossy log', [], (script) => script.losePower(), 0],
+    ['but not with only half a snapshot', [], (script) => script.receive(1, chunk(1, '9/1', 0)), 0],
+  ])('after a restart %s', (_, terms, steps, count) => {
+    const script = scriptedFollower([], 0)
+    script.receive(1, append(1, '0/0', terms))
     steps(script)
     script.start()
     expect(script.node.damagedPartitions).toBe(count)
@@ -167,7 +173,7 @@ describe('a partition counts as damaged', () => {
     [[1, 2, 3], 1],
     [[1, 3], 0],
   ])('during a snapshot that will need a repair only at a voting replica (%j)', (owners, count) => {
-    const script = scriptedFollower([], 0, { protocol: 8 })
+    const script = scriptedFollower([], 0)
     script.adopt([settled(2, 1, owners)], [2])
     script.receive(1, chunk(2, '9/1', 0))
     script.node.distrust([1])
@@ -179,7 +185,7 @@ describe('a partition counts as damaged', () => {
 describe('an unreadable entry', () => {
   /** Returns a restarted follower, which has cached nothing. Its journal is 1/1 to 3/1, committed up to 2. */
   function withUnreadable(number: number): ScriptedNode {
-    const script = scriptedFollower([1, 1, 1], 2, { protocol: 6 })
+    const script = scriptedFollower([1, 1, 1], 2, { hasBacklog: false })
     script.receive(3, prepare(2))
     script.start()
     const { journal } = [...script.storage.stored()][0]!
@@ -228,13 +234,12 @@ describe('an unreadable entry', () => {
   })
 })
 
-test('before protocol 8, a corrupt log makes all partitions with other replicas damaged, and a leader steps down at once', () => {
-  const script = scriptedLeader({ protocol: 6 })
+test('a forked journal makes all partitions with other replicas damaged, and a leader steps down at once', () => {
+  const script = scriptedLeader({ hasBlocks: true })
   script.adopt([config(1, 1, [1])], [], 2)
   script.write('a')
-  script.node.distrustJournal()
-  expect(script.turn().slice(0, 3)).toEqual(['state t1 commit=1 last=2 lossy damaged', 'fsync', 'fsync store'])
-  expect(script.node.ownCopies).toMatchObject([
+  expect(script.fork()).toContain('state t1 commit=1 last=2 lossy damaged')
+  expect(script.node.ownCopies.slice(0, 2)).toMatchObject([
     { damaged: true, leads: false },
     { damaged: false, leads: true },
   ])
@@ -243,11 +248,7 @@ test('before protocol 8, a corrupt log makes all partitions with other replicas 
 test('a node that cannot log its distrust says so', () => {
   const script = scriptedFollower([1], 1)
   script.storage.isFull = true
-  expect([script.node.distrust([1]), script.node.distrustJournal(), script.node.damagedPartitions]).toEqual([
-    false,
-    false,
-    0,
-  ])
+  expect([script.node.distrust([1]), script.node.damagedPartitions]).toEqual([false, 0])
 })
 
 describe('the checkpoint of a last copy', () => {

@@ -5,8 +5,6 @@ import { allKeys, rangesOf, unionOf } from './key-ranges.js'
 import type { LeaderRole } from './leader-role.js'
 import type { Replica } from './replica.js'
 import type { ReplicaData } from './replica-data.js'
-import { keysOutside } from './resume-point.js'
-import { keepsLogIntact, repairsInPlace } from './store-loss.js'
 import type { StrongDeps } from './strong-deps.js'
 
 /** Delay before asking the store again to remove its corruption, if it failed, for example because the disk is full. */
@@ -36,8 +34,7 @@ export interface HealingNode {
  * after that is fsynced does the store remove the corruption and report which keys it lost. A crash in between can make
  * the node repair too much, but never too little.
  *
- * `RangeRepair` then fetches the lost keys. Before protocol 8, each partition instead discards its journal and gets
- * those keys in a snapshot.
+ * `RangeRepair` then fetches the lost keys.
  */
 export class Healing {
   readonly #deps: StrongDeps
@@ -52,16 +49,12 @@ export class Healing {
   readonly #soleReplicaPartitions = new Set<number>()
   /** Partitions that were damaged and have not fully recovered yet. */
   readonly #recovering = new Set<Replica>()
-  /** Partitions whose only problem is the corruption that the store is currently removing. */
-  #otherwiseIntact = new Set<Replica>()
   /**
    * Journal LSN that must be fsynced before the partitions are durably marked as damaged, or `undefined` if they are
    * not marked yet.
    */
   #lsn: number | undefined
   #discardsAtMs = 0
-  /** Whether the store must verify all its files before it removes the corruption. */
-  #checksAll = false
   /** Whether the current corruption has been reported through `sink.damaged`. */
   #isReported = false
 
@@ -103,27 +96,18 @@ export class Healing {
     store.willHeal = this.#lsn !== undefined || this.#soleReplicaPartitions.size === 0
   }
 
-  /**
-   * Marks all records of the partition as damaged, and stops serving it. Pass false for `isJournalIntact` if its
-   * entries are suspect too.
-   */
-  distrust(replica: Replica, isJournalIntact = true): void {
-    const { partial, hasIntactLog } = replica
-    if (isJournalIntact && repairsInPlace(this.#deps.storage)) {
-      this.#markAllKeys(replica)
-      replica.unrepaired = allKeys
-      return
-    }
-    replica.intactKeys = undefined
-    this.#otherwiseIntact.delete(replica)
-    if (partial) this.#followerRole.deleteRecords(replica)
-    else
-      this.#data.save(replica, {
-        damaged: true,
-        hasIntactLog: hasIntactLog && isJournalIntact && keepsLogIntact(this.#deps.storage),
-      })
+  /** Marks all records of the partition for repair, and stops serving it. */
+  distrust(replica: Replica): void {
+    this.#markAllKeys(replica)
+    replica.unrepaired = allKeys
+  }
+
+  /** Marks the partition's journal as damaged, and with it the records. */
+  #distrustEntries(replica: Replica): void {
+    if (replica.partial) this.#followerRole.deleteRecords(replica)
+    else this.#data.save(replica, { damaged: true, hasIntactLog: false })
     replica.storeLsn = 0
-    this.#stopServing(replica, isJournalIntact)
+    this.#stopServing(replica, false)
   }
 
   #markAllKeys(replica: Replica): void {
@@ -148,9 +132,9 @@ export class Healing {
    * Marks all journal entries of this node as untrustworthy. Every partition that has another replica is fetched again
    * from scratch.
    */
-  distrustJournal(): void {
+  #distrustJournal(): void {
     for (const replica of this.#node.replicas())
-      if (!this.#soleReplicaPartitions.has(replica.partition)) this.distrust(replica, false)
+      if (!this.#soleReplicaPartitions.has(replica.partition)) this.#distrustEntries(replica)
     this.#followerRole.isForked = false
     this.#data.dropLog()
     this.#deps.storage.sync()
@@ -169,7 +153,7 @@ export class Healing {
       if (number <= commit) journal.trimUpTo(number)
       else {
         // If this write fails, the entry stays in the journal, and the next read finds the corruption again.
-        this.distrust(replica, false)
+        this.#distrustEntries(replica)
         this.#data.truncateAfter(replica, number - 1)
         replica.recoveredCommit = Math.min(replica.recoveredCommit, number - 1)
       }
@@ -189,44 +173,26 @@ export class Healing {
    */
   work(): void {
     const { store, storage, sink, now } = this.#deps
-    if (this.#followerRole.isForked) this.distrustJournal()
+    if (this.#followerRole.isForked) this.#distrustJournal()
     if (store.damage === undefined) return
     if (!this.#isReported) sink.damaged(store.damage, store.willHeal)
     this.#isReported = true
     if (!store.willHeal) return
     if (this.#lsn === undefined) {
-      this.#markPartitions()
+      for (const replica of this.#node.replicas()) this.#markAllKeys(replica)
       storage.sync()
       this.#lsn = storage.lsn
       this.#discardsAtMs = 0
     }
     if (storage.syncedLsn < this.#lsn || now.monotonicMs < this.#discardsAtMs) return
     this.#discardsAtMs = now.monotonicMs + discardAgainMs
-    store.discardDamaged(this.#checksAll, (lost) => this.#discarded(lost))
-  }
-
-  #markPartitions(): void {
-    if (repairsInPlace(this.#deps.storage)) {
-      for (const replica of this.#node.replicas()) this.#markAllKeys(replica)
-      this.#otherwiseIntact.clear()
-      this.#checksAll = false
-      return
-    }
-    // Normally, a partition can keep its records outside the corrupt key range. If earlier corruption is still being
-    // repaired, those records may be bad too, so no partition keeps them. In that case the store also verifies all its
-    // files.
-    const intact = this.#recovering.size > 0 ? [] : [...this.#node.replicas()].filter(({ partial }) => !partial)
-    for (const replica of this.#node.replicas()) this.distrust(replica)
-    this.#otherwiseIntact = new Set(intact)
-    this.#checksAll = intact.length === 0
+    store.discardDamaged((lost) => this.#discarded(lost))
   }
 
   #discarded(lost: LostKeys | undefined): void {
     const ranges = rangesOf(lost)
     for (const replica of this.#node.replicas())
       if (replica.needsRepair) replica.unrepaired = unionOf(replica.unrepaired, ranges)
-    const intactKeys = lost && keysOutside(lost)
-    for (const replica of this.#otherwiseIntact) replica.intactKeys = intactKeys
     this.#lsn = undefined
     this.#isReported = false
     this.#deps.store.willHeal = this.#soleReplicaPartitions.size === 0

@@ -42,11 +42,10 @@ test('a follower without an intact log asks each known leader to probe it, until
 })
 
 test('a follower with damaged records asks its leader to probe it, but a damaged leader does not ask itself', () => {
-  const lines = [scriptedFollower([1], 1, { protocol: 6 }), scriptedLeader({ protocol: 6 })].map((script) => {
-    script.node.distrust([1])
-    script.turn()
-    script.hidden.clear()
-    return script.run(25)
+  const lines = [scriptedFollower([1], 1), scriptedLeader({ hasBlocks: true })].map((script) => {
+    script.fork()
+    script.hidden.delete('resyncRequest')
+    return script.run(25).filter((line) => line.includes('to 1: resyncRequest'))
   })
   expect(lines).toEqual([['25 to 1: resyncRequest'], []])
 })

@@ -85,7 +85,7 @@ function randomMessage(random: SeededRandom, { node, sent, nowMs }: ScriptedNode
 function play(seed: number): void {
   const random = new SeededRandom(seed)
   const checkpointBytes = random.pick([8, 1000])
-  const options = { protocol: random.pick([5, 6, 9] as const), checkpointBytes, keptBytes: 0 }
+  const options = { hasBlocks: random.pick([false, true, true]), checkpointBytes, keptBytes: 0 }
   const script = random.chance(0.5) ? scriptedLeader(options) : scriptedFollower([1, 2, 2], 2, options)
   const earlier: (readonly [number, StrongMessage])[] = []
   for (let step = 0; step < 100; step++) {

@@ -90,7 +90,7 @@ test('a follower stops before it deletes complete records', () => {
 })
 
 test('a node stops before it trims an entry that its store has not fsynced', () => {
-  const { script } = follower({ keptBytes: 0, checkpointBytes: 10 })
+  const { script } = follower({ keptBytes: 0, checkpointBytes: 10, hasBacklog: false })
   vi.spyOn(PartitionJournal.prototype, 'offsetAfter').mockReturnValue(undefined)
   const checkpoint = (): void => {
     script.receive(1, append(2, '3/2', Array(10).fill(2)))
@@ -101,12 +101,12 @@ test('a node stops before it trims an entry that its store has not fsynced', () 
 })
 
 test.each([
-  [5, { number: 3 }, 'new entry 3 must follow the last entry 1'],
-  [6, { number: 1 }, 'new entry 1 must follow the last entry 1'],
-  [5, { term: 0 }, "a command's entry must have the promised term 1, not 0"],
-  [6, { term: 2 }, "a command's entry must have the promised term 1, not 2"],
-] as const)('a leader with protocol %i stops before it appends an entry with %j', (protocol, change, rule) => {
-  const { script } = leader({ protocol })
+  [false, { number: 3 }, 'new entry 3 must follow the last entry 1'],
+  [true, { number: 1 }, 'new entry 1 must follow the last entry 1'],
+  [false, { term: 0 }, "a command's entry must have the promised term 1, not 0"],
+  [true, { term: 2 }, "a command's entry must have the promised term 1, not 2"],
+] as const)('a leader (blocks: %s) stops before it appends an entry with %j', (hasBlocks, change, rule) => {
+  const { script } = leader({ hasBlocks })
   const { seal } = LeaderRole.prototype
   vi.spyOn(LeaderRole.prototype, 'seal').mockImplementation(function (this: LeaderRole) {
     return Object.assign(seal.call(this), change)
@@ -133,14 +133,14 @@ test('a leader stops before it commits an entry that only half of the replicas h
 })
 
 test('a leader stops before it applies an uncommitted entry of a block', () => {
-  const { script } = leader({ protocol: 6 })
+  const { script } = leader({ hasBlocks: true })
   script.write('a')
   vi.spyOn(EntryRing.prototype, 'markCommitted').mockImplementation(() => {})
   expectBroken(() => script.receive(2, blockAck(1)), 'partition 1: entry 2 must be committed before it is applied')
 })
 
 test('a leader stops before it counts an entry of a block as applied twice', () => {
-  const { script, replica } = leader({ protocol: 6 })
+  const { script, replica } = leader({ hasBlocks: true })
   script.write('a')
   script.store.onApply = () => Object.assign(replica, { commit: 2 })
   expectBroken(

@@ -75,7 +75,7 @@ test('a journal says its version, and a newer one is refused', () => {
     replayRecord(reader, 0, replay)
     return replay
   }
-  expect(written((writer) => writeVersion(writer, 2))).toBe('0502')
+  expect(written(writeVersion)).toBe('0503')
   expect(replayed('0502').version).toBe(2)
   expect(replayed(records.store)).toMatchObject({ version: 1, storeSequence: 1000, syncedSequence: undefined })
   expect(() => replayed('0504')).toThrow('format version 4')

@@ -12,17 +12,8 @@ import { writeWrites } from './write-list.js'
 
 /* Encodes the records of a node's journal log. See docs/internals/cluster/strong-formats.md#journal-format. */
 
-/** The journal format version that introduced each feature. A log without a version record is version 1. */
-export const journalVersions = {
-  /**
-   * Several journal records can be packed into one log record (a block). Also, a partition's state can say that its
-   * store records are corrupt although its log is complete.
-   */
-  blocks: 2,
-  /** A partition's state record may list corrupt key ranges. */
-  ranges: 3,
-} as const
-const journalVersion = journalVersions.ranges
+/** The version that is written. Earlier ones are read. A log without a version record is version 1. */
+export const journalVersion = 3
 
 const recordType = {
   state: 0,
@@ -107,9 +98,9 @@ export function writeStoreSequence(writer: ByteWriter, sequence: number, syncedS
   writer.varint(syncedSequence)
 }
 
-export function writeVersion(writer: ByteWriter, version: number): void {
+export function writeVersion(writer: ByteWriter): void {
   writer.u8(recordType.version)
-  writer.varint(version)
+  writer.varint(journalVersion)
 }
 
 /**

@@ -30,10 +30,6 @@ export interface JournalStorage {
   readonly isDamaged: boolean
   /** Sets `isDamaged`, because the log is an old copy. Call it before `stored`. */
   markDamaged(): void
-  /** The log's format version. See `journalVersions`. */
-  readonly version: number
-  /** Raises the format version. Call it only once no member needs an earlier version. */
-  raiseVersion(version?: number): void
   /**
    * Records that recovery from a power loss or log corruption is complete: the saved state of every partition now
    * reflects `hadPowerLoss` and `isDamaged`.
@@ -62,7 +58,6 @@ export interface JournalStorage {
   append(partition: number, before: EntryId, entry: Entry, commit: number): number
   /**
    * Appends entries that are encoded as in block-format.ts, atomically, and returns the log offset of the first entry.
-   * Requires format version 2.
    */
   appendBlock(bytes: Uint8Array, start: number, end: number): number
   /**
@@ -127,7 +122,7 @@ export interface PartitionState {
   readonly resume?: ResumePoint | undefined
   /** Whether the records are untrustworthy. If `hasIntactLog` is false, parts of the journal may be lost too. */
   readonly damaged: boolean
-  /** Key ranges in which records may be missing, stale or resurrected. Since format version 3. */
+  /** Key ranges in which records may be missing, stale or resurrected. */
   readonly damagedRanges?: KeyRanges | undefined
 }
 
@@ -207,9 +202,9 @@ export interface StrongStore {
   /** Whether the node will respond to corruption by calling `discardDamaged`. Set by the node. */
   willHeal: boolean
   /**
-   * Removes the corruption found so far or, with `checksAll`, verifies all files and removes all corruption. When
-   * finished, possibly synchronously, it clears `damage` and calls `done` in one step. Records with the `lost` keys may
-   * be missing, stale or resurrected. If `lost` is `undefined`, any key may be affected.
+   * Removes the corruption found so far. When finished, possibly synchronously, it clears `damage` and calls `done` in
+   * one step. Records with the `lost` keys may be missing, stale or resurrected. If `lost` is `undefined`, any key may
+   * be affected.
    */
-  discardDamaged(checksAll: boolean, done: (lost: LostKeys | undefined) => void): void
+  discardDamaged(done: (lost: LostKeys | undefined) => void): void
 }

@@ -90,13 +90,6 @@ test.each(['process', 'machine'])('an owner whose %s ends during the checkpoint 
   expect([checkpointsWith(history, 2, 'last'), member.node.damagedPartitions]).toEqual([[true], 0])
 })
 
-test('before protocol 9, no leader asks for a checkpoint or waits for one', () => {
-  const history = withDamagedJournals(3, [1, 2])
-  for (const { node } of history.members) node.lastCopySaver.isEnabled = false
-  history.run(1500)
-  for (const { store, node } of history.members) expect([store.checkpoints, node.damagedPartitions]).toEqual([[], 0])
-})
-
 test('a learner saves a write that its leader has lost in a power cut, before it starts over', () => {
   const history = new StrongHistory({ rates: [1, 1], owners: [1] })
   const { storage } = history.member(1)

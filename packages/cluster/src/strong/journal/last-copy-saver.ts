@@ -14,8 +14,6 @@ const retryDelayFactor = 5
  * them again.
  */
 export class LastCopySaver {
-  /** Whether the cluster protocol allows the `SaveRecords` message. */
-  isEnabled = false
   readonly #deps: StrongDeps
   readonly #data: ReplicaData
   readonly #replicas: () => Iterable<Replica>

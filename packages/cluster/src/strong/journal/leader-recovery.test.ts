@@ -19,6 +19,7 @@ import type { PrepareAck, StrongMessage } from './strong-message.js'
 
 const lossy = { hasIntactLog: false }
 const damagedJournal = { hasIntactLog: false, damaged: true }
+const savedJournal = { ...damagedJournal, hasSavedRecords: true }
 const saveRecords = (term: number): StrongMessage => ({ kind: 'saveRecords', partition: 1, term })
 
 /** Corrupts the first record of the log, and restarts the node. */
@@ -117,7 +118,7 @@ describe('a replica that is asked for a promise', () => {
   })
 
   test('with a damaged journal supplies no entries, and saves its records on request', () => {
-    const script = scriptedFollower([1, 1], 0, { protocol: 9 })
+    const script = scriptedFollower([1, 1], 0)
     damageJournal(script)
     expect(script.receive(3, prepare(2)).at(-1)).toBe('to 3: prepareAck t2 last=2/1 lossy damaged')
     expect(script.receive(3, fetchEntries(2, '0/0'), saveRecords(1), saveRecords(3))).toEqual([])
@@ -127,12 +128,8 @@ describe('a replica that is asked for a promise', () => {
     expect(script.receive(3, saveRecords(2))).toEqual(['to 3: prepareAck t2 last=2/1 lossy damaged saved'])
   })
 
-  test.each([
-    [9, false],
-    [8, true],
-  ] as const)('saves no records with protocol %i if the damage of its journal is %s', (protocol, isDamaged) => {
-    const script = scriptedFollower([1], 1, { protocol })
-    if (isDamaged) damageJournal(script)
+  test('saves no records if its journal is intact', () => {
+    const script = scriptedFollower([1], 1)
     script.receive(3, prepare(2))
     expect(script.receive(3, saveRecords(2))).toEqual([])
   })
@@ -218,8 +215,8 @@ describe('an appointed leader', () => {
     [
       'two damaged journals',
       [
-        [3, prepareAck(3, '4/2', damagedJournal)],
-        [1, prepareAck(3, '5/2', damagedJournal)],
+        [3, prepareAck(3, '4/2', savedJournal)],
+        [1, prepareAck(3, '5/2', savedJournal)],
       ],
       leads('3/2', 4),
     ],
@@ -227,7 +224,7 @@ describe('an appointed leader', () => {
       'two equal journals, the first with damaged records',
       [
         [3, prepareAck(3, '4/2', lossy)],
-        [3, prepareAck(3, '4/2', { ...lossy, damaged: true })],
+        [3, prepareAck(3, '4/2', savedJournal)],
         [1, prepareAck(3, '4/2', lossy)],
       ],
       fetches(1),
@@ -295,22 +292,16 @@ describe('an appointed leader', () => {
     expect(script.node.ownCopies[0]!.leads).toBe(isEnough)
   })
 
-  test.each([
-    [9, ['to 3: saveRecords t3']],
-    [8, leads('3/2', 4)],
-  ] as const)(
-    'with protocol %i and too few intact logs, first lets damaged replicas save their records',
-    (protocol, lines) => {
-      const script = appointed({ protocol })
-      script.receive(1, prepareAck(3, '3/2', lossy))
-      expect(script.receive(3, prepareAck(3, '9/2', damagedJournal))).toEqual(lines)
-      script.receive(3, prepareAck(3, '9/2', { ...damagedJournal, hasSavedRecords: true }))
-      expect(script.node.ownCopies[0]!.leads).toBe(true)
-    },
-  )
+  test('with too few intact logs, first lets damaged replicas save their records', () => {
+    const script = appointed()
+    script.receive(1, prepareAck(3, '3/2', lossy))
+    expect(script.receive(3, prepareAck(3, '9/2', damagedJournal))).toEqual(['to 3: saveRecords t3'])
+    script.receive(3, prepareAck(3, '9/2', { ...damagedJournal, hasSavedRecords: true }))
+    expect(script.node.ownCopies[0]!.leads).toBe(true)
+  })
 
   test('lets no replica save its records if enough logs are intact', () => {
-    const script = appointed({ protocol: 9 })
+    const script = appointed({ hasBlocks: true })
     script.receive(3, prepareAck(3, '9/2', damagedJournal))
     expect(script.receive(1, prepareAck(3, '3/2'))).toEqual(leads('3/2', 4))
   })
@@ -436,17 +427,19 @@ describe('an appointed leader', () => {
   })
 })
 
-describe('before protocol 8, an appointed leader with damaged records', () => {
-  const withDamage = (): ScriptedNode => appointed({ protocol: 6 }, failover, (script) => script.corrupt('k1'))
+describe('an appointed leader whose journal marks its records as damaged', () => {
+  const restarts = ['state t3 last=3 damaged ranges=[..]', 'state t3 synced=4/3 commit=4 last=4 ranges=[..]']
+  const withDamage = (): ScriptedNode =>
+    appointed({}, failover, (script) => script.startDamaged().concat(script.run(100)))
 
   test.each(['2/2', '4/2'])('proposes a replica with intact records and the journal %s', (last) => {
     expect(withDamage().receive(3, prepareAck(3, last))).toEqual(['unfit t3 better=3'])
   })
 
   test.each([
-    ['damaged', prepareAck(3, '2/2', { damaged: true })],
-    ['empty', prepareAck(3, '0/0')],
-  ])('reports the loss and restarts the journal from its own records if all others are %s', (_, ack) => {
+    ['damaged', prepareAck(3, '2/2', { damaged: true }), []],
+    ['empty', prepareAck(3, '0/0'), leads('4/3', 5, 4).slice(1, 3)],
+  ])('reports the loss and restarts the journal from its own records if all others are %s', (_, ack, appends) => {
     const script = withDamage()
     expect(script.receive(3, ack)).toEqual([])
     expect(script.receive(1, ack)).toEqual([
@@ -454,10 +447,11 @@ describe('before protocol 8, an appointed leader with damaged records', () => {
       'store k2=2',
       'store k3=2',
       'fsync store',
-      'state t3 synced=4/3 commit=4 last=4',
+      ...restarts,
       'log 5/3',
-      'healed',
-      ...leads('4/3', 5, 4).slice(1),
+      'to 1: rangeRequest id=1 range=.. partitions=[1]',
+      ...appends,
+      'fsync',
     ])
   })
 
@@ -468,15 +462,13 @@ describe('before protocol 8, an appointed leader with damaged records', () => {
     expect(script.receive(1, prepareAck(3, '0/0')).at(-1)).toBe('fsync store')
     expect(script.receive(1, prepareAck(3, '0/0'))).toEqual([])
     script.completeSyncs()
-    expect(script.receive(1, prepareAck(3, '0/0')).slice(0, 2)).toEqual([
-      'state t3 synced=4/3 commit=4 last=4',
-      'log 5/3',
-    ])
+    expect(script.receive(1, prepareAck(3, '0/0')).slice(0, 2)).toEqual(restarts)
   })
 
   test('does not propose a replica that could not fetch its entries', () => {
-    const script = scriptedFollower([1, 2, 2], 1, { protocol: 6 })
-    script.corrupt('k1')
+    const script = scriptedFollower([1, 2, 2], 1)
+    script.startDamaged()
+    script.run(100)
     script.receive(3, prepare(3), fetchEntries(3, '2/1'))
     script.adopt([settled(2, 1), config(3, 3), config(4, 2)])
     expect(script.receive(3, prepareAck(4, '2/1'))).toEqual([])

@@ -63,8 +63,7 @@ export class LeaderRecovery {
   #prepareAck(replica: Replica, term: number): PrepareAck {
     const { partition, journal, hasIntactLog, damaged, time } = replica
     const last = { number: journal.last, term: journal.lastTerm }
-    const hasSavedRecords =
-      this.#lastCopySaver.isEnabled && hasDamagedJournal(replica) && this.#lastCopySaver.isSaved(replica)
+    const hasSavedRecords = hasDamagedJournal(replica) && this.#lastCopySaver.isSaved(replica)
     return { kind: 'prepareAck', partition, term, last, hasIntactLog, damaged, hasSavedRecords, time }
   }
 
@@ -73,12 +72,7 @@ export class LeaderRecovery {
    * rule 43). There is no reply until the checkpoint is durable, so the leader retries.
    */
   onSaveRecords(replica: Replica, from: MemberNumber, { term }: SaveRecords): void {
-    if (
-      this.#lastCopySaver.isEnabled &&
-      term === replica.promisedTerm &&
-      hasDamagedJournal(replica) &&
-      this.#lastCopySaver.save(replica)
-    )
+    if (term === replica.promisedTerm && hasDamagedJournal(replica) && this.#lastCopySaver.save(replica))
       this.#deps.send(replica, from, this.#prepareAck(replica, term))
   }
 
@@ -229,7 +223,6 @@ export class LeaderRecovery {
    * leader's first append would erase them.
    */
   #awaitsSavedRecords(replica: Replica, { promises, term }: LeaderState): boolean {
-    if (!this.#lastCopySaver.isEnabled) return false
     const { self } = this.#deps
     const awaited = [...promises].filter(
       ([member, each]) => member !== self && hasDamagedJournal(each) && !each.hasSavedRecords,

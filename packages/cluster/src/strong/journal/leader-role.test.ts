@@ -112,8 +112,8 @@ describe('a write', () => {
     expect(script.lastSent('append').entries.map(({ time }) => time - startTime)).toEqual([110 * 4096, 110 * 4096 + 1])
   })
 
-  test.each([5, 6] as const)('is refused while the uncommitted bytes exceed their limit (protocol %i)', (protocol) => {
-    const script = scriptedLeader({ pendingBytesMax: 20, protocol })
+  test.each([false, true])('is refused while the uncommitted bytes exceed their limit (blocks: %s)', (hasBlocks) => {
+    const script = scriptedLeader({ pendingBytesMax: 20, hasBlocks })
     expect(['a', 'b', 'c', 'd'].map((key) => script.put(key))).toEqual([true, true, true, false])
     script.turn()
     script.receive(2, appendAck(1, 2, 1))
@@ -243,7 +243,7 @@ describe('a read', () => {
   })
 
   test('takes the ordinary path while any key is locked, and is blocked only by its own key', () => {
-    const script = scriptedLeader({ protocol: 6 })
+    const script = scriptedLeader({ hasBlocks: true })
     expect(script.readsNow('b')).toBe(true)
     const lock = writeLock({ home: 2, limitMs: 1, keys: [storedKeyOf('a')] })
     script.command((view) => view.putHidden(hiddenKind.lock, attemptId(1, 1), lock))
@@ -445,7 +445,7 @@ describe('a snapshot', () => {
   })
 
   test('goes to a voting replica that needs a trimmed entry', () => {
-    const script = committed(17, { keptBytes: 0, checkpointBytes: 0 })
+    const script = committed(17, { keptBytes: 0, checkpointBytes: 0, hasBacklog: false })
     script.run(5)
     expect(toMember(3, script.receive(3, appendReject(1, 16, 16)))).toEqual([sends('1.0', 'last=17', 3)])
   })
@@ -504,7 +504,7 @@ describe('a snapshot', () => {
     ['at once', undefined, 0],
     ['after a chunk retry period if it could resume', resumePoint('', 'a', 1, '1/1'), 200],
   ])("begins before the term's first entry commits for a voting replica: %s", (_, resume, ms) => {
-    const script = scriptedFollower([1, 1], 2, { keptBytes: 0, checkpointBytes: 0 })
+    const script = scriptedFollower([1, 1], 2, { keptBytes: 0, checkpointBytes: 0, hasBacklog: false })
     script.run(100)
     script.adopt([settled(1, 1), config(2, 2)])
     script.receive(3, prepareAck(2, '0/0'))

@@ -484,7 +484,7 @@ export class LeaderRole {
    * is required (strong.md, rule 42).
    */
   #canUseBacklog(replica: Replica, progress: Progress): boolean {
-    if (!this.#backlog.isEnabled || progress.resume !== undefined) return false
+    if (progress.resume !== undefined) return false
     const base = this.#backlog.baseOf(replica)
     // A follower that rejects an append reports only its applied index. After a power loss, its journal extends far
     // beyond that index, so it may need only entries that the backlog still has. Try sending from the oldest entry that

@@ -7,7 +7,7 @@ const isPacked = ({ node }: ScriptedNode): boolean => node.held.commitWaiters ==
 const sameBit = (key: string): string => String.fromCharCode(key.charCodeAt(0) + 30)
 
 test.each(['A', 'B', 'C'])('a read of the uncommitted key %s finds it among the packed entries', (key) => {
-  const script = scriptedLeader({ protocol: 6 })
+  const script = scriptedLeader({ hasBlocks: true })
   script.write('A', 'B', 'C')
   expect([script.readsNow('D'), script.readsNow(sameBit(key)), isPacked(script)]).toEqual([true, true, true])
   expect([script.readsNow(key), isPacked(script)]).toEqual([false, false])
@@ -17,14 +17,14 @@ test.each([
   [32, true],
   [33, false],
 ])('a read that passes the filter compares its key with %i packed writes: %s', (count, staysPacked) => {
-  const script = scriptedLeader({ protocol: 6 })
+  const script = scriptedLeader({ hasBlocks: true })
   script.write(...Array(count).fill('A'))
   expect([script.readsNow('B'), isPacked(script)]).toEqual([true, true])
   expect([script.readsNow(sameBit('A')), isPacked(script)]).toEqual([true, staysPacked])
 })
 
 test('the filter forgets committed keys, and a read compares only with uncommitted entries', () => {
-  const script = scriptedLeader({ protocol: 6 })
+  const script = scriptedLeader({ hasBlocks: true })
   script.write('A')
   script.receive(2, blockAck(1))
   expect(script.readsNow('A')).toBe(true)

@@ -37,14 +37,14 @@ function response(id: number, writes = 'k2=1', more: Partial<RangeCopy> = {}, ra
 
 /** Returns a follower that has applied the entries 1/1 to 4/1, and has lost these keys. */
 function damagedFollower(options?: ScriptOptions, keys = ['k2']): ScriptedNode {
-  const script = scriptedFollower([1, 1, 1, 1], 4, { protocol: 8, ...options })
+  const script = scriptedFollower([1, 1, 1, 1], 4, options)
   script.corrupt(...keys)
   return script
 }
 
 describe('a follower that has lost a key', () => {
   test('marks all keys, narrows the mark, fetches the range from its leader, and clears the mark after an fsync', () => {
-    const script = scriptedFollower([1, 1, 1, 1], 4, { protocol: 8 })
+    const script = scriptedFollower([1, 1, 1, 1], 4)
     expect(script.corrupt('k2')).toEqual([
       'damaged',
       'state t1 commit=4 last=4 ranges=[..]',
@@ -101,7 +101,7 @@ describe('a follower that has lost a key', () => {
     ['gone', (script) => script.gone.add(1), [asks(3, 1)]],
     ['dead like all others', (script) => script.dead.add(1).add(3), []],
   ])('does not ask a leader that is %s', (_, prepare, lines) => {
-    const script = scriptedFollower([1, 1, 1, 1], 4, { protocol: 8 })
+    const script = scriptedFollower([1, 1, 1, 1], 4)
     prepare(script)
     expect(repairLines(script.corrupt('k2'))).toEqual(lines)
   })
@@ -183,13 +183,13 @@ describe('a follower that has lost a key', () => {
   })
 
   test('without entries deletes what the corruption has resurrected, and asks nobody', () => {
-    const script = scriptedFollower([], 0, { protocol: 8 })
+    const script = scriptedFollower([], 0)
     expect(repairLines(script.corrupt('k2'))).toEqual(['store -k2'])
   })
 })
 
 test('a node answers the range requests of two others in separate turns, once its store is sorted', () => {
-  const script = scriptedFollower([1], 1, { protocol: 8 })
+  const script = scriptedFollower([1], 1)
   const request = { kind: 'rangeRequest', id: 7, range: allKeys[0]!, partitions: [1] } as const
   for (const from of [1, 3]) script.node.receive(from, [request], script.now)
   let sortSteps = 1
@@ -211,7 +211,7 @@ describe('a leader that has lost a key', () => {
 
   /** Returns member 2, which leads in term 2 and has committed its first entry, 5/2, while it waits for response 1. */
   function damagedLeader({ isTrimmed = true, keys = ['k2'], third = prepareAck(2, '4/1') } = {}): ScriptedNode {
-    const script = scriptedFollower([1, 1, 1, 1], 4, { protocol: 8, passBytesPerSecond: 1 })
+    const script = scriptedFollower([1, 1, 1, 1], 4, { passBytesPerSecond: 1 })
     if (isTrimmed) {
       script.givenUp.add(1).add(3)
       script.node.distrustJournal()

@@ -1,6 +1,6 @@
 import { rounds, SeededRandom } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
-import { healedKeys } from '../../testing/healing-bugs.js'
+import { healedKeys } from '../../testing/healing-history.js'
 import { RepairHistory } from '../../testing/repair-bugs.js'
 import { coarsened, unionOf } from './key-ranges.js'
 
@@ -57,6 +57,29 @@ test('nothing is lost while each key has one intact copy, during writes, restart
       if (random.chance(0.03)) history.appoint(member)
     }
     expect(() => history.finish(), `seed ${seed}`).not.toThrow()
+  }
+})
+
+test.each<[string, (history: RepairHistory) => void]>([
+  ['a restart', (history) => history.start(history.member(3))],
+  ['a power cut', (history) => history.restartMachine(3, 0.5)],
+  ['a second damage', (history) => history.damage(3, 'key110', 'key110-deleted')],
+  ['a damage at another owner', (history) => history.damage(2, 'key110', 'key151')],
+  ['a change of the leader', (history) => history.appoint(2)],
+])('the copies become equal after %s at any moment of a repair, during writes', (_, interrupt) => {
+  let isOver = false
+  for (let atMs = 0; !isOver; atMs += rounds(1, 10)) {
+    const random = new SeededRandom(atMs)
+    const history = new RepairHistory({ messageBytes: 4096, retryMs: 4 })
+    history.damage(3, 'key150', 'key152-deleted', 'key155')
+    for (let ms = 0; ms < atMs; ms++) {
+      if (random.chance(0.3)) history.write(1, random.pick(healedKeys.slice(45, 60)))
+      history.run(1)
+    }
+    isOver = history.member(3).node.damagedPartitions === 0
+    interrupt(history)
+    history.finish()
+    expect(atMs).toBeLessThan(200)
   }
 })
 

@@ -45,7 +45,7 @@ test('a nearly full disk rejects puts, but not deletions or locks, and is report
   ])
   script.command((view) => view.deleteSync(storedKeyOf('a')))
   script.command((view) => view.putHidden(hiddenKind.token, Buffer.from('t'), Buffer.from('r'), 1))
-  expect(script.turn().slice(-2)).toEqual(['answer 3 ok', 'answer 4 ok'])
+  expect(script.turn().filter((line) => line.startsWith('answer'))).toEqual(['answer 3 ok', 'answer 4 ok'])
   script.store.isNearlyFull = false
   script.run(25)
   expect(script.node.refusals.refuses(1)).toBe(false)

@@ -19,6 +19,8 @@ const baseOf = (script: ScriptedNode, partition = 1): number =>
   [...script.storage.stored()].find((each) => each.partition === partition)!.journal.base
 
 describe('a checkpoint', () => {
+  const trimsAtOnce = { checkpointBytes: 16, hasBacklog: false }
+
   test.each([
     [4, 16],
     [5, 15],
@@ -33,7 +35,7 @@ describe('a checkpoint', () => {
   })
 
   test('logs what was applied when the store began its fsync, and trims only after the next fsync of the log', () => {
-    const script = scriptedFollower([1], 1, { checkpointBytes: 16, keptBytes: 0, partitions: [1, 2] })
+    const script = scriptedFollower([1], 1, { ...trimsAtOnce, keptBytes: 0, partitions: [1, 2] })
     script.storage.syncsImmediately = false
     expect(grow(script, 10)).toEqual(['fsync store'])
     expect(grow(script, 2)).toEqual([])
@@ -58,7 +60,7 @@ describe('a checkpoint', () => {
   })
 
   test('keeps the log since the newest checkpoint that is at least `keptBytes` old', () => {
-    const script = scriptedFollower([1], 1, { checkpointBytes: 16, keptBytes: 17 })
+    const script = scriptedFollower([1], 1, { ...trimsAtOnce, keptBytes: 17 })
     const bases = [15, 15, 15, 15].map((count) => {
       grow(script, count)
       return baseOf(script)
@@ -67,7 +69,7 @@ describe('a checkpoint', () => {
   })
 
   test('moves uncommitted entries to the end of the log, so that the rest can be trimmed', () => {
-    const script = scriptedFollower([1, 1, 1], 1, { checkpointBytes: 16, keptBytes: 0, partitions: [1, 2] })
+    const script = scriptedFollower([1, 1, 1], 1, { ...trimsAtOnce, keptBytes: 0, partitions: [1, 2] })
     expect(grow(script, 15, undefined, 2)).not.toContain('log 2/1')
     expect(grow(script, 15, undefined, 2)).toEqual([
       'fsync store',
@@ -93,7 +95,7 @@ describe('a checkpoint', () => {
   })
 
   test('trims nothing, and moves no entry, if corruption is found meanwhile, until the next one has finished', () => {
-    const script = scriptedFollower([1, 1], 1, { protocol: 8, keptBytes: 0 })
+    const script = scriptedFollower([1, 1], 1, { keptBytes: 0 })
     script.givenUp.add(1).add(3)
     script.storage.syncsImmediately = false
     script.node.distrustJournal()
@@ -106,7 +108,7 @@ describe('a checkpoint', () => {
   })
 
   test('trims a corrupt log entirely, however short it is', () => {
-    const script = scriptedFollower([1, 1], 1, { protocol: 8 })
+    const script = scriptedFollower([1, 1], 1)
     expect([script.node.distrustJournal(), script.node.damagedPartitions]).toEqual([true, 1])
     script.dead.add(1).add(3)
     script.givenUp.add(1).add(3)
@@ -181,7 +183,7 @@ test("a deposed leader that discards its journal cannot tell its writes' outcome
 })
 
 test('entries that are written to the store before it is saved do not replace newer records', () => {
-  const script = scriptedFollower([1, 1, 1], 0, { protocol: 9 })
+  const script = scriptedFollower([1, 1, 1], 0)
   script.store.restore(writesOf('k1=same', 1, startTime + 1))
   script.store.restore(writesOf('k2=older', 1, startTime + 1))
   script.store.restore(writesOf('k3=newer', 1, startTime + 4))

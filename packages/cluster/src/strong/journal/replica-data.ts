@@ -12,7 +12,6 @@ import { column, lineLength } from './partition-table.js'
 import type { Replica } from './replica.js'
 import { ReservedTimes } from './reserved-times.js'
 import type { ResumePoint } from './resume-point.js'
-import { repairsInPlace } from './store-loss.js'
 import { advanceExpiryClock, type StrongDeps } from './strong-deps.js'
 import { WriteCursor, WriteListBuilder } from './write-list.js'
 
@@ -187,7 +186,7 @@ export class ReplicaData {
     const reservedLsn = this.#times.reserve(entry.time)
     const isNewTerm = entry.term !== journal.lastTerm
     const offset =
-      entry instanceof NumberedEntry && storage.version > 1
+      entry instanceof NumberedEntry
         ? storage.appendBlock(entry.bytes, entry.from, entry.to)
         : storage.append(partition, { number: journal.last, term: journal.lastTerm }, entry, replica.commit)
     journal.append(entry, offset)
@@ -473,7 +472,6 @@ export class ReplicaData {
     const { last } = replica.journal
     if (isHealing(store)) return false
     if (replica.storeLsn === 0) {
-      replica.intactKeys = undefined
       this.restoreEntries(replica, last)
       replica.storeLsn = store.ticket
       store.sync()
@@ -482,10 +480,8 @@ export class ReplicaData {
     // Snapshots from this node will overwrite the records of the other replicas, which may still have keys that this
     // node has lost. So first mark all keys for repair. The repair merges in every record that those replicas can still
     // read (strong.md, rule 41).
-    if (repairsInPlace(this.#deps.storage)) {
-      this.save(replica, { damagedRanges: allKeys })
-      replica.unrepaired = allKeys
-    }
+    this.save(replica, { damagedRanges: allKeys })
+    replica.unrepaired = allKeys
     this.installSnapshot(replica, { number: last + 1, term })
     return true
   }
@@ -530,7 +526,6 @@ export class ReplicaData {
     replica.locks = undefined
     replica.laggingReplicas = []
     replica.checkpoint = undefined
-    replica.intactKeys = undefined
     replica.maybeAppliedIndex = 0
     replica.recoveredCommit = 0
     replica.appliedTime = 0

@@ -89,7 +89,7 @@ test.each([
 )
 
 test('after corruption of the log, each partition of the topology promises its latest term, and is damaged', () => {
-  const script = stopped({ partial: true }, { durability: 'machine' })
+  const script = stopped({ partial: true }, { durability: 'machine', hasBacklog: false })
   script.adopt([settled(1, 1)])
   script.adopt([settled(5, 1)], [], 2)
   script.storage.damage(0, 1)

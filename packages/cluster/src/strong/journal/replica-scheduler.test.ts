@@ -30,10 +30,10 @@ test('a partition with an uncommitted write is polled four times per retry perio
   expect(script.node.wakeAtMs).toBe(150)
 })
 
-test.each([5, 6] as const)(
-  'a leader reports its committed first entry until the topology has recorded it (protocol %i)',
-  (protocol) => {
-    const script = scriptedLeader({ protocol })
+test.each([false, true])(
+  'a leader reports its committed first entry until the topology has recorded it (blocks: %s)',
+  (hasBlocks) => {
+    const script = scriptedLeader({ hasBlocks })
     script.adopt([settled(1, 1), config(2, 1)])
     expect(script.receive(2, appendAck(2, 2, 2))).toEqual(['apply 2/2', 'settled t2'])
     script.receive(3, appendAck(2, 2, 2))
@@ -67,7 +67,7 @@ describe('a leader that learns of its successor', () => {
   })
 
   test('still answers its writes at their deadlines', () => {
-    const script = scriptedLeader({ protocol: 6 })
+    const script = scriptedLeader({ hasBlocks: true })
     script.put('a', 'v', 1, 10)
     script.turn()
     script.adopt([settled(1, 1), config(2, 2)])

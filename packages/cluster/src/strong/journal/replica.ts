@@ -9,7 +9,7 @@ import type { GrantedLease } from './leases.js'
 import type { Locks } from './locks.js'
 import type { PartitionJournal } from './partition-journal.js'
 import { column, PartitionTable } from './partition-table.js'
-import type { ResumePoint, RetainedKeys } from './resume-point.js'
+import type { ResumePoint } from './resume-point.js'
 import type { RangeDeleter } from './store-pass.js'
 
 /**
@@ -76,8 +76,6 @@ export class Replica {
   damagedRanges: KeyRanges = noRanges
   /** The part of `damagedRanges` that still has to be fetched. The rest is repaired, and waits for a store fsync. */
   unrepaired: KeyRanges = noRanges
-  /** While the replica is `damaged`: the keys that this process knows to be unaffected, if any. */
-  intactKeys: RetainedKeys | undefined
   /**
    * Used while this replica is `damaged`: the replicas that tried to become leader, but were too far behind to fetch
    * their missing entries from this replica. If this node is appointed leader, it does not propose any of them as a

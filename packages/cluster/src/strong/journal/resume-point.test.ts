@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { resumePoint } from '../../testing/scripted-messages.js'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { written } from '../../wire/byte-writer.js'
-import { isWithin, keysOutside, readResumePoint, sameResumePoint, writeResumePoint } from './resume-point.js'
+import { isWithin, readResumePoint, sameResumePoint, writeResumePoint } from './resume-point.js'
 
 test.each([
   ['b', 'd', 'cd'],
@@ -14,18 +14,6 @@ test.each([
   expect([...'abcde'].filter((key) => isWithin(Buffer.from(key), Buffer.from(after), Buffer.from(upTo))).join('')).toBe(
     keys,
   )
-})
-
-test.each([
-  [
-    [5, 7],
-    [5, 6, 255, 255, 255, 255],
-  ],
-  [[5, 0], [5]],
-  [[], []],
-])('the intact keys below a lost range from %j end at %j', (gte, upTo) => {
-  const lte = Uint8Array.of(9)
-  expect(keysOutside({ gte: Uint8Array.from(gte), lte })).toEqual({ after: lte, upTo: Uint8Array.from(upTo) })
 })
 
 test('resume points are the same only if all their fields are', () => {

@@ -1,4 +1,4 @@
-import { compareBytes, type LostKeys } from '@caskade/engine'
+import { compareBytes } from '@caskade/engine'
 import type { ByteReader } from '../../wire/byte-reader.js'
 import type { ByteWriter } from '../../wire/byte-writer.js'
 import type { EntryId } from './entry.js'
@@ -31,16 +31,6 @@ export interface ResumePoint extends RetainedKeys {
 export function isWithin(key: Uint8Array, after: Uint8Array, upTo: Uint8Array): boolean {
   const [isAfter, isUpTo] = [compareBytes(key, after) > 0, compareBytes(key, upTo) <= 0]
   return compareBytes(after, upTo) <= 0 ? isAfter && isUpTo : isAfter || isUpTo
-}
-
-/**
- * Returns the complement of the lost keys. It omits a few keys just below the lost range, because most keys have no
- * immediate predecessor to serve as an inclusive bound.
- */
-export function keysOutside({ gte, lte }: LostKeys): RetainedKeys {
-  const last = gte.at(-1) ?? 0
-  const end = last === 0 ? [] : [last - 1, 0xff, 0xff, 0xff, 0xff]
-  return { after: lte, upTo: Uint8Array.from([...gte.subarray(0, -1), ...end]) }
 }
 
 export function sameResumePoint(a: ResumePoint | undefined, b: ResumePoint | undefined): boolean {

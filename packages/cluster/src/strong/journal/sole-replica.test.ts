@@ -6,8 +6,7 @@ import { StrongHistory } from '../../testing/strong-history.js'
  * the second partition.
  */
 function withDamagedRecord() {
-  const history = new StrongHistory({ rates: [1, 1], owners: [1], secondReplicas: [2] })
-  history.beginRepairs()
+  const history = new StrongHistory({ rates: [1, 1], owners: [1], secondReplicas: [2], hasBacklog: true })
   const member = history.member(1)
   for (const key of 'abc') history.write(1, key)
   history.work(20, [1])

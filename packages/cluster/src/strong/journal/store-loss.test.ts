@@ -18,33 +18,28 @@ test.each([
 
 const ranges = [{ gte: 'a', lt: 'b' }]
 
-test.each<[StoreLoss, number, Partial<PartitionState>, Partial<PartitionState>]>([
-  ['tail', 1, {}, {}],
-  ['tail', 3, { damagedRanges: ranges, hasIntactLog: false, damaged: true }, {}],
-  ['records', 1, {}, { damaged: true, hasIntactLog: false }],
-  ['records', 2, {}, { damaged: true }],
-  ['records', 3, { damagedRanges: ranges }, { damagedRanges: allKeys }],
-  ['records', 1, { partial: true, resume: resumePoint('', 'a', 1, '1/1') }, { resume: undefined }],
-  ['records', 3, { partial: true }, {}],
-])(
-  'a loss of %s at journal version %i falls back to the fsynced entry, and marks the damage (case %#)',
-  (loss, version, before, changes) => {
-    const { journal } = modelReplica([1, 1, 1, 1])
-    const usual = {
-      promisedTerm: 2,
-      hasIntactLog: true,
-      applied: idOf('1/1'),
-      commit: 2,
-      time: 7,
-      last: 3,
-      partial: false,
-      damaged: false,
-    }
-    const saved: unknown[] = []
-    const stored = [4, 5].map((partition) => ({ partition, state: { ...usual, ...before }, commit: 3, journal }))
-    const result = recordStoreLoss({ version, save: (...args) => saved.push(args) }, stored, loss)
-    const state = { ...usual, ...before, commit: 1, last: 4, ...changes }
-    expect(result).toEqual([4, 5].map((partition) => ({ partition, state, commit: 1, journal })))
-    expect(saved).toEqual([4, 5].map((partition) => [partition, state]))
-  },
-)
+test.each<[StoreLoss, Partial<PartitionState>, Partial<PartitionState>]>([
+  ['tail', {}, {}],
+  ['tail', { damagedRanges: ranges, hasIntactLog: false, damaged: true }, {}],
+  ['records', {}, { damagedRanges: allKeys }],
+  ['records', { damagedRanges: ranges }, { damagedRanges: allKeys }],
+  ['records', { partial: true, resume: resumePoint('', 'a', 1, '1/1') }, { resume: undefined }],
+])('a loss of %s falls back to the fsynced entry, and marks the damage (case %#)', (loss, before, changes) => {
+  const { journal } = modelReplica([1, 1, 1, 1])
+  const usual = {
+    promisedTerm: 2,
+    hasIntactLog: true,
+    applied: idOf('1/1'),
+    commit: 2,
+    time: 7,
+    last: 3,
+    partial: false,
+    damaged: false,
+  }
+  const saved: unknown[] = []
+  const stored = [4, 5].map((partition) => ({ partition, state: { ...usual, ...before }, commit: 3, journal }))
+  const result = recordStoreLoss({ save: (...args) => saved.push(args) }, stored, loss)
+  const state = { ...usual, ...before, commit: 1, last: 4, ...changes }
+  expect(result).toEqual([4, 5].map((partition) => ({ partition, state, commit: 1, journal })))
+  expect(saved).toEqual([4, 5].map((partition) => [partition, state]))
+})

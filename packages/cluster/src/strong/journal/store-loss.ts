@@ -1,4 +1,3 @@
-import { journalVersions } from './journal-format.js'
 import type { JournalStorage, StoredPartition } from './journal-storage.js'
 import { allKeys } from './key-ranges.js'
 
@@ -32,25 +31,12 @@ export function storeLossOf(
 }
 
 /**
- * Whether a replica with damaged records may still report an intact log (strong.md, rule 30). That needs journal
- * version 2, because earlier releases would treat such a replica as having no entries.
- */
-export const keepsLogIntact = ({ version }: Pick<JournalStorage, 'version'>): boolean => version >= 2
-
-/**
- * Whether damaged records are repaired in place (strong.md, rule 39), instead of being discarded and refetched
- * (strong.md, rules 30, 31 and 38).
- */
-export const repairsInPlace = ({ version }: Pick<JournalStorage, 'version'>): boolean =>
-  version >= journalVersions.ranges
-
-/**
  * Logs each partition's state after the store was found to have lost writes: the commit index falls back to the last
  * fsynced entry, and lost records are marked as damaged. Returns the updated partitions. Fsync the journal before
  * modifying the store.
  */
 export function recordStoreLoss(
-  storage: Pick<JournalStorage, 'save' | 'version'>,
+  storage: Pick<JournalStorage, 'save'>,
   stored: Iterable<StoredPartition>,
   loss: StoreLoss,
 ): StoredPartition[] {
@@ -58,17 +44,9 @@ export function recordStoreLoss(
     // The records of an unfinished snapshot or deletion (`partial`) need not be marked as damaged, because they are
     // deleted anyway.
     const hasLostRecords = loss === 'records' && !before.partial
-    const isDamaged = hasLostRecords && !repairsInPlace(storage)
     const commit = before.applied.number
-    const state = {
-      ...before,
-      commit,
-      last: journal.last,
-      resume: undefined,
-      damaged: before.damaged || isDamaged,
-      damagedRanges: hasLostRecords && !isDamaged ? allKeys : before.damagedRanges,
-      hasIntactLog: before.hasIntactLog && (!isDamaged || keepsLogIntact(storage)),
-    }
+    const damagedRanges = hasLostRecords ? allKeys : before.damagedRanges
+    const state = { ...before, commit, last: journal.last, resume: undefined, damagedRanges }
     storage.save(partition, state)
     return { partition, state, commit, journal }
   })

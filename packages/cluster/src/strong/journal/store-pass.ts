@@ -290,34 +290,23 @@ export class StorePass {
   }
 }
 
-/**
- * Deletes the records of a partition whose data this node is discarding, except for `retainedKeys`, as a `StorePass`
- * visits them.
- */
+/** Deletes the records of a partition whose data this node is discarding, as a `StorePass` visits them. */
 export class RangeDeleter implements PassReader {
   readonly partition: number
   readonly isReady = true
   isUrgent?: () => boolean
-  readonly retainedKeys: RetainedKeys | undefined
   readonly #store: StrongStore
   readonly #onDone: () => void
   /** The deletions collected since the last `flush`. */
   readonly #deletions = new WriteListBuilder()
 
-  constructor(partition: number, store: StrongStore, onDone: () => void, retainedKeys?: RetainedKeys) {
-    this.retainedKeys = retainedKeys
+  constructor(partition: number, store: StrongStore, onDone: () => void) {
     this.partition = partition
     this.#store = store
     this.#onDone = onDone
   }
 
   visit({ keyBytes, keyStart, keyEnd }: BorrowedEntry): void {
-    const { retainedKeys } = this
-    if (
-      retainedKeys !== undefined &&
-      isWithin(keyBytes.subarray(keyStart, keyEnd), retainedKeys.after, retainedKeys.upTo)
-    )
-      return
     this.#deletions.delete(keyBytes, keyStart, keyEnd)
   }
 

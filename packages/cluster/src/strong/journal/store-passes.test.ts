@@ -104,21 +104,17 @@ test.each([
   expect([...work(9).matchAll(/R(\w)/g)].map(([, key]) => key).join('')).toBe(keys)
 })
 
-test.each([
-  [undefined, ''],
-  [retained('a', 'c'), 'bc'],
-  [retained('d', 'a'), 'ae'],
-])('a deletion keeps other partitions and the retained keys (case %#)', (retainedKeys, kept) => {
+test('a deletion keeps other partitions', () => {
   const { store, passes } = setUp()
   store.restore(writesOf('a=2', 2, 7))
   let ends = 0
-  passes.join(Object.assign(new RangeDeleter(1, store, () => ends++, retainedKeys), { isUrgent: always }))
+  passes.join(Object.assign(new RangeDeleter(1, store, () => ends++), { isUrgent: always }))
   for (let i = 0; i < 5; i++) passes.work(2, 999, 0)
   expect([Object.keys(store.contents(1)).join(''), store.contents(2), ends, store.ticket]).toEqual([
-    kept,
+    '',
     { a: '2' },
     1,
-    11 - kept.length,
+    11,
   ])
 })
 

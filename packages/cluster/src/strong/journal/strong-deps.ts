@@ -22,6 +22,8 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
   readonly chunkRetryMs: number
   /** Approximate maximum size of the entries in one message, and of the entries in flight to a lagging node. */
   readonly messageBytes: number
+  /** Bytes in flight to a follower beyond which its entries go in appends, not in blocks. Default: `messageBytes`. */
+  readonly blockBytesMax?: number | undefined
   /**
    * Bytes of log retained for lagging replicas. Older entries go to the `Backlog`. With `earlyTrim`, a small node retains
    * them only while a replica is missing them.

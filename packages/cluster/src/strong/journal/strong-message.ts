@@ -27,7 +27,7 @@ export interface PrepareAck extends PartitionHeader {
   readonly damaged: boolean
   /**
    * Whether the replica has a damaged journal and has backed up its records in a store checkpoint, so that the new
-   * leader's data may overwrite them. Since protocol 9.
+   * leader's data may overwrite them.
    */
   readonly hasSavedRecords: boolean
   /**
@@ -39,7 +39,7 @@ export interface PrepareAck extends PartitionHeader {
 
 /**
  * The new leader asks a replica with a damaged journal to back up its records in a local store checkpoint, before the
- * leader's data overwrites them. The response is a `PrepareAck`. Since protocol 9.
+ * leader's data overwrites them. The response is a `PrepareAck`.
  */
 export interface SaveRecords extends PartitionHeader {
   readonly kind: 'saveRecords'
@@ -179,7 +179,7 @@ export interface ResyncRequest {
 
 /**
  * The batch of new entries that a leader sends to one follower in one event loop turn, across all partitions in which
- * the follower is caught up. Since protocol 6.
+ * the follower is caught up.
  */
 export interface Block {
   readonly kind: 'block'
@@ -221,7 +221,7 @@ export interface BlockAck {
 
 /**
  * Asks a follower to log a lower bound on its future timestamps, so that the leader can tell change stream readers that
- * no earlier entry will follow. Since protocol 6.
+ * no earlier entry will follow.
  */
 export interface TimeFloor {
   readonly kind: 'timeFloor'
@@ -240,7 +240,7 @@ export interface TimeFloorAck extends Omit<TimeFloor, 'kind'> {
   readonly version: number
 }
 
-/** Requests the records of these partitions in a key range. Like every `RepairMessage`, it requires protocol 8. */
+/** Requests the records of these partitions in a key range. */
 export interface RangeRequest {
   readonly kind: 'rangeRequest'
   readonly id: number

@@ -734,14 +734,17 @@ test.each<[string, (history: StrongHistory) => readonly number[]]>([
   expect(second.node.begin(1, now)!.nowMs).toBe(now.wallMs)
 })
 
-test.each([1, 2])('a damaged follower with journal version %i heals although nobody writes', (version) => {
+test.each(['ranges', 'records'])('a follower with damaged %s heals although nobody writes', (mark) => {
   const history = new StrongHistory()
   const [first, second] = history.members as [Member, Member]
-  if (version === 2) second.node.raiseVersion()
   history.write(1)
   history.work(200, [1, 2, 3])
   second.store.corrupt(0)
-  second.store.scrub()
+  if (mark === 'ranges') second.store.scrub()
+  else {
+    second.store.repair(true)
+    history.start(second)
+  }
   history.work(2, [2])
   expect(second.node.damagedPartitions).toBe(1)
   history.work(300, [1, 2, 3])
@@ -778,10 +781,10 @@ test.each(['none', 'process', 'machine'])(
 
 test('a partition that moves away while it heals counts as damaged no more', () => {
   const history = new StrongHistory({ rates: [1, 1, 1, 1] })
-  const { node } = history.member(4)
   history.write(1)
   history.work(100, [1, 2, 3, 4])
-  node.distrust([1])
+  history.startDamaged(4)
+  const { node } = history.member(4)
   for (let i = 0; i < 400 && !node.status(1)!.partial; i++) history.work(1, [1, 2, 3, 4])
   expect(node.damagedPartitions).toBe(1)
   history.appoint(1, [1, 2, 3])

@@ -208,15 +208,15 @@ describe('a follower read', () => {
       true,
     ],
   ])('is served or not %s', (_, steps, isServed) => {
-    const script = scriptedFollower([1], 1, { protocol: 8 })
+    const script = scriptedFollower([1], 1)
     script.receive(1, append(1, '1/1', [1]))
     steps(script)
     expect([reads(script), script.node.appliedEntry(1) !== undefined]).toEqual([isServed, isServed])
   })
 
   test('is not served before the first commit, or with damaged records', () => {
-    const script = scriptedFollower([1], 1, { protocol: 6 })
-    script.node.distrust([1])
+    const script = scriptedFollower([1], 1)
+    script.startDamaged()
     expect([reads(scriptedFollower([1], 0)), reads(script)]).toEqual([false, false])
   })
 
@@ -290,7 +290,7 @@ describe('a voting replica counts as behind', () => {
       false,
     ],
   ])('%s', (_, steps, isBehind) => {
-    const script = scriptedFollower([], 0, { protocol: 8 })
+    const script = scriptedFollower([], 0)
     steps(script)
     expect(script.node.isBehind(1)).toBe(isBehind)
   })
@@ -349,19 +349,6 @@ test('a node whose store is removing corruption serves nothing', () => {
   const script = scriptedLeader()
   script.store.damage = 'a record'
   expect([script.put('a'), script.readsNow('a'), script.node.leadsSince(1)]).toEqual([false, false, 0])
-})
-
-test('the journal version is raised later if the disk refuses it, and is never lowered', () => {
-  const script = scriptedFollower([1], 1)
-  script.storage.isFull = true
-  script.node.raiseVersion(3)
-  script.storage.isFull = false
-  expect(script.storage.version).toBe(1)
-  script.node.raiseVersion(1)
-  script.run(25)
-  expect(script.storage.version).toBe(3)
-  script.node.enableBlocks()
-  expect(script.storage.version).toBe(3)
 })
 
 test('isSynced starts an fsync only if the log is not fsynced up to the LSN', () => {

@@ -16,7 +16,6 @@ import { FollowerRole } from './follower-role.js'
 import { Healing, isHealing } from './healing.js'
 import { Heartbeats } from './heartbeats.js'
 import { type Held, heldByReplica, sumHeld } from './held.js'
-import { journalVersions } from './journal-format.js'
 import type { JournalStorage, StrongStore } from './journal-storage.js'
 import { LastCopySaver } from './last-copy-saver.js'
 import { isServing, LeaderRecovery } from './leader-recovery.js'
@@ -33,7 +32,6 @@ import { partitionCopyOf, Replica } from './replica.js'
 import { ReplicaData } from './replica-data.js'
 import { markJournalDamaged, restoreReplica } from './replica-restore.js'
 import { ReplicaScheduler } from './replica-scheduler.js'
-import { repairsInPlace } from './store-loss.js'
 import type { PassReader } from './store-pass.js'
 import { StorePasses } from './store-passes.js'
 import {
@@ -136,8 +134,6 @@ export class StrongNode {
   readonly #localView: CommandView
   /** The replicas, indexed by partition. */
   readonly #replicas: (Replica | undefined)[] = []
-  /** The highest journal format version that all members support. */
-  #version = 1
   #heartbeatAtMs = Number.NEGATIVE_INFINITY
 
   constructor({
@@ -300,22 +296,6 @@ export class StrongNode {
     return this.#leaderRole.view
   }
 
-  /** Raises the journal format version. Call it only once no member needs an earlier version. */
-  raiseVersion(version: number = journalVersions.blocks): void {
-    const { storage } = this.#deps
-    this.#version = Math.max(this.#version, version)
-    if (storage.version < version) this.refusals.attempt(() => storage.raiseVersion(version))
-  }
-
-  /**
-   * Enables the fast path that replicates entries of many partitions in one `Block` message, and journal version 2,
-   * which it needs. Call it once the cluster protocol allows such messages.
-   */
-  enableBlocks(): void {
-    this.raiseVersion()
-    this.#blockSender.isEnabled = true
-  }
-
   // Serving the change history: closed timestamps and recent entries
 
   /** Sets the catalog, so that later entries include the index and history writes that it defines. */
@@ -417,12 +397,11 @@ export class StrongNode {
 
   /**
    * Handles corruption that an integrity check has found in the log. The state that the log records is still in memory.
-   * So, since protocol 8, it is enough to take a checkpoint and then delete the corrupt log (strong.md, rule 34).
+   * So it is enough to take a checkpoint and then delete the corrupt log (strong.md, rule 34).
    * Returns false if the disk refuses the write.
    */
   distrustJournal(): boolean {
-    const isEnough = repairsInPlace(this.#deps.storage)
-    return this.refusals.attempt(() => (isEnough ? this.#data.dropLog() : this.#healing.distrustJournal()))
+    return this.refusals.attempt(() => this.#data.dropLog())
   }
 
   /** Swallows a store error and rethrows any other. Loading a partition's locks reads the store, and so can fail. */
@@ -809,12 +788,11 @@ export class StrongNode {
   }
 
   /**
-   * Whether this node accepts entries now. While the store is removing corruption, the node still accepts them if it
-   * repairs damaged records in place, so that no quorum stalls. That is safe because applying an entry reads no
-   * records.
+   * Whether this node accepts entries now. It does so also while the store is removing corruption, so that no quorum
+   * stalls. That is safe because applying an entry reads no records.
    */
   get #acceptsEntries(): boolean {
-    return !this.refusals.isPausing && (!this.isHealing || repairsInPlace(this.#deps.storage))
+    return !this.refusals.isPausing
   }
 
   /** Returns false if the message must be handled again, because the store has become throttled. */
@@ -853,8 +831,7 @@ export class StrongNode {
     if (!this.#acceptsEntries) return
     const replica = this.#replicaOf(message.partition)
     if (this.#pausesCopy(replica, message)) return
-    // Ignore the append while the store is removing corruption. It would make the damaged replica delete all its
-    // records, although the store may soon report that only a few keys are affected.
+    // The append would make a damaged replica delete its records, which must wait until the store can read them all.
     if (replica.damaged && this.isHealing) return
     if (message.entries.length > 0 && message.entries[0]!.writes.length > 0) this.commands++
     const result = this.#followerRole.onAppend(replica, from, message)
@@ -955,8 +932,6 @@ export class StrongNode {
     this.refusals.fullError()
     if (this.#replicas.length > 0) this.refusals.attempt(() => this.#data.reserveTimes())
     this.refusals.attempt(() => this.#data.resizeLog())
-    // Retry raising the journal version, in case the disk refused it earlier.
-    this.raiseVersion(this.#version)
     this.#passes.promote()
     this.backlog.release()
     this.repair.announce()

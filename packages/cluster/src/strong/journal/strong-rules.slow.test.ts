@@ -2,25 +2,19 @@ import { ciCases, rounds } from '@caskade/engine/testing'
 import { describe, expect, test } from 'vitest'
 import { blockBugs, blockHistories } from '../../testing/block-bugs.js'
 import { doubleFaults } from '../../testing/double-fault-bugs.js'
-import { healingBugs, healingHistories } from '../../testing/healing-bugs.js'
 import { repairBugs, repairHistories } from '../../testing/repair-bugs.js'
 import { strongBugs } from '../../testing/strong-bugs.js'
 import { strongHistories } from '../../testing/strong-histories.js'
 import { runStrongHistory } from '../../testing/strong-world.js'
 import { isDetected, withStrongBug } from '../../testing/with-bug.js'
 
-const bugs = { ...strongBugs, ...blockBugs, ...healingBugs, ...repairBugs }
-const histories = { ...strongHistories, ...blockHistories, ...healingHistories, ...repairHistories }
+const bugs = { ...strongBugs, ...blockBugs, ...repairBugs }
+const histories = { ...strongHistories, ...blockHistories, ...repairHistories }
 
 test.each(Object.entries(histories))('an exact history finds that %s, and only that', async (name, run) => {
   run()
   const modules = await withStrongBug(bugs[name]!)
   expect(isDetected(() => run(modules))).toBe(true)
-})
-
-test('a damaged owner also heals if its leader sends all entries in place of a snapshot, as those of protocol 6 may', async () => {
-  const modules = await withStrongBug({ file: 'leader-role.js', text: ' || resumes', instead: '' })
-  for (const run of Object.values(healingHistories)) expect(() => run(modules)).not.toThrow()
 })
 
 const others = Object.entries(bugs).filter(([name]) => !(name in histories))

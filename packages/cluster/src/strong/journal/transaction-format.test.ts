@@ -32,12 +32,11 @@ const commit = {
 test.each<[format.TransactionStep, string]>([
   [{ kind: 'lock', id, limitMs: 5, waits: true, isEarly: false, home: 6, keys }, `00 0100aa 05 01 06 ${keysHex}`],
   [{ kind: 'lock', id, limitMs: 5, waits: false, isEarly: true, home: 6, keys: [] }, '00 0100aa 05 02 06 00'],
-  [{ ...run, waits: true, allowsManyMissing: false, fetched: [] }, '01 0100aa 05 01 0100bb 00 cccc'],
+  [{ ...run, waits: true, fetched: [] }, '01 0100aa 05 03 0100bb 00 cccc'],
   [
     {
       ...run,
       waits: false,
-      allowsManyMissing: true,
       after: 9,
       fetched: [
         { partition: 3, keys, records: bytes('dd') },

@@ -82,11 +82,6 @@ export type TransactionStep =
       readonly id: AttemptId
       readonly limitMs: number
       readonly waits: boolean
-      /**
-       * Whether the coordinator understands the result `missing many`, which lists several keys that the command needs
-       * from other partitions.
-       */
-      readonly allowsManyMissing?: boolean
       /** Idempotency token, or empty for none. */
       readonly token: Uint8Array
       readonly fetched: readonly FetchedKeys[]
@@ -256,7 +251,8 @@ function writeFields(writer: ByteWriter, step: TransactionStep): void {
     writer.u32(step.bucketsChecksum)
     appendPartitionWrites(writer, step.partitionWrites)
   } else if (step.kind === 'run') {
-    writer.u8(Number(step.waits) + 2 * Number(step.allowsManyMissing === true))
+    // Without the 2, a leader of 0.6.0 would reply `missing` instead of `missing many`.
+    writer.u8(Number(step.waits) + 2)
     writer.shortBytes(step.token)
     writer.varint(step.fetched.length)
     for (const { partition, keys, records } of step.fetched) {
@@ -320,7 +316,6 @@ function readFields(reader: ByteReader): TransactionStep {
     id,
     limitMs,
     waits,
-    allowsManyMissing: flags >= 2,
     token,
     fetched,
     command: reader.bytes(reader.remaining),

@@ -32,7 +32,7 @@ export interface PageRange {
    * have. The results end at the leaders' closed timestamp.
    */
   readonly history?: number | undefined
-  /** A filter that the leaders apply to the records. Requires protocol 8. */
+  /** A filter that the leaders apply to the records. */
   readonly filter?: PageFilter | undefined
 }
 

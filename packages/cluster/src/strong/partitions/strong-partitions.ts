@@ -35,7 +35,6 @@ import { StallWatch } from '../commands/stall-watch.js'
 import type { BacklogStorage } from '../journal/backlog-storage.js'
 import type { PartitionStore, RecordView } from '../journal/command-view.js'
 import { type Held, sumHeld } from '../journal/held.js'
-import { journalVersions } from '../journal/journal-format.js'
 import type { JournalStorage, StrongStore } from '../journal/journal-storage.js'
 import type { StrongConfig } from '../journal/strong-deps.js'
 import { type PartitionStatus, StrongNode } from '../journal/strong-node.js'
@@ -298,13 +297,8 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
 
   adopt(topology: Topology, now: Now): void {
     this.#topology = topology
-    this.#node.enableBlocks()
-    this.#node.raiseVersion(journalVersions.ranges)
-    this.#node.backlog.isEnabled = true
-    this.#node.lastCopySaver.isEnabled = true
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
-    this.#router.hasLargeCommands = true
     this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
     const buckets = Buffer.from(
       JSON.stringify(
@@ -417,9 +411,6 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
   isLeader(partition: number): boolean {
     return this.#leaders[partition] === this.#options.self
   }
-
-  /** @deprecated Does nothing, because writes do not need this hint. */
-  prefetch(_partitions: Int32Array, _count: number): void {}
 
   /**
    * Begins a command on the fast path: the caller executes the command directly while parsing it. Returns the store if

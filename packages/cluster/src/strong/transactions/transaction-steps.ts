@@ -232,7 +232,6 @@ function runAtHome(view: CommandView, step: StepOf<'run'>, partition: number, ru
   if (reply !== undefined)
     return decide(view, step, store.partitionWrites(step.after === undefined ? 0 : view.version), reply)
   view.clear()
-  if (!step.allowsManyMissing) return writeResult('missing', store.missing.keys[0])
   return writeResult('missing many', writeMissingRecords({ bestHome: store.bestHome, keys: store.neededKeys }))
 }
 

@@ -333,7 +333,7 @@ export class Transactions {
 
   /** Starts sending keepalives for the attempt (transactions.md, rule 16). */
   #markLong(attempt: Attempt): void {
-    if (attempt.readVersions || attempt.endLong !== undefined || !this.#router.hasLargeCommands) return
+    if (attempt.readVersions || attempt.endLong !== undefined) return
     const locked = (): number[] => attempt.fetched.map(({ partition }) => partition)
     const isProgressing = (nowMs: number): boolean =>
       attempt.fetched.length > 0 && nowMs - attempt.advancedAtMs < resolveAfterMs
@@ -392,7 +392,6 @@ export class Transactions {
     const { pending, id, limitMs, fetched } = attempt
     const { home, others, token = noBytes, deadlineMs } = pending
     const { command, writes } = pending.transaction
-    const allowsManyMissing = this.#router.hasLargeCommands
     // The request that executes the command may wait for a lock in partition `home` only if all locks that the attempt
     // holds are in lower-numbered partitions. Waiting only in ascending partition order rules out deadlock.
     const waits = others.every(([partition]) => partition < home)
@@ -401,7 +400,6 @@ export class Transactions {
       id,
       limitMs,
       waits,
-      allowsManyMissing,
       token,
       fetched,
       command,
@@ -415,8 +413,7 @@ export class Transactions {
         if (attempt.readVersions) this.#validate(attempt, runResult.reply)
         else this.#answer(pending, 'ok', runResult.reply, attempt.version)
         this.#end(attempt, readPartitionWrites(runResult.partitionWrites))
-      } else if (result === 'missing') this.#fetchMissing(attempt, { bestHome: home, keys: [Uint8Array.from(payload)] })
-      else if (result === 'missing many') this.#fetchMissing(attempt, readMissingRecords(Buffer.from(payload)))
+      } else if (result === 'missing many') this.#fetchMissing(attempt, readMissingRecords(Buffer.from(payload)))
       else if (outcome === 'uncertain') {
         attempt.endLong?.()
         if (writes) this.#answer(pending, 'uncertain')
@@ -461,7 +458,7 @@ export class Transactions {
   #hasTooManyMisses({ pending, misses, pageMisses }: Attempt): boolean {
     if (misses > missesMax) return true
     const keyCount = pending.others.reduce((sum, [, keys]) => sum + keys.length, 0)
-    return this.#router.hasLargeCommands && (pageMisses > pageMissesMax || keyCount > keysMax)
+    return pageMisses > pageMissesMax || keyCount > keysMax
   }
 
   #fetchFrom(
@@ -546,7 +543,7 @@ export class Transactions {
     const { pending } = attempt
     this.#end(attempt, [])
     if (failure === 'busy') this.#backOff(pending)
-    else if (failure === 'too long' && this.#router.hasLargeCommands) this.#runLarge(pending)
+    else if (failure === 'too long') this.#runLarge(pending)
     else this.#answer(pending, failure)
   }
 
