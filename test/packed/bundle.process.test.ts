@@ -22,6 +22,9 @@ function copyCommand(to: string): string {
     'dist/cli/exit-code.js',
   ])
     cpSync(join(server, path), join(to, path), { recursive: true, filter })
+  // The command checks the version of Node before it loads its bundle.
+  for (const path of ['package.json', 'dist/io/node-version.js'])
+    cpSync(join(server, '../../packages/engine', path), join(to, 'node_modules/@caskade/engine', path))
   return join(to, 'dist/bin/caskade.js')
 }
 

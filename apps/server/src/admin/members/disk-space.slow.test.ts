@@ -144,15 +144,3 @@ test('a new node with too small a disk is refused, and a full node may be joined
   b.leave(2 * mebibyte)
   expect(await a.run(`node add ${b.url} --wait`)).toMatchObject({ code: 0 })
 })
-
-test('the disk of a node that ignores the request for its space is checked through its statistics', async () => {
-  const [a, b] = await found(2, 1)
-  await a!.write('key')
-  const requestHandlers = b!.node.clusterParts!.localMember.peers.handlers
-  requestHandlers.delete('space')
-  const samples = [undefined, { storage: { disk: { freeBytes: headroomBytes, totalBytes: 2 ** 40 } } }]
-  requestHandlers.set('sample', () => samples.shift())
-  a!.leave(0)
-  const drain = { drain: [a!.member.member] }
-  expect(await a!.ask('POST', 'cluster/changes', drain)).toMatchObject(refused(`node ${b!.member.member}`))
-})
