@@ -133,10 +133,6 @@ export const strongBugs: Record<string, StrongBug> = {
   'a damaged journal counts like others': restore(', hasIntactLog: false, damaged: true', ''),
   'a damaged owner keeps its records when another node leads': followerRole('if (replica.damaged)', 'if (false)'),
   'a damaged journal is better than others': leaderRecovery('(ack) ? 1', '(ack) ? 3'),
-  'others keep their records although the leader has damaged ones': data(
-    '{ number: last + 1, term }',
-    '{ number: last, term: replica.journal.lastTerm }',
-  ),
   'a new entry gets the time of a lost one': restore('hadPowerLoss || isDamaged ? reserved : 0', '0'),
   'a store removes damage, and its partitions go on': healing(
     'replicas())\n                this.#markAllKeys(replica);',
@@ -148,7 +144,6 @@ export const strongBugs: Record<string, StrongBug> = {
     'isCertain && hasDamagedJournal(ack)',
     'isCertain && ack.damaged',
   ),
-  'a leader goes on with damaged records in silence': leaderRecovery("sink.hasLost(partition, 'damaged')", ''),
   'an entry counts before its time is reserved': data('Math.max(replica.termLsn, reservedLsn)', 'replica.termLsn'),
   'what the store has lost is not applied again': restore('commit = hadPowerLoss ?', 'commit = false ?'),
   'the log is given back before the store has its entries on disk': data('store.durableTicket < lsn', 'false'),

@@ -296,6 +296,18 @@ export const strongHistories: Record<string, (modules?: StrongModules) => void> 
     history.turn(3)
   },
 
+  'damage takes promises'(modules) {
+    const history = new StrongHistory({ modules })
+    const third = history.member(3)
+    history.appoint(2)
+    history.work(300, [2, 3])
+    third.storage.damage(0, third.storage.lsn)
+    history.start(third)
+    // Member 1 does not know of its successor, and must not get member 3's acknowledgement.
+    history.write(1)
+    history.work(400, [1, 3])
+  },
+
   'a damaged journal is better than others'(modules) {
     const history = new StrongHistory({ modules, rates: [1, 1] })
     const [first, second] = history.members
