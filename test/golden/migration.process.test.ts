@@ -18,6 +18,8 @@ import { configsOf, fencedKeys, fixtures, unpack, writtenAtMs } from './fixture-
 
 const pollOptions = { timeout: 60_000, interval: 100 }
 const portsOf = ({ resp, http }: Node): Ports => ({ resp: resp.port, http: http.port })
+const stoppedCluster = (version: string): RegExp =>
+  new RegExp(`^${releases.find((release) => release.version === version)!.commit}-cluster-stopped`)
 
 /** The archive that `matches`, unpacked. Its nodes are closed with the test. */
 async function unpacked(matches: RegExp) {
@@ -88,7 +90,7 @@ test.skipIf(whyNot !== undefined)(
   },
 )
 
-test.each([/^8381557-cluster-stopped/, /^78dd70a2-cluster-stopped/])(
+test.each([stoppedCluster('0.0.2'), stoppedCluster('0.4.0')])(
   'a node of %s that is killed at any step of its migration has all its records',
   async (name) => {
     const { directory, start, stop, answers, content } = await unpacked(name)
@@ -124,7 +126,7 @@ test.each([/^8381557-cluster-stopped/, /^78dd70a2-cluster-stopped/])(
 )
 
 test('a history from before the changes of buckets were published resets their readers', async () => {
-  const { directory, startAll } = await unpacked(/^78dd70a2-cluster-stopped/)
+  const { directory, startAll } = await unpacked(stoppedCluster('0.4.0'))
   const { lastCursor }: FixturePast = JSON.parse(readFileSync(join(directory, 'past.json'), 'utf8'))
   const ports = portsOf((await startAll())[0]!)
   let round = 0

@@ -145,8 +145,11 @@ test('five nodes go from three replicas to five, one and three under writes, and
         expect(await a.redis.call('GET', `${prefix}${i}`)).toBe(`$${`${i}`.length}\r\n${i}\r\n`)
     }
     expect(await a.ok('query by-n --gte 0 -o ndjson')).toMatch(/^(.*"doc:\d".*\n){10}$/)
-    await a.redis.call('SET', 'waited', '1')
-    expect(await a.redis.call('WAIT', '9', '0')).toBe(`:${replicas - 1}\r\n`)
+    // WAIT would also count the replicas of the multi-master keys that `a.redis` has written.
+    const writer = await RespClient.connect(a.node.resp.port)
+    onTestFinished(() => writer.close())
+    await writer.call('SET', 'waited', '1')
+    expect(await writer.call('WAIT', '9', '0')).toBe(`:${replicas - 1}\r\n`)
     expect(await a.ok('check --cluster')).toContain('No damage was found.')
   }
 
