@@ -1,4 +1,5 @@
 import { HybridClock } from '../multi-master/causality/hybrid-clock.js'
+import { SharedStamps } from '../multi-master/causality/shared-stamps.js'
 import { ChangeFeed } from '../multi-master/changes/change-feed.js'
 import { markType } from '../multi-master/changes/mark-format.js'
 import { Repair, repairTypes } from '../multi-master/convergence/repair.js'
@@ -30,7 +31,7 @@ import { ReplicaIndexes } from '../multi-master/replication/replica-indexes.js'
 import type { PathCounts } from '../multi-master/replication/request-blocks.js'
 import { RoutingTable } from '../multi-master/replication/route.js'
 import { UnverifiedPartitions } from '../multi-master/replication/unverified-partitions.js'
-import type { ClientRequest } from '../port/client-request.js'
+import type { ClientRequest, Stamp } from '../port/client-request.js'
 import type { ColdReceiver, SendCold } from '../port/cold-messages.js'
 import type { MemberNumber, NodeId, NodeIdentity } from '../port/identity.js'
 import type { Liveness } from '../port/liveness.js'
@@ -93,6 +94,7 @@ export class MultiMasterNode {
   readonly unverified: UnverifiedPartitions
   readonly #deps: MultiMasterDeps
   readonly #frames: FrameReceiver
+  readonly #sharedStamps = new SharedStamps()
   #ownRequests = 0
   readonly #intake: RequestIntake
   readonly #header: FrameHeader
@@ -114,6 +116,7 @@ export class MultiMasterNode {
     const clock = new HybridClock(config.clockSkewMaxMs)
     const watermarks = new RepairWatermarks(store, topology.partitions)
     this.local = new LocalReplica(store, this.epoch, clock, watermarks, new ReplicaIndexes(store, sink, topology), sink)
+    this.local.revisionLagMs = config.tombstoneGraceMs >> 2
     this.#header = {
       clusterLow: Number.parseInt(identity.clusterId.slice(8), 16),
       clusterHigh: Number.parseInt(identity.clusterId.slice(0, 8), 16),
@@ -177,6 +180,12 @@ export class MultiMasterNode {
   /** A time that is well above the fences of all members. New timestamps must not precede it. */
   get stampFloorMs(): number {
     return this.#deps.clock.floorMs
+  }
+
+  /** See `SharedStamps.next`. */
+  sharedStamp(after: Stamp, wallMs: number): Stamp {
+    const { self, routes, clock } = this.#deps
+    return this.#sharedStamps.next(self, routes.topology, Math.max(Math.floor(wallMs), clock.floorMs), after)
   }
 
   /** The members that the membership protocol does not consider alive. */

@@ -220,6 +220,8 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     throw new BadRequest(
       'replacesAll needs a plain write: of one value, without a context or condition, and not at the level eventual',
     )
+  if (request.stamp && (conditional || bucket.resolution.rule !== 'lww'))
+    throw new BadRequest('a timestamp needs a plain write in a bucket with the rule lww')
   const ifVersion = condition && ('ifVersion' in condition ? condition.ifVersion : 0)
   return {
     endsAtMs: Math.min(requestTimeOf(now) + Math.ceil(request.deadlineMs - now.monotonicMs), expiresAtMax),
@@ -234,6 +236,7 @@ function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8
     value,
     restoredRecord: put?.restoredRecord && checkedRestoredRecord(put.restoredRecord, bucket),
     conditional,
+    stamp: request.stamp,
     replacesAll: request.replacesAll === true && bucket.resolution.rule !== 'lww',
   }
 }

@@ -23,15 +23,26 @@ export interface RequestId {
  */
 export type Condition = { readonly ifAbsent: true } | { readonly ifVersion: number }
 
+/** A hybrid logical timestamp. */
+export interface Stamp {
+  readonly stampMs: number
+  readonly stampLogical: number
+}
+
+/** The dot and timestamp of the write that a conditional write has read. `actor` is 0 if the key had no record. */
+export interface Origin extends Stamp {
+  readonly actor: number
+  readonly counter: number
+}
+
 /**
  * How a replica must mint a conditional write that a leader has ordered (docs/internals/cluster/conditions.md). The
  * write needs a majority, and fails with CASKADE_CONDITION if the replica has a write that the leader's read has not
  * seen.
  */
-export interface ConditionalMint {
-  /** The write's timestamp. */
-  readonly stampMs: number
-  readonly stampLogical: number
+export interface ConditionalMint extends Stamp {
+  /** Makes the write a revision of this one (docs/internals/cluster/conditions.md#revisions). */
+  readonly origin?: Origin | undefined
   /** The context and `repairedMs` of the leader's read. The write replaces `seen` unless it has a context of its own. */
   readonly seen: Uint8Array | undefined
   readonly repairedMs: number
@@ -92,6 +103,8 @@ interface Write extends Request {
   readonly requestId?: RequestId
   readonly condition?: Condition
   readonly conditional?: ConditionalMint | undefined
+  /** Under `lww`, the timestamp that a plain write shares with those of other keys. See `SharedStamps`. */
+  readonly stamp?: Stamp | undefined
   /**
    * Makes a write without a context replace every sibling that an acknowledged quorum write has left, as if a quorum
    * read had supplied its context. Use it only if `canReplaceAll` is true.

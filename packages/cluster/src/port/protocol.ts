@@ -42,6 +42,8 @@ export const gates = {
   bucketWaits: { protocol: 12, text: 'WAIT and WAITAOF count all replicas of multi-master writes.' },
   /** The catalog can mark an unfinished restore, during which every node refuses clients. */
   closedRestore: { protocol: 12, text: 'A cluster refuses clients while a backup is restored into it.' },
+  /** Records may have revisions and marks of eventual writes, and a quorum write is minted only once. */
+  oneOrder: { protocol: 12, text: 'Plain and conditional writes to a multi-master key have one order.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

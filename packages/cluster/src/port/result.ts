@@ -1,3 +1,12 @@
+import type { Origin, Stamp } from './client-request.js'
+
+/** What a read with `isForUpdate` has found of the key's only value or, without one, of its latest write. */
+export interface FoundWrite {
+  readonly origin: Origin
+  /** Its time of revision, or else its timestamp. */
+  readonly latest: Stamp
+}
+
 /** One value of a key. A key has several values (siblings) if they were written concurrently. */
 export interface ResultValue {
   readonly value: Uint8Array
@@ -49,6 +58,7 @@ export interface ValueResult {
   readonly timestampMs: number
   /** After a read with `isForUpdate`: the timestamp up to which every replica has received all writes. */
   readonly repairedMs?: number | undefined
+  readonly foundWrite?: FoundWrite | undefined
   /** Set if such a read has reached too few replicas to see every write that the bucket's W has acknowledged. */
   readonly mayMissWrites?: true | undefined
 }
@@ -60,6 +70,7 @@ export interface NotFoundResult {
   readonly context: Uint8Array
   /** See `ValueResult.repairedMs`. */
   readonly repairedMs?: number | undefined
+  readonly foundWrite?: FoundWrite | undefined
 }
 
 export interface ErrorResult {

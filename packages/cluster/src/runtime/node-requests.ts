@@ -9,6 +9,7 @@ import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { RoutingTable } from '../multi-master/replication/route.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import type { RequestQuorum } from '../node/request-intake.js'
+import type { Stamp } from '../port/client-request.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { ErrorResult } from '../port/result.js'
@@ -145,6 +146,11 @@ export abstract class NodeRequests {
   /** See `MultiMasterNode.stampFloorMs`. */
   get stampFloorMs(): number {
     return this.core?.node?.stampFloorMs ?? 0
+  }
+
+  /** See `SharedStamps.next`. The node must be a member. */
+  sharedStamp(after: Stamp, wallMs: number): Stamp {
+    return this.core!.node!.sharedStamp(after, wallMs)
   }
 
   /** Whether a member is expected to answer multi-master requests at once. */

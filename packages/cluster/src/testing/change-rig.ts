@@ -189,7 +189,7 @@ export class ChangeRig extends ReplicaRig {
       const { client, id } = this.reads[index]!
       this.reads.splice(index, 1)
       if (text.endsWith('!')) client.reply(id, errorResult('CASKADE_UNAVAILABLE', 'too few replicas'))
-      else client.found!(id, record, provenMs)
+      else client.found!(id, record, provenMs, this.now)
     }
     return this.turn()
   }

@@ -8,10 +8,11 @@ import type { RecordState, Sibling } from '../multi-master/record/record-state.j
  *
  * - A dot is a letter for the member and a counter. An epoch other than 1 follows the letter in parentheses: `A(2)7`.
  * - A sibling is its dot, `=` and its value, or `-` for a tombstone. Its stamp follows as `@ms` or `@ms.logical`, then
- *   an optional expiry `~ms` and an optional request id `#high.low`.
+ *   an optional time of revision `^ms` or `^ms.logical`, expiry `~ms` and request id `#high.low`, and `!` if it is
+ *   eventual.
  */
 
-const siblingPattern = /^(.+?)(?:=(\w*)|-)@(\d+)(?:\.(\d+))?(?:~(\d+))?(?:#(\d+)\.(\d+))?$/
+const siblingPattern = /^(.+?)(?:=(\w*)|-)@(\d+)(?:\.(\d+))?(?:\^(\d+)(?:\.(\d+))?)?(?:~(\d+))?(?:#(\d+)\.(\d+))?(!)?$/
 const wordsOf = (text: string): string[] => text.split(' ').filter((word) => word !== '')
 
 function dotOf(text: string): [actor: number, counter: number] {
@@ -30,13 +31,17 @@ export const vectorText = (vector: VersionVector): string =>
   vector.flatMap((actor, i) => (i % 2 === 0 ? dotText(actor, vector[i + 1]!) : [])).join(' ')
 
 export function siblingOf(text: string): Sibling {
-  const [, dot, value, ms, logical = 0, expiresAt = 0, high = 0, low = 0] = siblingPattern.exec(text)!
+  const [, dot, value, ms, logical = 0, revisedMs, revisedLogical = 0, expiresAt = 0, high = 0, low = 0, eventual] =
+    siblingPattern.exec(text)!
   const [actor, counter] = dotOf(dot!)
   return {
     actor,
     counter,
     stampMs: Number(ms),
     stampLogical: Number(logical),
+    revisedAt:
+      revisedMs === undefined ? undefined : { stampMs: Number(revisedMs), stampLogical: Number(revisedLogical) },
+    isEventual: eventual === undefined ? undefined : true,
     expiresAt: Number(expiresAt),
     tombstone: value === undefined,
     requestHigh: Number(high),
@@ -52,8 +57,11 @@ export function siblingText(sibling: Sibling): string {
     tombstone ? '-' : `=${Buffer.from(value)}`,
     `@${stampMs}`,
     stampLogical === 0 ? '' : `.${stampLogical}`,
+    sibling.revisedAt ? `^${sibling.revisedAt.stampMs}` : '',
+    sibling.revisedAt?.stampLogical ? `.${sibling.revisedAt.stampLogical}` : '',
     expiresAt === 0 ? '' : `~${expiresAt}`,
     requestHigh + requestLow === 0 ? '' : `#${requestHigh}.${requestLow}`,
+    sibling.isEventual ? '!' : '',
   ].join('')
 }
 

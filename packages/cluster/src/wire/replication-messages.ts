@@ -1,4 +1,4 @@
-import type { ConditionalMint, RestoredRecord } from '../port/client-request.js'
+import type { ConditionalMint, RestoredRecord, Stamp } from '../port/client-request.js'
 import type { MemberNumber } from '../port/identity.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
@@ -100,6 +100,9 @@ export interface ClientWrite {
   /** The siblings of a restored or imported record, which are written instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
   readonly conditional?: ConditionalMint | undefined
+  readonly stamp?: Stamp | undefined
+  /** Only the minter sets it. See `Sibling.isEventual`. */
+  readonly isEventual?: true | undefined
   /** Whether the write replaces all siblings, so that replicas must report those that the minter has not seen. */
   readonly replacesAll?: boolean | undefined
 }
@@ -108,8 +111,13 @@ const writeKind = { put: 0, tombstone: 1, addingCopy: 2, replacingCopy: 3 } as c
 /** Added to the kind of a write if a `ConditionalMint` follows its value. */
 const conditionalFlag = 0x80
 const replacesAllFlag = 0x40
+/** Added if an `Origin` follows the `ConditionalMint`. */
+const originFlag = 0x20
+/** Added if a timestamp follows the value of a plain write. */
+const stampFlag = 0x10
+const kindMask = 0x0f
 /** Maximum encoded size of a `ConditionalMint` without its context. */
-const conditionalFixedBytesMax = 22
+const conditionalFixedBytesMax = 48
 /** Maximum encoded size of the expiry and length of one sibling value in a `RestoredRecord`. */
 const copiedFixedBytesMax = 12
 
@@ -124,8 +132,12 @@ export const variableBytesOf = ({ context, value, restoredRecord, conditional }:
   (restoredRecord?.values.reduce((sum, each) => sum + copiedFixedBytesMax + each.value.length, 0) ?? 0)
 
 export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
-  const { restoredRecord, conditional } = write
-  const flag = (conditional === undefined ? 0 : conditionalFlag) | (write.replacesAll ? replacesAllFlag : 0)
+  const { restoredRecord, conditional, stamp } = write
+  const flag =
+    (conditional === undefined ? 0 : conditionalFlag) |
+    (write.replacesAll ? replacesAllFlag : 0) |
+    (conditional?.origin === undefined ? 0 : originFlag) |
+    (stamp === undefined ? 0 : stampFlag)
   writer.u53(write.endsAtMs)
   writer.u8(write.w)
   writer.u8(Number(write.sloppy))
@@ -138,6 +150,7 @@ export function writeClientWrite(writer: ByteWriter, write: ClientWrite): void {
   writeOptional(writer, write.context)
   writer.longBytes(write.value)
   if (conditional !== undefined) writeConditionalMint(writer, conditional)
+  if (stamp !== undefined) writeStamp(writer, stamp)
   if (restoredRecord === undefined) return
   writer.u16(restoredRecord.values.length - 1)
   for (const { expiresAt, value } of restoredRecord.values) {
@@ -151,7 +164,7 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
   const w = reader.u8()
   const sloppy = reader.u8() === 1
   const flaggedKind = reader.u8()
-  const kind = flaggedKind & ~(conditionalFlag | replacesAllFlag)
+  const kind = flaggedKind & kindMask
   const write = {
     endsAtMs,
     w,
@@ -164,7 +177,8 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
     context: readOptional(reader),
     value: reader.longBytes(),
     restoredRecord: undefined,
-    conditional: flaggedKind & conditionalFlag ? readConditionalMint(reader) : undefined,
+    conditional: flaggedKind & conditionalFlag ? readConditionalMint(reader, flaggedKind) : undefined,
+    stamp: flaggedKind & stampFlag ? readStamp(reader) : undefined,
     replacesAll: (flaggedKind & replacesAllFlag) !== 0,
   }
   if (kind !== writeKind.addingCopy && kind !== writeKind.replacingCopy) return write
@@ -175,18 +189,30 @@ export function readClientWrite(reader: ByteReader): ClientWrite {
   return { ...write, restoredRecord: { values, replaces: kind === writeKind.replacingCopy } }
 }
 
-function writeConditionalMint(writer: ByteWriter, { stampMs, stampLogical, repairedMs, seen }: ConditionalMint): void {
+function writeStamp(writer: ByteWriter, { stampMs, stampLogical }: Stamp): void {
   writer.varint(stampMs)
   writer.u16(stampLogical)
-  writer.varint(repairedMs)
-  writeOptional(writer, seen)
 }
 
-const readConditionalMint = (reader: ByteReader): ConditionalMint => ({
+const readStamp = (reader: ByteReader): Stamp => ({ stampMs: reader.varint(), stampLogical: reader.u16() })
+
+function writeConditionalMint(writer: ByteWriter, conditional: ConditionalMint): void {
+  const { origin } = conditional
+  writeStamp(writer, conditional)
+  writer.varint(conditional.repairedMs)
+  writeOptional(writer, conditional.seen)
+  if (origin === undefined) return
+  writer.u53(origin.actor)
+  writer.varint(origin.counter)
+  writeStamp(writer, origin)
+}
+
+const readConditionalMint = (reader: ByteReader, flags: number): ConditionalMint => ({
   stampMs: reader.varint(),
   stampLogical: reader.u16(),
   repairedMs: reader.varint(),
   seen: readOptional(reader),
+  origin: flags & originFlag ? { actor: reader.u53(), counter: reader.varint(), ...readStamp(reader) } : undefined,
 })
 
 export interface Reply extends RequestRef {

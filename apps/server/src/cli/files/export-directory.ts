@@ -22,13 +22,13 @@ const runbook = manualPage('runbooks/damaged-member.md#load-saved-records')
 function entryOf({ key, siblings }: StoredBucketRecord): BucketEntry {
   // The first byte of a stored value is its tag.
   const entries = siblings.map(
-    ({ value, stampMs, expiresAt }): Entry => ({
+    ({ value, stampMs, revisedAt, expiresAt }): Entry => ({
       key,
       value: value.subarray(1),
       tag: value[0]!,
       sequence: 0,
       version: 0,
-      writtenAt: stampMs,
+      writtenAt: revisedAt?.stampMs ?? stampMs,
       expiresAt,
     }),
   )

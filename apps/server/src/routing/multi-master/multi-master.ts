@@ -1,13 +1,18 @@
 import {
   type ConditionalMint,
   canReplaceAll,
+  compareStamps,
+  decodeContext,
   type ErrorResult,
   expiresAtMax,
+  gates,
   type KeyResult,
   type Level,
   majority,
   mayMissWrites,
+  protocolOf,
   type RestoredRecord,
+  type Stamp,
   type ValueResult,
 } from '@caskade/cluster/internal'
 import { copyBytes, type Entry } from '@caskade/engine'
@@ -63,6 +68,8 @@ export interface MultiMasterWrite {
   /** A complete set of siblings, from a restore or import, to write instead of `value`. */
   readonly restoredRecord?: RestoredRecord | undefined
   readonly conditional?: ConditionalMint
+  /** The result of `MultiMaster.sharedStamp`. */
+  readonly stamp?: Stamp | undefined
   /** Whether the write replaces all siblings without a context. See `MultiMaster.canReplaceAll`. */
   readonly replacesAll?: boolean
 }
@@ -111,6 +118,30 @@ export class MultiMaster {
     return replication.resolution.rule === 'lww' || canReplaceAll(replication)
   }
 
+  /** Whether conditional writes are revisions, and writes to several keys may share a timestamp. */
+  get hasOneOrder(): boolean {
+    return protocolOf(this.#localMember.node.topology!) >= gates.oneOrder.protocol
+  }
+
+  /**
+   * Returns the timestamp for the writes of one request to several `lww` keys, so that concurrent requests have the same
+   * order on all of them. `reads` are the results of a quorum read of each key. It needs `hasOneOrder`.
+   */
+  sharedStamp(reads: Iterable<SuccessResult>): Stamp {
+    let after: Stamp = { stampMs: 0, stampLogical: 0 }
+    for (const read of reads) {
+      if (read.context.length === 0) continue
+      const found = decodeContext(read.context)
+      // The time of a revision is later than its timestamp, and should not go back either.
+      const latest =
+        read.status === 'ok' && read.timestampMs > found.stampMs
+          ? { stampMs: read.timestampMs, stampLogical: 0 }
+          : found
+      if (compareStamps(latest.stampMs, latest.stampLogical, after.stampMs, after.stampLogical) > 0) after = latest
+    }
+    return this.#localMember.node.sharedStamp(after, this.clock.now())
+  }
+
   /** Starts a quorum read, and calls `done` asynchronously. The bytes of `key` must not change until then. */
   submitRead(
     bucket: MultiMasterBucket,
@@ -152,7 +183,7 @@ export class MultiMaster {
     const { node } = this.#localMember
     const { requests } = node
     const name = bucket.multiMaster
-    const { value, context, level, w, condition, conditional } = write
+    const { value, context, level, w, condition, conditional, stamp } = write
     // Under `lww` every write replaces the record anyway.
     const replacesAll = write.replacesAll === true && bucket.replication.resolution.rule !== 'lww'
     const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)
@@ -166,7 +197,20 @@ export class MultiMaster {
     const id = requests.nextId()
     requests.submit(
       value === undefined
-        ? { type: 'delete', id, bucket: name, key, context, level, w, condition, conditional, replacesAll, deadlineMs }
+        ? {
+            type: 'delete',
+            id,
+            bucket: name,
+            key,
+            context,
+            level,
+            w,
+            condition,
+            conditional,
+            stamp,
+            replacesAll,
+            deadlineMs,
+          }
         : {
             type: 'put',
             id,
@@ -177,6 +221,7 @@ export class MultiMaster {
             w,
             condition,
             conditional,
+            stamp,
             deadlineMs,
             value,
             expiresAt,
@@ -244,11 +289,11 @@ const neverExpires = ({ expiresAt }: ValueResult['values'][number]): boolean => 
 function withoutExpiredValues(result: ValueResult, clock: RequestClock): SuccessResult {
   const isLive = ({ expiresAt }: ValueResult['values'][number]) => expiresAt === 0 || !clock.hasExpired(expiresAt)
   if (result.values.every(isLive)) return result
-  const { version, context, timestampMs, repairedMs } = result
+  const { version, context, timestampMs, repairedMs, foundWrite } = result
   const values = result.values.filter(isLive)
   return values.length === 0
-    ? { status: 'notFound', version: 0, context, repairedMs }
-    : { status: 'ok', values, version, context, timestampMs, repairedMs }
+    ? { status: 'notFound', version: 0, context, repairedMs, foundWrite }
+    : { status: 'ok', values, version, context, timestampMs, repairedMs, foundWrite }
 }
 
 const asPromise = (submit: (done: ResultCallback) => void): Promise<SuccessResult> =>

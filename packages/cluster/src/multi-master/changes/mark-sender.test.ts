@@ -349,7 +349,7 @@ test('a bucket has at most 8,192 requests and as many queries under way, which l
   rig.reads.length = 0
   rig.run(1000)
   for (let round = 0; round < 10; round++) {
-    for (const { client, id } of rig.reads.splice(0)) client.found!(id, undefined, 5)
+    for (const { client, id } of rig.reads.splice(0)) client.found!(id, undefined, 5, rig.now)
     lines = [...lines, ...rig.turn()]
   }
   expect([entriesOf(lines, 'to 2: request'), rig.run(1000)]).toEqual([8192, []])

@@ -39,11 +39,11 @@ export function stateWrite(key: Uint8Array, record: Uint8Array | undefined, nowM
   // Expiry is no deletion, so values that have all expired are listed with their expiry times.
   const wallMs = record !== undefined && hasExpired(record, nowMs) ? 0 : nowMs
   const siblings = (record === undefined ? [] : visibleSiblings(record, wallMs)).map(
-    ({ value, expiresAt, stampMs }) => ({
+    ({ value, expiresAt, stampMs, revisedAt }) => ({
       value: value.subarray(1),
       tag: value[0] ?? 0,
       expiresAt,
-      timestampMs: stampMs,
+      timestampMs: revisedAt?.stampMs ?? stampMs,
     }),
   )
   return {

@@ -80,7 +80,7 @@ describe('a batch', () => {
   test('has a reset of its bucket in place of a record over 128 MiB', () => {
     const rig = leader()
     rig.receive(2, 'request', 'b=1')
-    rig.reads[0]!.client.found!(0, new Uint8Array((128 << 20) + 1), 0)
+    rig.reads[0]!.client.found!(0, new Uint8Array((128 << 20) + 1), 0, rig.now)
     expect(rig.turn()).toEqual(['append p0 t1 reset(b)'])
   })
 

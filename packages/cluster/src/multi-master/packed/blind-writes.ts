@@ -52,6 +52,7 @@ export class BlindWrites implements RecordBatch {
     if (local.indexes.mayConcern && local.indexes.concerns(entries.key(i))) return false
     if (entries.replacesAll(i) && !this.#mayReplaceAll(i, record, now)) return false
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
+    local.onMintedElsewhere(entries.partitions[i]!, record, latest, now.monotonicMs)
     const at = this.count++
     this.first = i - at
     this.source = entries.source

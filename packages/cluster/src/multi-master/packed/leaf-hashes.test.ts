@@ -69,7 +69,7 @@ test('another key that differs in the leaf makes them look the record up, on the
   expectExactTrees(cluster)
 })
 
-test('a write that the sender lacks is found by its reads, and replaced by its writes', () => {
+test('a write that the sender lacks is found by its reads, and replaced by its second write', () => {
   const { cluster } = started()
   const writeElsewhere = (value: string) => {
     cluster.isolate(1)
@@ -80,7 +80,10 @@ test('a write that the sender lacks is found by its reads, and replaced by its w
   writeElsewhere('x')
   expect(valuesOf(cluster.get(1, 'k'))).toEqual(['x'])
   writeElsewhere('y')
-  cluster.put(1, 'k', 'z')
+  expect([cluster.put(1, 'k', 'z'), cluster.put(1, 'k', 'z')]).toMatchObject([
+    { code: 'CASKADE_UNCERTAIN' },
+    { status: 'ok' },
+  ])
   expect(valuesOf(cluster.get(3, 'k'))).toEqual(['z'])
   expectExactTrees(cluster)
 })

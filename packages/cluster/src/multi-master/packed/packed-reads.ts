@@ -265,7 +265,7 @@ export class PackedReads {
     run.responded[i]! |= bitOf(route, member)
     if (!isQuorum(route.readSets, run.responded[i]!, run.needed[i]!)) return
     this.#end(run, i)
-    if (read.client.found !== undefined) return void read.client.found(read.id, record, 0)
+    if (read.client.found !== undefined) return void read.client.found(read.id, record, 0, now)
     this.#counts.packed++
     const repairedMs = read.isForUpdate ? 0 : undefined
     read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now), repairedMs))

@@ -42,8 +42,7 @@ function concurrentSiblings(a: RecordState, b: RecordState, counters?: Resolutio
  * gives the same record. If they were checked first, one merge could drop the loser and a later merge could drop the
  * winner as overwritten, leaving no sibling.
  *
- * An overwritten value still never wins, because a write's timestamp is later than those of all writes that it has
- * seen.
+ * An overwritten value still never wins, because a write ranks above all writes that it has seen.
  */
 function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounters): Sibling {
   const left = winnerOf(a.siblings)
@@ -55,17 +54,17 @@ function lastWriter(a: RecordState, b: RecordState, counters?: ResolutionCounter
 }
 
 /**
- * Chooses between two siblings with the same dot. They are equal unless data is corrupt, in which case all nodes keep
- * the later one.
+ * Chooses the later of two siblings with the same dot. Unless one is a revision, they differ only if data is corrupt.
  */
 function resolveSameDot(a: Sibling, b: Sibling, counters?: ResolutionCounters): Sibling {
   const order =
     compareWinners(a, b) ||
     Buffer.compare(a.value, b.value) ||
     Number(a.tombstone) - Number(b.tombstone) ||
+    Number(a.isEventual === true) - Number(b.isEventual === true) ||
     a.expiresAt - b.expiresAt ||
     a.requestHigh - b.requestHigh ||
     a.requestLow - b.requestLow
-  if (order !== 0 && counters !== undefined) counters.reusedDots++
+  if (order !== 0 && counters !== undefined && !a.revisedAt && !b.revisedAt) counters.reusedDots++
   return order >= 0 ? a : b
 }

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer'
+import type { Origin, Stamp } from '../../port/client-request.js'
 import type { Actor } from '../../port/identity.js'
 import type { Resolution } from '../../port/resolution.js'
 import { compareStamps, type HybridClock } from '../causality/hybrid-clock.js'
@@ -17,14 +18,14 @@ import {
   historyAt,
   historyEntriesOf,
   readSiblingEnd,
-  readStampLogical,
-  readStampMs,
+  readWrittenLogical,
+  readWrittenMs,
   siblingCountOf,
   siblingsAt,
   writeRecordHeader,
   writeSibling,
 } from './record-format.js'
-import { compareDots, type RecordState, type Sibling } from './record-state.js'
+import { compareDots, type RecordState, type Sibling, writtenAtOf } from './record-state.js'
 
 /** A write as the client requested it. */
 export interface NewWrite {
@@ -40,10 +41,15 @@ export interface NewWrite {
   requestLow: number
   /** Whether a write without a context overwrites all siblings, as it does under `lww`. */
   replacesAll?: boolean | undefined
+  /** See `Sibling.isEventual`. */
+  isEventual?: true | undefined
 }
 
 /** Issues the timestamps of new writes. */
-export type StampSource = Pick<HybridClock, 'stampMs' | 'stampLogical' | 'tick' | 'observe'>
+export interface StampSource extends Pick<HybridClock, 'stampMs' | 'stampLogical' | 'tick' | 'observe'> {
+  /** Present if the write is a revision. It keeps the dot of its origin, if it has one. */
+  readonly revision?: { readonly origin: Origin; readonly revisedAt: Stamp }
+}
 
 /**
  * The inputs for assigning a write's dot and timestamp: the writer's identity and clock, and the bucket's conflict
@@ -128,8 +134,8 @@ export function mintState(
 ): RecordState {
   // The new timestamp must exceed all timestamps in the record, even those of siblings that the write keeps. Otherwise
   // last-write-wins could prefer a value that this write overwrites.
-  let latest: Pick<Sibling, 'stampMs' | 'stampLogical'> = context ?? { stampMs: 0, stampLogical: 0 }
-  for (const each of before.siblings)
+  let latest: Stamp = context ?? { stampMs: 0, stampLogical: 0 }
+  for (const each of before.siblings.map(writtenAtOf))
     if (compareStamps(each.stampMs, each.stampLogical, latest.stampMs, latest.stampLogical) > 0) latest = each
   clock.tick(wallMs, latest.stampMs, latest.stampLogical)
   const seen = context === undefined ? before.history : joinVectors(before.history, context.history)
@@ -152,11 +158,15 @@ export function mintState(
 }
 
 function siblingOf(write: NewWrite, actor: Actor, counter: number, clock: StampSource): Sibling {
+  const { revision } = clock
+  const origin = revision?.origin.actor ? revision.origin : undefined
   return {
-    actor,
-    counter,
+    actor: origin?.actor ?? actor,
+    counter: origin?.counter ?? counter,
     stampMs: clock.stampMs,
     stampLogical: clock.stampLogical,
+    revisedAt: revision?.revisedAt,
+    isEventual: write.isEventual,
     expiresAt: Math.min(write.expiresAt, expiresAtMax),
     tombstone: write.tombstone,
     requestHigh: write.requestHigh,
@@ -180,7 +190,7 @@ function overwrite(
   for (let left = siblingCountOf(existing); left > 0; left--, at = readSiblingEnd(existing, at))
     if (hasRequestId(existing, at, write.requestHigh, write.requestLow)) return existing
   const latest = latestSiblingAt(existing)
-  clock.tick(wallMs, readStampMs(existing, latest), readStampLogical(existing, latest))
+  clock.tick(wallMs, readWrittenMs(existing, latest), readWrittenLogical(existing, latest))
   const entries = historyEntriesOf(existing)
   let entry = historyAt
   const end = historyAt + entries * vectorEntryBytes

@@ -10,11 +10,12 @@ import {
   readStampLogical,
   readStampMs,
   readValueStart,
+  readWrittenMs,
   siblingCountOf,
   siblingsAt,
   tombstoneFlag,
 } from './record-format.js'
-import { compareWinners, hasDot, type Sibling, sameRequest } from './record-state.js'
+import { compareWinners, hasDot, type Sibling, sameRequest, writtenAtOf } from './record-state.js'
 
 /**
  * Returns the siblings that are neither deleted nor expired, the latest first. If there are none, the key counts as
@@ -69,11 +70,13 @@ export function recordExpiresAt(record: Uint8Array): number {
 export function recordVersion(record: Uint8Array, wallMs: number): number {
   let high = 0
   let low = 0
-  for (const { actor, counter, stampMs, stampLogical } of visibleSiblings(record, wallMs))
-    for (const word of [actor / 2 ** 32, actor, counter, stampMs, stampLogical]) {
+  for (const sibling of visibleSiblings(record, wallMs)) {
+    const { stampMs, stampLogical } = writtenAtOf(sibling)
+    for (const word of [sibling.actor / 2 ** 32, sibling.actor, sibling.counter, stampMs, stampLogical]) {
       high = Math.imul(high ^ (high >>> 15) ^ word, 0x85ebca6b)
       low = Math.imul(low ^ (low >>> 13) ^ word, 0xc2b2ae35)
     }
+  }
   return (high >>> 16) * 2 ** 32 + (low >>> 0)
 }
 
@@ -90,10 +93,10 @@ export function latestSiblingAt(record: Uint8Array): number {
   return latest
 }
 
-/** Returns the latest timestamp in the record, in milliseconds. */
-export const recordTimestampMs = (record: Uint8Array): number => readStampMs(record, latestSiblingAt(record))
+/** Returns the time at which the record's latest sibling was written or revised, in milliseconds. */
+export const recordTimestampMs = (record: Uint8Array): number => readWrittenMs(record, latestSiblingAt(record))
 
-/** Whether the latest siblings of both records have the same dot and timestamp. */
+/** Whether the latest siblings of both records have the same dot and timestamp, whatever their revisions. */
 export function hasSameWinner(a: Uint8Array, b: Uint8Array): boolean {
   if (a === b) return true
   const aAt = latestSiblingAt(a)

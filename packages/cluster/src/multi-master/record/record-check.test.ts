@@ -18,7 +18,7 @@ test.each<[string, Uint8Array]>([
   ['a vector clock with an actor without a member', valid.with(7, 0)],
   ['a vector clock with actors out of order', recordOf('A1 A2 | A1=x@1')],
   ['a vector clock with a counter of 0', recordOf('A1 B0 | A1=x@1')],
-  ['unknown flags 14', valid.with(52, 14)],
+  ['unknown flags 38', valid.with(52, 38)],
   ['an expiry of 0', valid.with(58, 0)],
   ['a request id of 0', valid.with(66, 0)],
   ['a tombstone with a value', valid.with(52, 7)],

@@ -1,3 +1,4 @@
+import type { Stamp } from '../../port/client-request.js'
 import {
   counterMax,
   findCounter,
@@ -29,13 +30,15 @@ export const historyAt = 5
 
 /** Offsets from the start of a sibling. Its dot is at offset 0. */
 export const stampMsAt = 13
-export const stampLogicalAt = 19
+const stampLogicalAt = 19
 export const flagsAt = 21
 export const siblingFixedBytes = 22
 
 export const tombstoneFlag = 1
 export const expiresFlag = 2
 export const requestFlag = 4
+export const revisionFlag = 8
+export const eventualFlag = 16
 
 /** The latest expiry that fits into 48 bits. */
 export const expiresAtMax = 2 ** 48 - 1
@@ -48,6 +51,7 @@ const mintedEntriesMax = 1 << 14
 
 const lengthBytes = 4
 const requestBytes = 8
+const stampBytes = 8
 
 export const historyEntriesOf = (record: Uint8Array): number =>
   (record[historyCountAt]! << 8) | record[historyCountAt + 1]!
@@ -62,7 +66,25 @@ export const readStampLogical = (bytes: Uint8Array, sibling: number): number =>
 
 /** Size of a sibling without its value. */
 export const siblingHeaderBytes = (flags: number): number =>
-  siblingFixedBytes + (flags & expiresFlag ? 6 : 0) + (flags & requestFlag ? requestBytes : 0) + lengthBytes
+  siblingFixedBytes +
+  (flags & expiresFlag ? 6 : 0) +
+  (flags & revisionFlag ? stampBytes : 0) +
+  (flags & requestFlag ? requestBytes : 0) +
+  lengthBytes
+
+/** Offset of the sibling's time of revision or, if it is no revision, of its timestamp. */
+export function writtenAtOffset(bytes: Uint8Array, sibling: number): number {
+  const flags = bytes[sibling + flagsAt]!
+  return sibling + (flags & revisionFlag ? siblingFixedBytes + (flags & expiresFlag ? 6 : 0) : stampMsAt)
+}
+
+export const readWrittenMs = (bytes: Uint8Array, sibling: number): number =>
+  readU48(bytes, writtenAtOffset(bytes, sibling))
+
+export function readWrittenLogical(bytes: Uint8Array, sibling: number): number {
+  const at = writtenAtOffset(bytes, sibling)
+  return (bytes[at + 6]! << 8) | bytes[at + 7]!
+}
 
 export const readValueStart = (bytes: Uint8Array, sibling: number): number =>
   sibling + siblingHeaderBytes(bytes[sibling + flagsAt]!)
@@ -106,6 +128,8 @@ function flagsOf(sibling: Sibling): number {
   return (
     (sibling.tombstone ? tombstoneFlag : 0) |
     (sibling.expiresAt === 0 ? 0 : expiresFlag) |
+    (sibling.revisedAt === undefined ? 0 : revisionFlag) |
+    (sibling.isEventual ? eventualFlag : 0) |
     ((sibling.requestHigh | sibling.requestLow) === 0 ? 0 : requestFlag)
   )
 }
@@ -124,12 +148,17 @@ export function writeRecordHeader(bytes: Uint8Array, historyEntries: number, sib
   bytes[siblingCountAt + 1] = siblings
 }
 
+function writeStamp(bytes: Uint8Array, at: number, { stampMs, stampLogical }: Stamp): number {
+  writeU48(bytes, at, stampMs)
+  bytes[at + 6] = stampLogical >>> 8
+  bytes[at + 7] = stampLogical
+  return at + stampBytes
+}
+
 /** Writes a sibling and returns the offset of its end. */
 export function writeSibling(bytes: Uint8Array, at: number, sibling: Sibling): number {
   writeEntry(bytes, at, sibling.actor, sibling.counter)
-  writeU48(bytes, at + stampMsAt, sibling.stampMs)
-  bytes[at + stampLogicalAt] = sibling.stampLogical >>> 8
-  bytes[at + stampLogicalAt + 1] = sibling.stampLogical
+  writeStamp(bytes, at + stampMsAt, sibling)
   const flags = flagsOf(sibling)
   bytes[at + flagsAt] = flags
   let end = at + siblingFixedBytes
@@ -137,6 +166,7 @@ export function writeSibling(bytes: Uint8Array, at: number, sibling: Sibling): n
     writeU48(bytes, end, sibling.expiresAt)
     end += 6
   }
+  if (sibling.revisedAt !== undefined) end = writeStamp(bytes, end, sibling.revisedAt)
   if (flags & requestFlag) {
     writeU32(bytes, end, sibling.requestHigh)
     writeU32(bytes, end + 4, sibling.requestLow)
@@ -165,6 +195,11 @@ export function readSibling(bytes: Uint8Array, at: number): Sibling {
     counter: readCounter(bytes, at),
     stampMs: readStampMs(bytes, at),
     stampLogical: readStampLogical(bytes, at),
+    revisedAt:
+      flags & revisionFlag
+        ? { stampMs: readWrittenMs(bytes, at), stampLogical: readWrittenLogical(bytes, at) }
+        : undefined,
+    isEventual: flags & eventualFlag ? true : undefined,
     expiresAt: readExpiresAt(bytes, at),
     tombstone: (flags & tombstoneFlag) !== 0,
     requestHigh: readRequestHigh(bytes, at),
@@ -209,8 +244,9 @@ function findRecordProblem(bytes: Uint8Array): string | undefined {
     const flags = bytes[at + flagsAt] ?? 0
     if (at + siblingHeaderBytes(flags) > bytes.length || readSiblingEnd(bytes, at) > bytes.length)
       return 'a sibling is truncated'
-    if (flags > 7) return `unknown flags ${flags}`
+    if (flags >= 2 * eventualFlag) return `unknown flags ${flags}`
     if (flags & expiresFlag && readExpiresAt(bytes, at) === 0) return 'an expiry of 0'
+    if (flags & revisionFlag && readWrittenMs(bytes, at) === 0) return 'a time of revision of 0'
     if (hasRequestId(bytes, at, 0, 0)) return 'a request id of 0'
     if (flags & tombstoneFlag && readSiblingEnd(bytes, at) > readValueStart(bytes, at))
       return 'a tombstone with a value'

@@ -1,15 +1,23 @@
+import type { Stamp } from '../../port/client-request.js'
 import { firstIndex } from '../../port/first-index.js'
 import type { Actor } from '../../port/identity.js'
 import { compareStamps } from '../causality/hybrid-clock.js'
 import type { VersionVector } from '../causality/version-vector.js'
 
-/** A write that no other known write has overwritten. Its dot (actor, counter) identifies it. */
+/** A write that no other known write has overwritten. Its dot (actor, counter) identifies it and its revisions. */
 export interface Sibling {
   actor: Actor
   counter: number
-  /** Hybrid logical timestamp of the write. It is later than the timestamps of all writes that this write has seen. */
+  /** Hybrid logical timestamp of the write. No write that this one has seen has a later one. */
   stampMs: number
   stampLogical: number
+  /**
+   * Set for a revision, which is a conditional write with the dot and timestamp of the write that it has read. It orders
+   * the revisions of that write (docs/internals/cluster/conditions.md#revisions).
+   */
+  revisedAt?: Stamp | undefined
+  /** Whether the write was made at the level `eventual`. Only `lww` buckets record that. */
+  isEventual?: true | undefined
   /** Expiry time in milliseconds since 1970, or 0 for no expiry. */
   expiresAt: number
   /** Whether the write is a deletion. `value` is then empty. */
@@ -35,11 +43,17 @@ export interface RecordState {
 export const compareDots = (a: Sibling, b: Sibling): number => a.actor - b.actor || a.counter - b.counter
 
 /**
- * Orders siblings for last-write-wins: by timestamp, then by dot. The result is positive if `a` wins, and 0 only if
- * both have the same dot.
+ * Orders siblings for last-write-wins: by timestamp, then by dot, then by time of revision. The result is positive if
+ * `a` wins, and 0 only if both are the same write.
  */
 export const compareWinners = (a: Sibling, b: Sibling): number =>
-  compareStamps(a.stampMs, a.stampLogical, b.stampMs, b.stampLogical) || compareDots(a, b)
+  compareStamps(a.stampMs, a.stampLogical, b.stampMs, b.stampLogical) || compareDots(a, b) || compareRevisions(a, b)
+
+const compareRevisions = ({ revisedAt: a }: Sibling, { revisedAt: b }: Sibling): number =>
+  compareStamps(a?.stampMs ?? 0, a?.stampLogical ?? 0, b?.stampMs ?? 0, b?.stampLogical ?? 0)
+
+/** Returns the time of the write that clients see. */
+export const writtenAtOf = (sibling: Sibling): Stamp => sibling.revisedAt ?? sibling
 
 export const sameRequest = (a: Sibling, b: Sibling): boolean =>
   a.requestHigh === b.requestHigh && a.requestLow === b.requestLow && (a.requestHigh | a.requestLow) !== 0

@@ -10,7 +10,8 @@ import { compareDots, type Sibling } from './record-state.js'
 
 /*
  * A rewrite stores a key's value again, as a change of expiry does. It must not bring that value back if another write
- * has replaced it meanwhile (docs/internals/cluster/conditions.md#changes-of-expiry).
+ * has replaced it meanwhile (docs/internals/cluster/conditions.md#changes-of-expiry). From the gate `oneOrder` on, it is a
+ * revision, and needs only `isRewriteOf`.
  */
 
 /** Whether writing `value` over this record is a rewrite. */

@@ -4,6 +4,8 @@ import { idOf, SmallCluster, succeeded, text, valuesOf } from '../../testing/sma
 
 // Members 1 to 3 are the replicas, and member 1 is the preferred coordinator of writes.
 const put = { type: 'put', key: text('k'), value: text('v') } as const
+/** A write through another replica, which reads first, and hedges that read after it has asked the silent one. */
+const bypassMs = 8
 const contactedMinter = (cluster: SmallCluster) => {
   cluster.run(5)
   cluster.request(4, put)
@@ -38,7 +40,7 @@ test('a write that the minter may have is UNCERTAIN when the connection ends, an
   expect(cluster.results.get(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   const beganAtMs = cluster.nowMs
   succeeded(cluster.put(4, 'k', 'w'))
-  expect(cluster.nowMs - beganAtMs).toBe(4)
+  expect(cluster.nowMs - beganAtMs).toBe(bypassMs)
 })
 
 test('a write that has never reached the minter goes to the next owner at once', () => {
@@ -46,7 +48,7 @@ test('a write that has never reached the minter goes to the next owner at once',
   cluster.link = (from, to) => from !== 1 && to !== 1
   const id = cluster.request(4, put)
   cluster.nodes[4]!.disconnected(idOf(1), false, cluster.now())
-  cluster.run(5)
+  cluster.run(bypassMs + 1)
   expect(cluster.results.get(id)).toMatchObject({ status: 'ok' })
 })
 
@@ -65,7 +67,7 @@ test('a minter that has stopped replying is avoided until it replies to a ping',
   cluster.run(defaultNodeConfig.resendIntervalMs)
   const beganAtMs = cluster.nowMs
   succeeded(cluster.put(4, 'other', 'w'))
-  expect(cluster.nowMs - beganAtMs).toBe(4)
+  expect(cluster.nowMs - beganAtMs).toBe(bypassMs)
   expect(cluster.resultOf(id)).toMatchObject({ code: 'CASKADE_UNCERTAIN' })
   expect(cluster.stored(2, 'k')).toBeUndefined()
   cluster.isolate()

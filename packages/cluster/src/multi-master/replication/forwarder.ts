@@ -73,6 +73,8 @@ export class Forwarder {
     this.#deps = deps
     this.#messenger = messenger
     this.#minter = minter
+    minter.restart = ({ originId, bucket, key, write, deadlineMs }, now) =>
+      this.start(originId, bucket, key, write, deadlineMs, now)
   }
 
   start(clientId: number, bucket: Bucket, key: Uint8Array, write: ClientWrite, deadlineMs: number, now: Now): void {

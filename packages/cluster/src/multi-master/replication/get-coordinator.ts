@@ -31,7 +31,7 @@ export interface ClientRead {
   readonly client: {
     reply(id: number, result: KeyResult): void
     /** If present, it receives the record instead, and `reply` only errors. For `provenMs`, see `PendingRead`. */
-    found?(id: number, record: Uint8Array | undefined, provenMs: number): void
+    found?(id: number, record: Uint8Array | undefined, provenMs: number, now: Now): void
   }
   readonly id: number
   readonly bucket: Bucket
@@ -386,7 +386,7 @@ export class GetCoordinator {
     const { client, id } = request.read
     if (client.found !== undefined) {
       this.table.remove(request)
-      client.found(id, request.merged, request.provenMs)
+      client.found(id, request.merged, request.provenMs, now)
       return
     }
     const repairedMs = request.read.isForUpdate ? request.provenMs : undefined

@@ -1,9 +1,11 @@
 import type { ErrorResult, KeyResult, ResultCode, ResultValue, ValueResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { recordBytesMax } from '../../wire/frame-format.js'
+import { foundWriteOf } from '../record/conditional-mint.js'
 import { contextOf } from '../record/context-format.js'
 import { hasVisibleSibling, recordTimestampMs, recordVersion, visibleSiblings } from '../record/read-record.js'
-import { readExpiresAt, readStampMs, readValueStart, siblingCountOf, siblingsAt } from '../record/record-format.js'
+import { readExpiresAt, readValueStart, readWrittenMs, siblingCountOf, siblingsAt } from '../record/record-format.js'
+import { writtenAtOf } from '../record/record-state.js'
 import { replyStatus } from './reply-status.js'
 
 /** Combines concurrent values, the latest first, into one. The result may depend only on the values. */
@@ -58,7 +60,10 @@ export function resultOfRead(
 ): KeyResult {
   if (repairedMs !== undefined) {
     const result = resultOfRead(target, record, merges, wallMs)
-    return Object.assign(result === notFound ? { ...result } : result, { repairedMs })
+    return Object.assign(result === notFound ? { ...result } : result, {
+      repairedMs,
+      foundWrite: foundWriteOf(record, wallMs),
+    })
   }
   if (record === undefined) return notFound
   const values = valuesOf(record, target.bucket, merges, wallMs)
@@ -86,12 +91,12 @@ function valuesOf(record: Uint8Array, { resolution }: Bucket, merges: MergeFunct
     if (!hasVisibleSibling(record, wallMs)) return []
     const at = siblingsAt(record)
     const value = record.subarray(readValueStart(record, at))
-    return [{ value, timestampMs: readStampMs(record, at), expiresAt: readExpiresAt(record, at) }]
+    return [{ value, timestampMs: readWrittenMs(record, at), expiresAt: readExpiresAt(record, at) }]
   }
-  const found = visibleSiblings(record, wallMs).map(({ value, stampMs, expiresAt }) => ({
-    value,
-    timestampMs: stampMs,
-    expiresAt,
+  const found = visibleSiblings(record, wallMs).map((sibling) => ({
+    value: sibling.value,
+    timestampMs: writtenAtOf(sibling).stampMs,
+    expiresAt: sibling.expiresAt,
   }))
   const merge = found.length > 1 && resolution.rule === 'merge' ? merges.get(resolution.name) : undefined
   if (merge === undefined) return found

@@ -1,6 +1,5 @@
 import { ownedCopy } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
-import type { ConditionalMint } from '../../port/client-request.js'
 import type { NodeSink } from '../../port/node-sink.js'
 import { lww, type ResolutionCounters } from '../../port/resolution.js'
 import type { Bucket } from '../../port/topology.js'
@@ -10,7 +9,7 @@ import { recordBytesMax } from '../../wire/frame-format.js'
 import type { ClientWrite } from '../../wire/replication-messages.js'
 import type { HybridClock } from '../causality/hybrid-clock.js'
 import { isDeletion, isStampedUpTo } from '../record/collectable.js'
-import { fixedStamp, isOutdated } from '../record/conditional-mint.js'
+import { conditionalStamp, fixedStamp, hasChosenRank, isOutdated, overtakes } from '../record/conditional-mint.js'
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type MintParams, mintRecord, type StampSource } from '../record/mint-record.js'
@@ -18,7 +17,7 @@ import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
 import { purgedValues, unseenSiblings } from '../record/purged-values.js'
 import { recordVersion } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
-import { siblingCountOf } from '../record/record-format.js'
+import { eventualFlag, flagsAt, siblingCountOf } from '../record/record-format.js'
 import { checkMinted } from '../record/record-invariants.js'
 import type { MintingEpoch } from './minting-epoch.js'
 import type { RepairWatermarks } from './repair-watermarks.js'
@@ -75,6 +74,12 @@ export class LocalReplica {
    * after `readOwned` and `mint`.
    */
   record: Uint8Array | undefined
+  /** After `mint`: the record with the new write. It differs from `record` if a later write has overtaken it. */
+  minted: Uint8Array | undefined
+  /** How far the timestamp of a revision may lie before its time. */
+  revisionLagMs = 0
+  /** By partition, the monotonic time at which a write of another minter has last arrived, except eventual ones. */
+  readonly otherMinterAtMs: Float64Array
   observer: RecordObserver | undefined
   leaves: LeafSource | undefined
   /** Set while the history is on. */
@@ -106,6 +111,7 @@ export class LocalReplica {
   ) {
     this.indexes = indexes
     this.watermarks = watermarks
+    this.otherMinterAtMs = new Float64Array(watermarks.repairedMs.length).fill(Number.NEGATIVE_INFINITY)
     this.#sink = sink
     this.#store = store
     this.#epoch = epoch
@@ -276,8 +282,9 @@ export class LocalReplica {
     other?: Uint8Array,
   ): ReplyStatus {
     const { restoredRecord, conditional } = write
+    const chosen = this.chosenStampOf(write)
     // A guess gives the write its timestamp, but neither advances the node's clock nor drops siblings as expired.
-    const clock = guessMs === undefined || conditional !== undefined ? this.#clock : this.#clock.raisedCopy(guessMs)
+    const clock = guessMs === undefined || chosen !== undefined ? this.#clock : this.#clock.raisedCopy(guessMs)
     const dots = restoredRecord?.values.length ?? 1
     try {
       this.#epoch.reserve(dots, guessMs ?? wallMs)
@@ -289,9 +296,13 @@ export class LocalReplica {
     const base = before && other ? this.merge(before, other, bucket) : (before ?? other)
     let record: Uint8Array
     try {
-      if (conditional !== undefined && isOutdated(conditional, write.context, base)) return replyStatus.condition
+      const isOvertaken = chosen !== undefined && base !== undefined && overtakes(base, chosen, bucket.resolution)
+      if (conditional !== undefined && !isOvertaken && isOutdated(conditional, write.context, base))
+        return replyStatus.condition
       const context = write.context ?? conditional?.seen
-      this.#mintParams.clock = conditional === undefined ? clock : this.#stampOf(conditional, wallMs)
+      // A chosen timestamp advances the hybrid clock as any other write would.
+      if (chosen !== undefined) clock.tick(wallMs, chosen.stampMs, chosen.stampLogical)
+      this.#mintParams.clock = chosen ?? clock
       this.#mintParams.actor = this.#epoch.actor
       this.#mintParams.counterFloor = this.#epoch.counterFloor + 1 - dots
       this.#mintParams.resolution = bucket.resolution
@@ -304,7 +315,11 @@ export class LocalReplica {
       return error.code === 'CASKADE_TOO_MANY_SIBLINGS' ? replyStatus.tooManySiblings : replyStatus.badContext
     }
     // The write is a retry that the record already contains. Its condition was checked the first time.
-    if (record === before) return this.readOwned(partition, key)
+    if (record === before) {
+      const status = this.readOwned(partition, key)
+      this.minted = this.record
+      return status
+    }
     if (write.ifVersion >= 0 && write.ifVersion !== (base ? recordVersion(base, guessMs ?? wallMs) : 0))
       return replyStatus.condition
     const isNewWrite = record !== base
@@ -312,14 +327,21 @@ export class LocalReplica {
       record = foldEpochs(record, this.#epoch.actor)
     if (isNewWrite) this.#checkNewWrite(base, record)
     if (record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)) return replyStatus.tooLarge
+    this.minted = record
+    if (base !== undefined && hasChosenRank(write) && bucket.resolution.rule === 'lww')
+      record = this.merge(base, record, bucket)
     if (isNewWrite && clock.ms < this.#reportedMs) return this.#putFirst(partition, key, record, clock.ms)
     return this.put(partition, key, before, record)
   }
 
-  /** Returns the timestamp of a conditional write, and advances the hybrid clock as any other write would. */
-  #stampOf(conditional: ConditionalMint, wallMs: number): StampSource {
-    this.#clock.tick(wallMs, conditional.stampMs, conditional.stampLogical)
-    return fixedStamp(conditional)
+  /** Returns the timestamp of the write if another node has chosen it. */
+  chosenStampOf({ conditional, stamp }: ClientWrite): StampSource | undefined {
+    return conditional === undefined ? stamp && fixedStamp(stamp) : conditionalStamp(conditional, this.revisionLagMs)
+  }
+
+  /** Notes the arrival of a record from its minter, whose latest sibling is at `latest`. */
+  onMintedElsewhere(partition: number, record: Uint8Array, latest: number, nowMs: number): void {
+    if ((record[latest + flagsAt]! & eventualFlag) === 0) this.otherMinterAtMs[partition] = nowMs
   }
 
   #putFirst(partition: number, key: Uint8Array, record: Uint8Array, stampMs: number): ReplyStatus {

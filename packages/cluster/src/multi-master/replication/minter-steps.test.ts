@@ -18,6 +18,8 @@ const minted = 'A2 | A2=v@1000'
 const copy = (member: number, record = minted) => `${member} replicate k ${record}`
 const hint = (member: number) => `${member} k ${minted}`
 const sloppy = { sloppy: true }
+/** write-order.test.ts has the rules from the gate `oneOrder` on. */
+const belowGate = { protocol: 11 }
 
 /** Writes have the id 7 and the deadline 2000. */
 class Rig extends ReplicaRig {
@@ -233,7 +235,7 @@ describe('a write that loses under lww', () => {
   const later = 'A2 B1 | B1=x@1500'
 
   test('is minted once more, above all later records, and needs a new quorum', () => {
-    const rig = started({ w: 3, ifVersion: 0 }, {}, defaultBucket)
+    const rig = started({ w: 3, ifVersion: 0 }, belowGate, defaultBucket)
     const again = 'A3 B1 C1 | A3=v@1500.1'
     expect([rig.replied(2, 'ok', later), rig.replied(3, 'ok', 'A2 C1 | C1=y@1400')]).toEqual([
       [],
@@ -249,14 +251,14 @@ describe('a write that loses under lww', () => {
     ['a conditional deletion', { tombstone: true, ifVersion: 0 }, false, false],
     ['a put on a full disk', {}, true, false],
   ])('as %s is minted again, or else uncertain', (_, write, full, isMinted) => {
-    const rig = started(write, {}, defaultBucket)
+    const rig = started(write, belowGate, defaultBucket)
     rig.store.full = full
     const expected = isMinted ? [2, []] : [0, ['7 CASKADE_UNCERTAIN']]
     expect([rig.replied(2, 'ok', later).length, rig.answers]).toEqual(expected)
   })
 
   test('is uncertain if its node is no minter any more', () => {
-    const rig = started({}, {}, defaultBucket)
+    const rig = started({}, belowGate, defaultBucket)
     rig.adopt({ claim: [[2, 3, 4]], changedAt: [2] })
     rig.minter.onTopology(rig.now)
     expect([rig.turn(), rig.replied(2, 'ok', later), rig.answers.length]).toEqual([[copy(2), copy(3), copy(4)], [], 0])
@@ -486,7 +488,7 @@ describe('a rewrite', () => {
   const seen = (bucket: Bucket = siblingsBucket) => contextOf(keyOf('k', bucket), recordOf(base))
 
   function rewriting(value = 'v', bucket = siblingsBucket): Rig {
-    const rig = new Rig().put({ k: base }, bucket)
+    const rig = new Rig(belowGate).put({ k: base }, bucket)
     rig.start(
       { value: text(value), conditional: { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen(bucket) } },
       bucket,
@@ -502,7 +504,7 @@ describe('a rewrite', () => {
   test('is no deletion, and no write without a condition', () => {
     const conditional = { stampMs: 1000, stampLogical: 0, repairedMs: 0, seen: seen() }
     const kinds = [{ conditional, tombstone: true }, {}].map((write) => {
-      const rig = new Rig().put({ k: base })
+      const rig = new Rig(belowGate).put({ k: base })
       rig.start(write)
       return rig.turn()[0]!.split(' ')[1]
     })
@@ -548,7 +550,7 @@ describe('a rewrite', () => {
     ['above the fence', 'B1 | B1=v@5', 500, undefined, 'A2 B1 | A2=v@501.1'],
     ['above its context', 'B1 | B1=v@5', 0, 'B1 C1 | C1-@9', 'A2 B1 C1 | A2=v@9.1'],
   ])('without a leader gets a timestamp %s, and is never minted again', (_, stored, fenceMs, read, expected) => {
-    const rig = new Rig().put({ k: stored }, defaultBucket)
+    const rig = new Rig(belowGate).put({ k: stored }, defaultBucket)
     rig.watermarks.raiseFence(fenceMs)
     const context = read === undefined ? undefined : contextOf(keyOf('k', defaultBucket), recordOf(read))
     rig.start({ ifVersion: recordVersion(recordOf(stored), 1000), context }, defaultBucket)

@@ -11,6 +11,7 @@ import {
   variableBytesOf,
 } from '../../wire/replication-messages.js'
 import { stampMsMax } from '../causality/hybrid-clock.js'
+import { foundWriteOf, hasChosenRank } from '../record/conditional-mint.js'
 import { contextOf } from '../record/context-format.js'
 import { hasSiblingsOf, supersedes, withoutLargeValue } from '../record/read-record.js'
 import { siblingCountOf } from '../record/record-format.js'
@@ -30,6 +31,7 @@ import { blockBytesMax, type PathCounts, packsRequests } from './request-blocks.
 import { type PendingRequest, RequestTable, retryMs } from './request-table.js'
 import { bitOf, maskOf, type Route } from './route.js'
 import { bucketOfKey, leafAt, leafOfKey } from './stored-key.js'
+import { competitorOf, hasOneOrder, isMintedOnce, mayLackWrites } from './write-order.js'
 
 /**
  * A write that this node coordinates: it has assigned the dot and timestamp, and is replicating the record. Bit i of
@@ -54,6 +56,10 @@ interface MintedWrite extends PendingRequest, StoredWrite {
   phase: 'first' | 'again' | 'answered'
   /** The merge of the records in which replicas kept values that the write should have replaced. */
   laterRecord: Uint8Array | undefined
+  /** Whether its timestamp is above those that a read of a quorum has found, so that any later write is concurrent. */
+  followsRead: boolean
+  /** Those of `acks` that have kept a write which may have been acknowledged before this one began. */
+  outranked: number
   sentAtMs: number
   /** When all peers were pinged because this sloppy write is overdue, or Infinity if they were not. */
   probedAtMs: number
@@ -93,6 +99,8 @@ const mintedWrite = (stored: StoredWrite, isPacked: boolean): MintedWrite => ({
   isPacked,
   phase: 'first',
   laterRecord: undefined,
+  followsRead: hasChosenRank(stored.write),
+  outranked: 0,
   sentAtMs: 0,
   probedAtMs: Number.POSITIVE_INFINITY,
   localLsn: Number.POSITIVE_INFINITY,
@@ -130,6 +138,8 @@ function writeQuorum({ w, conditional, replacesAll }: ClientWrite, bucket: Bucke
 export class Minter {
   readonly table: RequestTable<MintedWrite>
   readonly packed: PackedWrites
+  /** Starts a write of this node's client again, because the replicas have changed during its read. `Forwarder` sets it. */
+  restart: (write: Omit<StoredWrite, 'record'>, now: Now) => void = () => {}
   readonly #deps: MultiMasterDeps
   readonly #messenger: Messenger
   readonly #hints: HintStore
@@ -137,6 +147,8 @@ export class Minter {
   readonly #counts: PathCounts
   /** The ids of the writes that wait for this node's own sync. */
   #unsynced: number[] = []
+  /** Number of writes that wait for their read. */
+  #readingCount = 0
 
   constructor(deps: MultiMasterDeps, messenger: Messenger, hints: HintStore, gets: GetCoordinator, counts: PathCounts) {
     this.table = new RequestTable(deps.random())
@@ -192,6 +204,7 @@ export class Minter {
   /**
    * Applies a client's write locally, with a new dot and timestamp, and starts replicating it. After `ok`, the node
    * that received the client's request (`origin`) will get a response. Any other status means that nothing was written.
+   * `read` has the result of a quorum read, if one has been made for the write.
    */
   start(
     origin: MemberNumber,
@@ -202,6 +215,7 @@ export class Minter {
     write: ClientWrite,
     deadlineMs: number,
     now: Now,
+    read?: { readonly record: Uint8Array | undefined },
   ): ReplyStatus {
     const { local } = this.#deps
     const { partition, replicaEpoch } = route
@@ -212,22 +226,42 @@ export class Minter {
     const areAllResponsive = this.#areAllResponsive(route)
     if (!areAllResponsive && !this.#areEnoughAlive(route, write.sloppy ? 1 : needed, write.sloppy))
       return replyStatus.unavailable
-    const mayRewrite = write.conditional === undefined ? write.ifVersion > 0 : bucket.resolution.rule !== 'lww'
+    if (
+      read === undefined &&
+      mayLackWrites(this.#deps, route, now.monotonicMs) &&
+      isMintedOnce(this.#deps, write, bucket)
+    ) {
+      this.#readFirst({ origin, originId, bucket, route, key, write, deadlineMs }, now)
+      return replyStatus.ok
+    }
+    const isOrdered = hasOneOrder(this.#deps)
+    const isLww = bucket.resolution.rule === 'lww'
+    const mayRewrite = write.conditional === undefined ? write.ifVersion > 0 : !isLww && !isOrdered
     const base = mayRewrite ? this.#baseOf(partition, key, write, now) : undefined
-    const stamped =
-      base === undefined || write.conditional !== undefined ? write : this.#withLowestStamp(key, write, base)
-    if (stamped.conditional !== undefined && !this.#acceptsStamp(stamped.conditional.stampMs))
-      return replyStatus.condition
-    const isRewrite = base !== undefined && bucket.resolution.rule !== 'lww'
+    let stamped = write
+    if (base !== undefined && write.conditional === undefined) stamped = this.#withLowestStamp(key, write, base, now)
+    else if (write.sloppy && isLww && isOrdered) stamped = { ...write, isEventual: true }
+    const chosen = local.chosenStampOf(stamped)
+    if (chosen !== undefined && !this.#acceptsStamp(chosen.stampMs)) return replyStatus.condition
+    const isRewrite = base !== undefined && !isLww && !isOrdered
     const packs = packsRequests(this.#deps)
     const leaves = packs ? this.#leavesFor(route, bucket) : undefined
     const { head } = this.packed
     const at = leafAt(partition, leafOfKey(key))
     if (leaves !== undefined) copyLeaf(leaves, at, head.leaf, 0)
-    const status = local.mint(partition, key, stamped, bucket, now.wallMs, now.guessMs)
+    const status = local.mint(partition, key, stamped, bucket, now.wallMs, now.guessMs, read?.record)
     if (status !== replyStatus.ok) return status
     const record = local.record!
-    const stored: StoredWrite = { origin, originId, write, bucket, route, key, record, deadlineMs }
+    const stored: StoredWrite = {
+      origin,
+      originId,
+      write: stamped.isEventual ? stamped : write,
+      bucket,
+      route,
+      key,
+      record,
+      deadlineMs,
+    }
     const isPacked = packs && record.length <= blockBytesMax
     head.replicaEpoch = replicaEpoch
     head.partition = partition
@@ -236,9 +270,37 @@ export class Minter {
     head.isRewrite = isRewrite
     head.hasLeaf = leaves !== undefined && leaves === this.#leavesFor(route, bucket)
     if (head.hasLeaf) copyLeaf(leaves!, at, head.leaf, 2)
-    if (isPacked && !isRewrite && !this.#isForgetful(stored) && areAllResponsive) this.packed.add(stored, needed, now)
-    else this.#replicate(Object.assign(mintedWrite(stored, isPacked), { isRewrite, base }), true, now)
+    const minted = local.minted!
+    const isUsual = !isRewrite && minted === record && read === undefined && stamped.conditional === write.conditional
+    if (isPacked && isUsual && !this.#isForgetful(stored) && areAllResponsive) this.packed.add(stored, needed, now)
+    else {
+      const followsRead = read !== undefined || hasChosenRank(stamped)
+      this.#replicate(Object.assign(mintedWrite(stored, isPacked), { isRewrite, base, minted, followsRead }), true, now)
+    }
     return status
+  }
+
+  /** Reads the key at a quorum, and then mints the write above the result. */
+  #readFirst(pending: Omit<StoredWrite, 'record'>, now: Now): void {
+    const { origin, originId: id, key, write, deadlineMs } = pending
+    const { partition } = pending.route
+    const client = {
+      reply: (): void => {
+        this.#readingCount--
+        this.#fail(origin, id, replyStatus.unavailable, partition)
+      },
+      found: (_id: number, record: Uint8Array | undefined, _provenMs: number, later: Now): void => {
+        this.#readingCount--
+        const { routes, self } = this.#deps
+        const bucket = routes.bucketByNumber(pending.bucket.number) ?? pending.bucket
+        const route = routes.writeRoute(partition, bucket)
+        const status = this.start(origin, id, bucket, route, key, write, deadlineMs, later, { record })
+        if (status === replyStatus.stale && origin === self) this.restart(pending, later)
+        else if (status !== replyStatus.ok) this.#fail(origin, id, status, partition)
+      },
+    }
+    this.#readingCount++
+    this.#gets.start({ client, id, bucket: pending.bucket, key, r: 0, session: undefined, deadlineMs }, now)
   }
 
   #leavesFor({ partition, members }: Route, bucket: Bucket): Leaves | undefined {
@@ -277,10 +339,14 @@ export class Minter {
   }
 
   /** Keeps a rewrite that no leader has ordered from winning against the writes that this replica has not seen. */
-  #withLowestStamp(key: Uint8Array, write: ClientWrite, base: Uint8Array): ClientWrite {
+  #withLowestStamp(key: Uint8Array, write: ClientWrite, base: Uint8Array, now: Now): ClientWrite {
     const { clock, local } = this.#deps
     const floorMs = Math.max(clock.floorMs, clock.fenceMs + 1, local.watermarks.fencedMs + 1)
-    return { ...write, conditional: lowestMint(contextOf(key, base), write.context, floorMs) }
+    const seen = contextOf(key, base)
+    if (!hasOneOrder(this.#deps)) return { ...write, conditional: lowestMint(seen, write.context, floorMs) }
+    const { origin, latest } = foundWriteOf(base, requestTimeOf(now))
+    const stampMs = Math.max(Math.floor(requestTimeOf(now)), floorMs, latest.stampMs + 1)
+    return { ...write, conditional: { stampMs, stampLogical: 0, repairedMs: 0, seen, origin } }
   }
 
   /**
@@ -302,7 +368,8 @@ export class Minter {
    * already acknowledged to its client is evicted, and hints are stored for the replicas that have not confirmed it.
    */
   #freeSlot(now: Now): boolean {
-    if (this.table.pending.size + this.packed.size < this.#deps.config.requestsInFlightMax) return true
+    if (this.table.pending.size + this.packed.size + this.#readingCount < this.#deps.config.requestsInFlightMax)
+      return true
     this.packed.leaveAll(now)
     for (const request of this.table.pending.values()) {
       if (request.phase !== 'answered') continue
@@ -331,7 +398,7 @@ export class Minter {
     request.sentAtMs = now.monotonicMs
     request.probedAtMs = Number.POSITIVE_INFINITY
     request.localLsn = isStoredLocally ? local.lsnOf(request.partition, request.key) : Number.POSITIVE_INFINITY
-    request.acks = request.hinted = 0
+    request.acks = request.hinted = request.outranked = 0
     request.unverified = this.#isForgetful(request) ? bitOf(request.route, this.#deps.self) : 0
     request.fallbacks = undefined
     this.#send(request, false)
@@ -405,8 +472,7 @@ export class Minter {
     if (status === replyStatus.ok || status === replyStatus.unverified) {
       request.acks |= 1 << index
       if (status === replyStatus.unverified) request.unverified |= 1 << index
-      if (record !== undefined)
-        request.laterRecord = this.#deps.local.merge(request.laterRecord ?? record, record, request.bucket)
+      if (record !== undefined && !request.followsRead) this.#onCompetitor(request, index, record, now)
     } else if (status === replyStatus.condition && record !== undefined) {
       if (this.#withdraws(request, record)) return
       this.#messenger.replicate(from, request, request.record)
@@ -423,6 +489,22 @@ export class Minter {
       this.#handOff(request, index)
     }
     this.#check(request, now)
+  }
+
+  /** Handles the record of a replica that has kept a value which the write should have replaced. */
+  #onCompetitor(request: MintedWrite, index: number, record: Uint8Array, now: Now): void {
+    const { local } = this.#deps
+    const { partition, key, write, bucket } = request
+    if (
+      request.phase === 'first' &&
+      isMintedOnce(this.#deps, write, bucket) &&
+      competitorOf(record, request.minted) === 'other'
+    ) {
+      request.outranked |= 1 << index
+      local.otherMinterAtMs[partition] = now.monotonicMs
+      // The client's next attempt is then minted above it.
+      local.applyRepair(partition, key, record, bucket)
+    } else request.laterRecord = local.merge(request.laterRecord ?? record, record, bucket)
   }
 
   /**
@@ -463,10 +545,12 @@ export class Minter {
   }
 
   #check(request: MintedWrite, now: Now): void {
-    const { route, acks } = request
+    const { route, outranked } = request
     if (request.phase !== 'answered') {
       const w = this.#acksNeeded(request)
-      const failed = request.write.sloppy ? 0 : request.failed
+      const acks = request.acks & ~outranked
+      let failed = request.write.sloppy ? 0 : request.failed
+      if (outranked !== 0) failed |= outranked | (maskOf(route, (each) => !isResponsive(this.#deps, each)) & ~acks)
       if (now.monotonicMs >= request.deadlineMs || !canReachQuorum(route.writeSets, failed, w)) this.#end(request)
       else if (!isQuorum(route.writeSets, acks, w) || !isQuorum(route.retainedSets, acks, 1)) return
       else if (request.unverified !== 0 && this.#awaitsUnheard(request)) return
@@ -521,6 +605,7 @@ export class Minter {
     const { write } = request
     request.isPacked = false
     if (write.replacesAll && this.#defersToLaterWrite(request, now)) return
+    if (this.#spreadsOwnWrite(request, now)) return
     // Do not reissue a write that a leader has ordered, or one that replaces a certain version. Its condition was not
     // checked against the competing value, which the reissued write would remove.
     const isConditional = write.conditional !== undefined || write.ifVersion >= (write.tombstone ? 0 : 1)
@@ -537,6 +622,16 @@ export class Minter {
     request.phase = 'again'
     request.record = this.#deps.local.record!
     this.#replicate(request, true, now)
+  }
+
+  /** If a later write of this minter has replaced one that is minted once, replicates that write instead. */
+  #spreadsOwnWrite(request: MintedWrite, now: Now): boolean {
+    const { partition, key, write, bucket, minted } = request
+    const record = request.laterRecord!
+    if (!isMintedOnce(this.#deps, write, bucket) || competitorOf(record, minted) !== 'own') return false
+    Object.assign(request, { phase: 'again', record })
+    this.#replicate(request, this.#deps.local.applyRepair(partition, key, record, bucket) === replyStatus.ok, now)
+    return true
   }
 
   #mintAgain(request: MintedWrite, write: ClientWrite, now: Now): boolean {
@@ -611,15 +706,19 @@ export class Minter {
    * it gets UNCERTAIN.
    */
   #end(request: MintedWrite): void {
-    const { sink, self } = this.#deps
+    const { self } = this.#deps
     const { origin, originId: id, route } = request
     this.table.remove(request)
     for (const [index, member] of route.members.entries())
       if (member !== self && !(request.acks & (1 << index))) this.#storeHint(request, index)
     if (request.phase === 'answered') return
     this.#counts.general++
-    if (origin === self) sink.reply(id, writeError(replyStatus.uncertain, request.partition))
-    else this.#messenger.reply(origin, { requester: requesterKind.forwarder, id }, replyStatus.uncertain)
+    this.#fail(origin, id, replyStatus.uncertain, request.partition)
+  }
+
+  #fail(origin: MemberNumber, id: number, status: ReplyStatus, partition: number): void {
+    if (origin === this.#deps.self) this.#deps.sink.reply(id, writeError(status, partition))
+    else this.#messenger.reply(origin, { requester: requesterKind.forwarder, id }, status)
   }
 
   /** Resends the pending writes whose partition has a new replica set. Earlier acknowledgements are discarded. */
@@ -662,7 +761,7 @@ export class Minter {
         request.isPacked = false
         if (request.write.sloppy) this.#probe(request, now)
         this.#send(request, true)
-        if (request.write.sloppy || request.unverified !== 0) this.#check(request, now)
+        if (request.write.sloppy || (request.unverified | request.outranked) !== 0) this.#check(request, now)
       }
     }
   }

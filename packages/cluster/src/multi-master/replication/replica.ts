@@ -133,6 +133,7 @@ export class Replica {
     const stampMs = readStampMs(record, latest)
     clock.observe(stampMs, readStampLogical(record, latest), now.wallMs)
     if (message.requester !== requesterKind.minter) return local.applyRepair(partition, key, record, bucket)
+    local.onMintedElsewhere(partition, record, latest, now.monotonicMs)
     // Reject a new write whose timestamp is at most `fencedMs`. Anti-entropy assumes that no more writes this old will
     // appear when it decides which tombstones can be purged (docs/internals/cluster/repair.md).
     if (stampMs <= local.watermarks.fencedMs) {

@@ -12,6 +12,7 @@ import type { Runtime } from '@caskade/engine/internal'
 import { keyName } from '../../../keyspace/keys.js'
 import type { RequestError } from '../../../keyspace/request-error.js'
 import type { LocalMember } from '../../member/local-member.js'
+import type { FetchedKey } from '../fetched-store.js'
 import type { MultiMaster } from '../multi-master.js'
 import { errorOf, type SuccessResult } from '../multi-master.js'
 import { type BatchDeps, type BatchKey, CommandBatch, type Execution } from './command-batch.js'
@@ -48,7 +49,7 @@ const failureOf = (result: ErrorResult): RequestError =>
 
 interface ConditionalLeaderDeps extends BatchDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime'>
-  readonly multiMaster: Pick<MultiMaster, 'clock' | 'submitRead' | 'submitWrite'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'hasOneOrder' | 'submitRead' | 'submitWrite'>
   readonly reservations: Reservations
 }
 
@@ -118,7 +119,11 @@ export class ConditionalLeader {
     waitFor(writes, tooBusy)
     // After a stall, plain writes may have bypassed this node, and a command would bring their old value back.
     const ageMs = runtime.nowMs() - readAtMs
-    if (ageMs > queue.readAgeMsMax && writes.some(({ request }) => request.write.modifies)) {
+    if (
+      !this.#deps.multiMaster.hasOneOrder &&
+      ageMs > queue.readAgeMsMax &&
+      writes.some(({ request }) => request.write.modifies)
+    ) {
       queue.readAgeMsMax = 2 * ageMs
       return
     }
@@ -205,14 +210,23 @@ export class ConditionalLeader {
     const read = fetched.result!
     const seen = read.context.length === 0 ? undefined : read.context
     const { stampFloorMs } = this.#localMember.node
+    const { hasOneOrder } = this.#deps.multiMaster
+    const revised = hasOneOrder && isRevision(write, fetched) ? read.foundWrite : undefined
     // A change of expiry must not win against a write that only an unreachable replica has acknowledged.
-    const stamp = isBlindRewrite
-      ? lowestMint(read.context, undefined, stampFloorMs)
-      : stamps.issue(taken, seen && decodeContext(seen), stampFloorMs)
+    const stamp =
+      isBlindRewrite && !hasOneOrder
+        ? lowestMint(read.context, undefined, stampFloorMs)
+        : stamps.issue(taken, revised?.latest ?? (seen && decodeContext(seen)), stampFloorMs)
     if (stamp === undefined) return tooBusy
     const { stampMs, stampLogical } = stamp
     const { context, siblings } = write
-    const conditional: ConditionalMint = { stampMs, stampLogical, seen, repairedMs: read.repairedMs! }
+    const conditional: ConditionalMint = {
+      stampMs,
+      stampLogical,
+      seen,
+      repairedMs: read.repairedMs!,
+      origin: revised?.origin,
+    }
     const restoredRecord = siblings && { values: siblings, replaces: context === undefined }
     const w = Math.min(write.w, bucket.replication.n) || undefined
     const result = await new Promise<KeyResult>((done) => {
@@ -227,6 +241,16 @@ export class ConditionalLeader {
     if (result.code === 'CASKADE_UNCERTAIN') stamps.onUncertain(stamp)
     throw failureOf(result)
   }
+}
+
+/**
+ * Whether a write is a revision of what it has read. Where siblings are kept, only one that stores the same value again
+ * is, because a concurrent write replaces a revision along with its origin.
+ */
+function isRevision({ context, siblings }: ConditionalWrite, { bucket, value, found }: FetchedKey): boolean {
+  if (bucket.replication.resolution.rule === 'lww') return true
+  if (context !== undefined || siblings !== undefined || value === undefined || found?.values.length !== 1) return false
+  return Buffer.compare(value, found.values[0]!.value) === 0
 }
 
 /**

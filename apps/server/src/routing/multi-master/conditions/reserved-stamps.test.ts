@@ -1,5 +1,6 @@
+import type { Stamp } from '@caskade/cluster/internal'
 import { expect, test } from 'vitest'
-import { granted, noReservation, ReservedStamps, type Stamp } from './reserved-stamps.js'
+import { granted, noReservation, ReservedStamps } from './reserved-stamps.js'
 
 const at = (stampMs: number, stampLogical = 0) => ({ stampMs, stampLogical })
 const dayMs = 86_400_000

@@ -1,7 +1,5 @@
-import type { ConditionalMint } from '@caskade/cluster/internal'
+import type { Stamp } from '@caskade/cluster/internal'
 import type { Reservation } from './conditional-write-format.js'
-
-export type Stamp = Pick<ConditionalMint, 'stampMs' | 'stampLogical'>
 
 /**
  * How far a ceiling lies ahead of the clock. After a failover, timestamps lead the clock by up to this much, which must
