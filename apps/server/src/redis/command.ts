@@ -134,7 +134,11 @@ export interface RecordCommandSpec {
    * For a single key of a multi-master bucket: returns how to read and write it, or else the write that its leader must
    * run. Throws if the command is invalid there.
    */
-  inBucket(args: CommandArguments, bucket: MultiMasterBucket): QuorumOptions | Omit<ConditionalWrite, 'key'>
+  inBucket(
+    args: CommandArguments,
+    bucket: MultiMasterBucket,
+    hasOneOrder: boolean,
+  ): QuorumOptions | Omit<ConditionalWrite, 'key'>
   /** The command's `QuorumRequest.body`. */
   runOnFetched(
     node: QuorumNode,

@@ -1,5 +1,5 @@
 import type { CommandStore } from '@caskade/cluster'
-import { joinContexts, type KeyResult, type Level, type RestoredRecord } from '@caskade/cluster/internal'
+import { joinContexts, type KeyResult, type Level, type RestoredRecord, type Stamp } from '@caskade/cluster/internal'
 import type { Entry } from '@caskade/engine'
 import {
   bucketLabel,
@@ -24,7 +24,12 @@ import type { RangeJob, RangeJobs } from './database/ranges/range-jobs.js'
 import type { LocalMember } from './member/local-member.js'
 import type { BucketListing } from './multi-master/bucket-listing.js'
 import type { ListedKey } from './multi-master/bucket-pages.js'
-import { conditionalWriteOf, needsLeader, onlyMustExist } from './multi-master/conditions/conditional-operations.js'
+import {
+  conditionalWriteOf,
+  conditionsOf,
+  needsLeader,
+  onlyMustExist,
+} from './multi-master/conditions/conditional-operations.js'
 import {
   type CommandRunner,
   type ConditionalRequest,
@@ -45,6 +50,7 @@ import {
   restoredValues,
   type SuccessResult,
   siblingsOf,
+  stampRead,
   valueBytesOf,
 } from './multi-master/multi-master.js'
 import type { OrderedRun } from './multi-master/ordered-run.js'
@@ -81,6 +87,7 @@ export interface QuorumWrite {
   readonly readsFirst?: boolean
   /** A complete set of siblings to write instead of the value of `operation`. */
   readonly restoredRecord?: RestoredRecord
+  readonly stamp?: Stamp
 }
 
 /** The operations of one batch on one key, in order, and their indexes in the batch. */
@@ -113,6 +120,7 @@ export type PutMode = 'add' | 'replace' | 'restore'
  * Maximum number of concurrent reads in a batch. It bounds memory, because value sizes are unknown in advance.
  */
 const concurrentReadsMax = 128
+const concurrentStampReadsMax = 1024
 const noValue = Buffer.alloc(0)
 /** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
 const concurrentConditionsMax = 256
@@ -259,7 +267,7 @@ export class MultiMasterRoute {
   ): Promise<WriteResult> {
     const { key, conditions } = operation
     let result: SuccessResult | undefined
-    if (needsLeader(operation)) {
+    if (needsLeader(operation, this.#decidesAtLeader(bucket, quorum))) {
       const outcome = await this.#writeAtLeader(this.#conditionalWrite(bucket, [operation], quorum))
       for (const { version } of outcome.failed) checkConditions(conditions, version)
       result = outcome.result
@@ -273,6 +281,16 @@ export class MultiMasterRoute {
     const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
     const timestamp = result.status === 'ok' ? result.timestampMs : undefined
     return { version, timestamp, context, siblings }
+  }
+
+  #decidesAtLeader(bucket: MultiMasterBucket, quorum: Quorum): boolean {
+    return this.#deps.multiMaster.decidesAtLeader(bucket, levelOf(quorum, bucket), quorum.w)
+  }
+
+  #hasConditionalWrite({ bucket, operations }: KeyOperations, quorum: Quorum): boolean {
+    if (operations.every((each) => conditionsOf(each).length === 0)) return false
+    const decidesAtLeader = this.#decidesAtLeader(bucket, quorum)
+    return operations.some((each, i) => needsLeader(each, decidesAtLeader || i > 0))
   }
 
   #conditionalWrite(bucket: MultiMasterBucket, operations: readonly Operation[], quorum: Quorum): ConditionalWrite {
@@ -298,15 +316,19 @@ export class MultiMasterRoute {
     const writers = keys.map((each) => {
       const write = this.#writerOf(each, quorum, mode)
       // A writer has turned the TTLs of siblings into expiry times, so it must be made again after a wait for the time.
-      return isKnown ? write : () => this.#awaitTime(each, quorum).then(() => this.#writerOf(each, quorum, mode)())
+      if (isKnown) return write
+      return (stamp?: Stamp) => this.#awaitTime(each, quorum).then(() => this.#writerOf(each, quorum, mode)(stamp))
     })
+    // Restores and imports replace what they find, and need no order among themselves.
+    const sharing = new Set(mode === 'add' ? keys.filter((each) => this.#sharesStamp(each, quorum)) : [])
+    const stamp = sharing.size > 1 ? await this.#sharedStamp([...sharing], quorum) : undefined
     // Conditional writes form a few chains, in which each gets its own timeout and a failure ends the rest.
     const chains: Promise<KeyOutcome['failed']>[] = []
     let conditionalCount = 0
     const started = writers.map((write, i) => {
-      if (!hasConditionalWrite(keys[i]!)) return write()
+      if (!this.#hasConditionalWrite(keys[i]!, quorum)) return write(sharing.has(keys[i]!) ? stamp : undefined)
       const chain = conditionalCount++ % concurrentConditionsMax
-      chains[chain] = chains[chain]?.then(write) ?? write()
+      chains[chain] = chains[chain]?.then(() => write()) ?? write()
       return chains[chain]
     })
     const failed: FailedCondition[] = []
@@ -321,11 +343,34 @@ export class MultiMasterRoute {
     return failed
   }
 
+  /** Whether the key's operations are one plain write, whose timestamp only needs to follow a quorum read. */
+  #sharesStamp({ bucket, operations }: KeyOperations, quorum: Quorum): boolean {
+    const { multiMaster, observer } = this.#deps
+    return (
+      multiMaster.sharesStamps(bucket, levelOf(quorum, bucket), quorum.w) &&
+      (operations.length === 1 || !observer().isOn) &&
+      operations.every((each) => !each.context?.length && conditionsOf(each).length === 0)
+    )
+  }
+
+  async #sharedStamp(keys: readonly KeyOperations[], quorum: Quorum): Promise<Stamp> {
+    const { multiMaster } = this.#deps
+    if (!multiMaster.clock.isKnown) await this.#awaitTime(keys[0]!, quorum)
+    const reads: SuccessResult[] = []
+    for (let at = 0; at < keys.length; at += concurrentStampReadsMax) {
+      const { deadlineMs } = multiMaster
+      const read = ({ bucket, operations }: KeyOperations) =>
+        multiMaster.read(bucket, operations[0]!.key, stampRead, deadlineMs)
+      reads.push(...(await Promise.all(keys.slice(at, at + concurrentStampReadsMax).map(read))))
+    }
+    return multiMaster.sharedStamp(reads)
+  }
+
   #awaitTime(key: KeyOperations, quorum: Quorum): Promise<void> {
     const { clock, deadlineMs } = this.#deps.multiMaster
     const { bucket, operations } = key
     const needsPeer =
-      hasConditionalWrite(key) ||
+      this.#hasConditionalWrite(key, quorum) ||
       clock.writeNeedsPeer({ bucket, key: operations[0]!.key }, { level: levelOf(quorum, bucket), w: quorum.w })
     return clock.ready(needsPeer, deadlineMs)
   }
@@ -334,14 +379,14 @@ export class MultiMasterRoute {
    * Validates a key's operations, and returns the function that writes them. Without conditions they are written in
    * order, and otherwise all or none.
    */
-  #writerOf(key: KeyOperations, quorum: Quorum, mode: PutMode): () => Promise<KeyOutcome['failed']> {
+  #writerOf(key: KeyOperations, quorum: Quorum, mode: PutMode): (stamp?: Stamp) => Promise<KeyOutcome['failed']> {
     const { bucket, operations } = key
     const first = operations[0]!
     // A restore may repeat a key, or have siblings of a bucket that has since been replaced.
     if (mode !== 'restore' && bucket.replication.resolution.rule === 'lww')
       for (const { siblings } of operations)
         if (siblings !== undefined && siblings.length > 1) throw dropsSiblings(bucket)
-    if (hasConditionalWrite(key)) {
+    if (this.#hasConditionalWrite(key, quorum)) {
       const write = this.#conditionalWrite(bucket, operations, quorum)
       return async () => (await this.#writeAtLeader(write)).failed
     }
@@ -352,10 +397,10 @@ export class MultiMasterRoute {
       writes = writes.filter(
         (each, i, { length }) => i === length - 1 || each.context !== undefined || onlyMustExist(each.operation),
       )
-    return async () => {
+    return async (stamp) => {
       for (const write of writes) {
         const mustExist = onlyMustExist(write.operation)
-        const { status } = await this.write(bucket, first.key, write, mustExist)
+        const { status } = await this.write(bucket, first.key, stamp ? { ...write, stamp } : write, mustExist)
         if (mustExist && status === 'notFound') return [{ operation: 0, version: 0 }]
       }
       return []
@@ -388,7 +433,7 @@ export class MultiMasterRoute {
    * read.
    */
   write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
-    const { operation, context, level, w, readsFirst, restoredRecord } = quorumWrite
+    const { operation, context, level, w, readsFirst, restoredRecord, stamp } = quorumWrite
     const isPut = operation.type === 'put'
     // A deletion removes only the siblings that its causal context covers. If the client gave no context, read the key
     // first to obtain one.
@@ -401,9 +446,9 @@ export class MultiMasterRoute {
         this.#deps,
         new FetchedKey(bucket, key),
         {
-          access: readsBeforeDelete ? 'replace' : 'overwrite',
+          access: readsBeforeDelete ? 'check' : 'overwrite',
           read: readBefore(bucket, level, w),
-          write: { level, w, context, restoredRecord },
+          write: { level, w, context, restoredRecord, stamp },
           addsSibling: isPut && !readsFirst,
           body(fetched: CommandStore, clock: () => number) {
             observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
@@ -480,9 +525,6 @@ export class MultiMasterRoute {
     return 'deleted'
   }
 }
-
-const hasConditionalWrite = ({ operations }: KeyOperations): boolean =>
-  operations.some((each, i) => needsLeader(each) || (i > 0 && onlyMustExist(each)))
 
 /** Chooses the error of a batch with `keyCount` keys. An unknown outcome takes precedence over refusals. */
 function batchError(errors: readonly unknown[], keyCount: number): unknown {

@@ -490,7 +490,7 @@ function hasOption(args: CommandArguments, option: string): boolean {
 
 function accessOfSet(args: CommandArguments): BucketAccess {
   if (hasOption(args, 'nx') || hasOption(args, 'xx') || hasOption(args, 'get')) return 'conditional'
-  return hasOption(args, 'keepttl') ? 'replace' : 'overwrite'
+  return hasOption(args, 'keepttl') ? 'check' : 'overwrite'
 }
 
 export const stringsCommands: readonly KeyCommandSpec[] = [
@@ -597,7 +597,7 @@ export const stringsCommands: readonly KeyCommandSpec[] = [
     complexity: rewriteComplexity,
     summary: 'Get the value of a key and set or remove its expiry',
     differs: writesWholeValue,
-    access: (args) => (args.count === 2 ? 'replace' : 'rewrite'),
+    access: (args) => (args.count === 2 ? 'read' : 'rewrite'),
     event: 'expire',
     notifiesMiss: true,
     runOnKeys: getex,

@@ -30,7 +30,7 @@ const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
 }
 /** The error codes of commands that received no response from their leaders. */
 export const noReplyCodes = ['TRYAGAIN', 'UNCERTAIN']
-const partialFailureReply = Buffer.from(
+export const partialFailureReply: Buffer = Buffer.from(
   '-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n',
 )
 /** Approximate limit on the total number of keys in one connection's concurrent transactions. */

@@ -3,7 +3,7 @@ import type { EncodedCommand } from '@caskade/cluster/internal'
 import { ownedCopy } from '@caskade/engine'
 import { needsStrongError } from '../../keyspace/bucket-table.js'
 import { CommandArguments } from '../../keyspace/command-arguments.js'
-import { readRedisCommand } from '../../keyspace/forwarded-command-format.js'
+import { encodeRedisCommand, readRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import type { ConditionalRequest } from '../../routing/multi-master/conditions/conditional-run.js'
 import type { ExpiryRequest } from '../../routing/multi-master/expiry-run.js'
 import type { FetchedKey } from '../../routing/multi-master/fetched-store.js'
@@ -20,6 +20,7 @@ import { runOnKeys } from '../host/body-run.js'
 import { ReplyWriter } from '../reply-writer.js'
 import type { RespNode, Session } from '../sessions/session.js'
 import { noReplyCodes, type PartitionReplies } from './partition-replies.js'
+import { integerPrefix, SummedRun } from './summed-run.js'
 
 type Replies = Pick<PartitionReplies, 'answered' | 'hasFailed'>
 
@@ -51,9 +52,45 @@ export function prepareAtQuorum(
   const range = encoded instanceof Uint8Array ? { bytes: encoded, start: 0, end: encoded.length } : encoded
   readRedisCommand(range.bytes, args, range.start)
   request.reset(session, command, args)
+  if (request.keyCount > 1 && isCheckedAtLeader(node)) {
+    trackWrites(session)
+    return keyByKey(session, command, replies, slot, deadline)
+  }
   const body = new QuorumCommand(node, command, range, replies, slot).plan()
   if (body !== undefined && request.writes) trackWrites(session)
   return body && node.router.multiMaster!.prepare(request, body, deadline)
+}
+
+/** Whether the Redis command in `request` has the access `check`, and is a conditional write to any of its keys. */
+function isCheckedAtLeader({ localMember, router }: RespNode): boolean {
+  if (request.command.recordSpec !== undefined || request.access !== 'check') return false
+  for (let i = 0; i < request.keyCount; i++) {
+    const bucket = localMember!.buckets!.multiMasterOf(args.bytes, request.keyStart(i), request.keyEnd(i))
+    // The bucket may have been deleted during a long command, which the leader then refuses.
+    if (bucket === undefined || router.clusterParts!.multiMaster.decidesAtLeader(bucket)) return true
+  }
+  return false
+}
+
+/** Prepares the deletion in `request` as one command for each key. */
+function keyByKey(session: Session, command: Command, replies: Replies, slot: number, deadline?: Deadline): OrderedRun {
+  const { protocol, node } = session
+  const commands = Array.from({ length: request.keyCount }, (_, i) =>
+    encodeRedisCommand(protocol, request.database, args, [0, request.argumentOf(i)]),
+  )
+  const start = (bytes: Uint8Array, answered: (reply: Uint8Array) => void, until?: Deadline): void => {
+    readRedisCommand(bytes, args, 0)
+    request.reset({ node, database: 0, inExecOrScript: false, transaction: undefined }, command, args)
+    const asker: Replies = { hasFailed: false, answered: (_, __, reply) => answered(reply) }
+    const body = new QuorumCommand(node, command, { bytes, start: 0, end: bytes.length }, asker, 0).plan()!
+    node.router.multiMaster!.prepare(request, body, until).start()
+  }
+  const end = (reply: Uint8Array): void => {
+    replies.hasFailed ||= reply[0] !== integerPrefix
+    replies.answered(slot, 'ok', reply)
+  }
+  const key = args.view(request.argumentOf(0))
+  return new SummedRun(key, deadline ?? node.localMember!.timeouts.deadline(), { commands, start, end })
 }
 
 /** Records for WAIT that the command in `request` may write its keys. */
@@ -113,7 +150,8 @@ class QuorumCommand implements ExpiryRequest {
     if (this.#command.recordSpec !== undefined) return this.#planRecordCommand()
     if (this.#command.script !== undefined) return this.#planScript()
     const access = request.access!
-    if (access === 'conditional' || access === 'modify') return this.asConditional(access === 'modify')
+    if (access === 'conditional' || access === 'modify' || isCheckedAtLeader(this.#node))
+      return this.asConditional(access === 'modify')
     this.access = access
     if (this.#command.isPlainRead) this.read = plainRead
     return this
@@ -134,7 +172,7 @@ class QuorumCommand implements ExpiryRequest {
     const bucket = firstBucketOf(this.#node.localMember!.buckets!, request)!
     try {
       if (args.count !== -arity) throw needsStrongError('a batch or a transaction', bucket)
-      const plan = recordSpec!.inBucket(args, bucket)
+      const plan = recordSpec!.inBucket(args, bucket, this.#node.router.clusterParts!.multiMaster.hasOneOrder)
       if ('modifies' in plan) return this.#atLeader(plan)
       this.access = plan.access
       this.read = plan.read

@@ -1,4 +1,5 @@
 import {
+  areSmall,
   type ConditionalMint,
   canReplaceAll,
   compareStamps,
@@ -43,6 +44,19 @@ export interface ReadOptions {
 /** Whether a request with this level, and this `r` or `w`, uses the quorum of its bucket. */
 export const isDefaultQuorum = (level: Level | undefined, count: number | undefined): boolean =>
   (level ?? 'quorum') === 'quorum' && count === undefined
+
+/**
+ * Whether a request with this level, or this number of replicas, needs a majority of them. Otherwise its caller or its
+ * bucket has chosen to stay available without one.
+ */
+export function needsMajority({ replication }: MultiMasterBucket, level?: Level, count?: number): boolean {
+  if (level === 'one' || level === 'eventual') return false
+  const replicas = level === 'all' ? replication.n : (count ?? Math.max(replication.r, replication.w))
+  return replicas >= majority(replication.n)
+}
+
+/** The options of the reads for `MultiMaster.sharedStamp`. */
+export const stampRead: ReadOptions = { isPlain: true }
 
 /** Returns the options of the read that precedes a write. It must not need more replicas than that write. */
 export function readBefore(
@@ -123,9 +137,20 @@ export class MultiMaster {
     return protocolOf(this.#localMember.node.topology!) >= gates.oneOrder.protocol
   }
 
+  /** Whether a write that depends on the key's record, such as a deletion that reports it, is a conditional write. */
+  decidesAtLeader(bucket: MultiMasterBucket, level?: Level, count?: number): boolean {
+    return this.hasOneOrder && needsMajority(bucket, level, count)
+  }
+
+  /** Whether the plain writes of one request to several keys get a `sharedStamp`. */
+  sharesStamps(bucket: MultiMasterBucket, level?: Level, count?: number): boolean {
+    const { replication } = bucket
+    return replication.resolution.rule === 'lww' && !areSmall(replication) && this.decidesAtLeader(bucket, level, count)
+  }
+
   /**
    * Returns the timestamp for the writes of one request to several `lww` keys, so that concurrent requests have the same
-   * order on all of them. `reads` are the results of a quorum read of each key. It needs `hasOneOrder`.
+   * order on all of them. `reads` are the results of a quorum read of each key.
    */
   sharedStamp(reads: Iterable<SuccessResult>): Stamp {
     let after: Stamp = { stampMs: 0, stampLogical: 0 }

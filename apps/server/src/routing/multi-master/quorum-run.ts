@@ -6,6 +6,7 @@ import {
   mayMissWrites,
   mayReplaceAllWith,
   type RestoredRecord,
+  type Stamp,
 } from '@caskade/cluster/internal'
 import { sameSlices } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
@@ -16,7 +17,7 @@ import type { Deadline } from '../request/request-timeouts.js'
 import { runNextOnKey } from './combined-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
 import type { MultiMaster } from './multi-master.js'
-import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult } from './multi-master.js'
+import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult, stampRead } from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
 
 /**
@@ -24,10 +25,11 @@ import { OrderedRun } from './ordered-run.js'
  *
  * - `read`: writes nothing.
  * - `overwrite`: writes without reading the record (a blind write).
- * - `replace`: reads the record, but the write does not depend on the old value.
+ * - `check`: depends on the record, but not on its value. It is a conditional write unless its caller or its bucket has
+ *   chosen availability: see `MultiMaster.decidesAtLeader`.
  * - `rewrite`: writes the same value again, with a different expiry. See `ExpiryRun`.
  */
-export type QuorumAccess = 'read' | 'overwrite' | 'replace' | 'rewrite'
+export type QuorumAccess = 'read' | 'overwrite' | 'check' | 'rewrite'
 
 /** How a request reads and writes its keys. */
 export interface QuorumOptions {
@@ -43,6 +45,7 @@ export interface QuorumOptions {
     readonly w?: number
     readonly context?: Uint8Array
     readonly restoredRecord?: RestoredRecord
+    readonly stamp?: Stamp | undefined
   }
   /** Whether a write without a causal context adds a sibling, instead of replacing the existing siblings. */
   readonly addsSibling?: boolean
@@ -64,7 +67,10 @@ export interface QuorumRequest extends QuorumOptions {
 
 export interface QuorumDeps {
   readonly runtime: Runtime
-  readonly multiMaster: Pick<MultiMaster, 'clock' | 'canReplaceAll' | 'submitRead' | 'submitWrite'>
+  readonly multiMaster: Pick<
+    MultiMaster,
+    'clock' | 'canReplaceAll' | 'sharesStamps' | 'sharedStamp' | 'submitRead' | 'submitWrite'
+  >
   readonly effects: Effects
   readonly observer: () => KeyObserver
 }
@@ -118,6 +124,8 @@ export class QuorumRun extends OrderedRun {
   /** The error that the command has thrown. */
   #thrown: unknown
   #effect: (() => void) | undefined
+  /** The timestamp of the keys that `#sharesStamp`. */
+  #stamp: Stamp | undefined
 
   constructor(deps: QuorumDeps, fetched: FetchedKey, request: QuorumRequest, deadline: Deadline) {
     super(fetched.key, deadline)
@@ -190,17 +198,20 @@ export class QuorumRun extends OrderedRun {
     // An overwrite reads for the causal context of the key's siblings, unless its replicas can find them. With keyspace
     // events on, it always reads, because the events `new` and `del` depend on the previous record.
     const ignoresRecord = access === 'overwrite' && !this.#needsSiblings(bucket)
-    if (access === 'overwrite' && !this.#observer.isOn && (ignoresRecord || this.#canReplaceAll(bucket))) return
+    const isForStamp = this.#sharesStamp(bucket)
+    const isBlind = access === 'overwrite' && !this.#observer.isOn && (ignoresRecord || this.#canReplaceAll(bucket))
+    if (isBlind && !isForStamp) return
     // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
     const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
-    const read: ReadOptions = isWidened ? { ...options, widensTo: 'responsive' } : options
+    const read: ReadOptions = isForStamp ? stampRead : isWidened ? { ...options, widensTo: 'responsive' } : options
     this.#pendingCount++
     this.#deps.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) => this.#onRead(fetched, result))
   }
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
     if (result.status === 'error') this.#error = result
-    if (result.status === 'ok') for (const { value } of result.values) this.#readBytes += value.length
+    if (result.status === 'ok' && !this.#sharesStamp(fetched.bucket))
+      for (const { value } of result.values) this.#readBytes += value.length
     // The read size limit exempts single-key commands, so that a key can be read and replaced however many siblings it
     // has accumulated.
     if (this.#readBytes > readBytesMax && this.fetched.next !== undefined) this.#error = tooLong
@@ -216,8 +227,23 @@ export class QuorumRun extends OrderedRun {
   #run(): void {
     this.#refused = undefined
     this.#runBody()
+    this.#stamp = this.request.write?.stamp ?? this.#sharedStamp()
     for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) if (each.isWritten) this.#write(each)
     if (this.#pendingCount === 0) this.#end()
+  }
+
+  /** Whether the request overwrites several keys, and must have one order with others on those of this bucket. */
+  #sharesStamp(bucket: MultiMasterBucket): boolean {
+    if (this.fetched.next === undefined || this.request.access !== 'overwrite') return false
+    return this.#deps.multiMaster.sharesStamps(bucket)
+  }
+
+  #sharedStamp(): Stamp | undefined {
+    if (this.fetched.next === undefined) return undefined
+    const reads: SuccessResult[] = []
+    for (let each: FetchedKey | undefined = this.fetched; each; each = each.next)
+      if (each.result !== undefined && this.#sharesStamp(each.bucket)) reads.push(each.result)
+    return reads.length === 0 ? undefined : this.#deps.multiMaster.sharedStamp(reads)
   }
 
   #runBody(): void {
@@ -252,7 +278,9 @@ export class QuorumRun extends OrderedRun {
     // The context of the read would not cover a change of expiry since then, whose value would remain as a sibling.
     const replacesAll =
       !isRewrite && this.#needsSiblings(bucket) && (fetched.result === undefined || this.#canReplaceAll(bucket))
-    const context = options?.context ?? (addsSibling || replacesAll ? undefined : found?.context)
+    // A timestamp is refused only if a fence has passed it, so a retry takes one from its minter.
+    const stamp = this.#retries === 0 && (options?.stamp || this.#sharesStamp(bucket)) ? this.#stamp : undefined
+    const context = options?.context ?? (addsSibling || replacesAll || stamp ? undefined : found?.context)
     const write = {
       value,
       expiresAt,
@@ -262,6 +290,7 @@ export class QuorumRun extends OrderedRun {
       w: options?.w,
       restoredRecord: options?.restoredRecord,
       replacesAll,
+      stamp,
     }
     this.#pendingCount++
     this.#deps.multiMaster.submitWrite(bucket, key, write, this.deadlineMs, (result) =>

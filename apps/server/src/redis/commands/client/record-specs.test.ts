@@ -8,9 +8,9 @@ const bucketWith = (settings: object = {}) =>
 const siblings = { resolution: { rule: 'siblings' } }
 
 /** Returns how a bucket runs a put: its access if it is plain, and otherwise the version and the quorum of its condition. */
-function planOf(level: string, { condition = '@', ttl = '0', settings = {} } = {}): string {
+function planOf(level: string, { condition = '@', ttl = '0', settings = {}, hasOneOrder = true } = {}): string {
   const args = argumentsOf(['CASKADE.WRITE', 'a', '1', 'value', ttl, condition, level, '', '', '', '0'])
-  const plan = writeSpec.inBucket(args, bucketWith(settings))
+  const plan = writeSpec.inBucket(args, bucketWith(settings), hasOneOrder)
   return 'modifies' in plan ? `if ${/7\d/.exec(Buffer.from(plan.command).toString())}, w ${plan.w}` : plan.access
 }
 
@@ -21,7 +21,13 @@ test.each<[string, Parameters<typeof planOf>[1], string]>([
   [' IFVERSION 71', { settings: siblings }, 'if 71, w 0'],
   [' IFVERSION 71 MERGES', { settings: siblings }, 'overwrite'],
   ['one IFVERSION 71', {}, 'overwrite'],
-  ['eventual IFVERSION 71', { ttl: 'keep' }, 'replace'],
+  ['eventual IFVERSION 71', { ttl: 'keep' }, 'check'],
+  ['', { ttl: 'keep' }, 'check'],
+  ['', { ttl: 'keep', condition: '' }, 'if null, w 0'],
+  ['4', { ttl: 'keep', condition: '' }, 'if null, w 4'],
+  ['2', { ttl: 'keep', condition: '' }, 'check'],
+  ['', { ttl: 'keep', condition: '', hasOneOrder: false }, 'check'],
+  ['', { condition: '' }, 'overwrite'],
   ['2 IFVERSION 71', {}, 'overwrite'],
   ['3 IFVERSION 71', {}, 'if 71, w 3'],
   [' IFVERSION 71', { settings: { r: 2, w: 2 } }, 'overwrite'],
@@ -45,6 +51,6 @@ test.each([
   ['All', { level: 'all' }],
   ['4', { r: 4 }],
 ])('a read with the level %j', (level, quorum) => {
-  const plan = readSpec.inBucket(argumentsOf(['CASKADE.READ', 'a', level, '']), bucketWith())
+  const plan = readSpec.inBucket(argumentsOf(['CASKADE.READ', 'a', level, '']), bucketWith(), true)
   expect(plan).toEqual({ access: 'read', read: { ...quorum, isPlain: true }, returnsContext: true })
 })

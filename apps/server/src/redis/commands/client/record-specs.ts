@@ -1,4 +1,4 @@
-import { type Level, majority } from '@caskade/cluster/internal'
+import type { Level } from '@caskade/cluster/internal'
 import { type MultiMasterBucket, needsStrongError, quorumAdvice } from '../../../keyspace/bucket-table.js'
 import { argumentsOf, type CommandArguments } from '../../../keyspace/command-arguments.js'
 import { encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
@@ -6,7 +6,7 @@ import { loadOperations } from '../../../keyspace/key-loading.js'
 import { applyWrites } from '../../../keyspace/operations.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { ConditionalWrite } from '../../../routing/multi-master/conditions/conditional-write-format.js'
-import { entryOf, type ReadOptions, readBefore } from '../../../routing/multi-master/multi-master.js'
+import { entryOf, needsMajority, type ReadOptions, readBefore } from '../../../routing/multi-master/multi-master.js'
 import type { QuorumOptions } from '../../../routing/multi-master/quorum-run.js'
 import type { RecordCommandSpec } from '../../command.js'
 import { argumentsPerOperation, field, readTail, tail, WriteArguments, writeTail } from './record-arguments.js'
@@ -96,25 +96,11 @@ function quorumOf(text: string, bucket: MultiMasterBucket): ReadOptions | undefi
   throw new RangeError(`a number of replicas must be an integer from 0 to ${n}, got '${text.slice(0, 32)}'`)
 }
 
-/**
- * Whether an update must fail if the record has changed since its read. It need not if its caller merges the siblings
- * that it would leave, or has chosen to stay available without a majority of the replicas.
- */
-function isCheckedUpdate(
-  { replication }: MultiMasterBucket,
-  quorum: ReadOptions | undefined,
-  merges: boolean,
-): boolean {
-  if (merges && replication.resolution.rule !== 'lww') return false
-  if (quorum?.level === 'one' || quorum?.level === 'eventual') return false
-  const replicas = quorum?.level === 'all' ? replication.n : (quorum?.r ?? Math.max(replication.r, replication.w))
-  return replicas >= majority(replication.n)
-}
-
 /** Without a causal context, CASKADE.WRITE replaces all siblings, so it behaves as in a strong bucket. */
 function writeInBucket(
   args: CommandArguments,
   bucket: MultiMasterBucket,
+  hasOneOrder: boolean,
 ): QuorumOptions | Omit<ConditionalWrite, 'key'> {
   const tailAt = 1 + argumentsPerOperation
   if (args.is(tailAt + tail.isRetry, '1'))
@@ -132,16 +118,20 @@ function writeInBucket(
   const condition = operations.hasCondition(0) ? args.view(1 + field.condition) : undefined
   if (condition !== undefined && condition[0] !== contextPrefix)
     return conditionalWrite(args, condition, bucket, quorum)
-  if (update !== null && isCheckedUpdate(bucket, quorum, update[3] !== undefined))
+  const isOrdered = needsMajority(bucket, quorum?.level, quorum?.r)
+  // An update need not fail after a concurrent write if its caller merges the siblings that it leaves.
+  if (update !== null && isOrdered && (update[3] === undefined || bucket.replication.resolution.rule === 'lww'))
     return conditionalWrite(args, update[2]!, bucket, quorum)
   const keepsExpiry = operations.expiryOf(0, 0) === undefined
-  const access = type === 'delete' || keepsExpiry ? 'replace' : 'overwrite'
+  const access = type === 'delete' || keepsExpiry ? 'check' : 'overwrite'
+  if (access === 'check' && condition === undefined && isOrdered && hasOneOrder)
+    return conditionalWrite(args, '', bucket, quorum)
   if (quorum === undefined && condition === undefined) return { access }
   const { level, r: w } = quorum ?? {}
   return { access, read: readBefore(bucket, level, w), write: { level, w, context: condition?.subarray(1) } }
 }
 
-/** Converts CASKADE.WRITE with a version condition to the command that the key's leader runs, which has no lane. */
+/** Converts CASKADE.WRITE to the command that the key's leader runs, which has no lane. `version` may be empty. */
 function conditionalWrite(
   args: CommandArguments,
   version: Uint8Array | string,

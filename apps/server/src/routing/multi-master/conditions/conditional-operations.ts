@@ -12,14 +12,15 @@ export const conditionsOf = ({ conditions, siblings }: Operation): Operation['co
   siblings === undefined ? conditions : [...conditions, ...siblings.flatMap((each) => each.conditions)]
 
 /**
- * Whether the operation is a deletion whose only condition is that the key exists. That condition needs no leader,
- * because it only decides whether the client is told that there was nothing to delete.
+ * Whether the operation is a deletion whose only condition is that the key exists. It needs no leader if its caller
+ * or its bucket has chosen availability.
  */
 export const onlyMustExist = ({ type, conditions }: Operation): boolean =>
   type === 'delete' && conditions.length === 1 && conditions[0]!.kind === 'exists'
 
-export const needsLeader = (operation: Operation): boolean =>
-  conditionsOf(operation).length > 0 && !onlyMustExist(operation)
+/** For `decidesAtLeader`, see `MultiMaster`. */
+export const needsLeader = (operation: Operation, decidesAtLeader: boolean): boolean =>
+  conditionsOf(operation).length > 0 && (decidesAtLeader || !onlyMustExist(operation))
 
 /**
  * Turns the operations of a request on one key into one conditional write. As in a strong bucket, all conditions see
