@@ -175,7 +175,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
   }
 
   async has(key: Key): Promise<boolean> {
-    return (await this.#client.get(checkedKey(key), this.#call)) !== undefined
+    return this.#client.rawHas(checkedKey(key), this.#call)
   }
 
   #value(record: StoredRecord | undefined, options?: Encodings): unknown {

@@ -149,11 +149,17 @@ export class Client implements AsyncDisposable {
     return records
   }
 
-  #read(keys: readonly Key[], call: CallOptions): Promise<MaybeRecord[]> {
+  /** Whether the key exists, for the `caskade` package. At the default consistency, a multi-master bucket fetches no value. */
+  async rawHas(key: Key, call: CallOptions = {}): Promise<boolean> {
+    checkCall(call)
+    const level = levelOf(call)
+    return (await this.#read([key], call, level === '' && this.#map.hello.readsHeads ? 'head' : level))[0] !== undefined
+  }
+
+  #read(keys: readonly Key[], call: CallOptions, level: string | number = levelOf(call)): Promise<MaybeRecord[]> {
     const stored = keys.map(bytesOf)
     const slots = stored.map(slotOf)
     const slot = highestSlot(slots)
-    const level = levelOf(call)
     const command = encodeCommand(['CASKADE.READ', ...keys, level, call.session?.since(slot) ?? ''])
     const route = isReplicaRead(level) ? 'owner' : this.#routeOf(slots)
     const decode = (reply: Reply) =>

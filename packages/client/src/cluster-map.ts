@@ -20,6 +20,8 @@ interface Hello {
   readonly owners?: readonly (readonly number[])[]
   /** Whether the cluster has multi-master buckets. */
   readonly hasMultiMaster?: boolean
+  /** Whether it has such buckets, and all nodes know the level `head`. */
+  readonly readsHeads?: boolean
 }
 
 /** Interval between topology refreshes while requests are pending. */

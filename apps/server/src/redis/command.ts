@@ -182,6 +182,8 @@ export interface KeyCommandFields {
    * the command.
    */
   access?: BucketAccess | ((args: CommandArguments) => BucketAccess | undefined)
+  /** Whether a read or deletion uses only the tag and expiry of its records, so that a multi-master bucket fetches no values. */
+  isHeadOnly?: boolean
   /**
    * Whether the command overwrites its keys without reading them. By default, this is true for keys whose `keyFlags`
    * are `OW update`.

@@ -26,6 +26,7 @@ import {
   keyMessageLayout,
   type Reply,
   readClientWrite,
+  readIsHeadOnly,
   readKeyMessage,
   readReplicatedRecord,
   readReply,
@@ -205,7 +206,7 @@ export class FrameReceiver {
       this.requests += packedReplica.onBlock(from, requesterKind.reads, reader, now)
     else if (type === messageType.writeBlock)
       this.requests += packedReplica.onBlock(from, requesterKind.minter, reader, now)
-    else if (type === messageType.get) replica.onGet(from, this.#expectEnd(readKeyMessage(reader)))
+    else if (type === messageType.get) replica.onGet(from, readKeyMessage(reader), this.#expectEnd(readIsHeadOnly(reader)))
     else if (type === messageType.replicate)
       replica.onReplicate(from, readKeyMessage(reader), this.#checkRecordAndEnd(readReplicatedRecord(reader)), now)
     else if (type === messageType.forward)

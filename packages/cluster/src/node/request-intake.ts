@@ -204,7 +204,9 @@ function readOf(
   const isForUpdate = request.type === 'get' && request.isForUpdate
   const widensTo = request.type === 'get' ? request.widensTo : undefined
   const isPlain = request.type === 'get' && request.isPlain === true
-  return { client, id, bucket, key, r, session, isForUpdate, widensTo, isPlain, deadlineMs }
+  // A merge function needs whole values.
+  const isHeadOnly = request.type === 'get' && request.isHeadOnly === true && bucket.resolution.rule !== 'merge'
+  return { client, id, bucket, key, r, session, isForUpdate, widensTo, isPlain, isHeadOnly, deadlineMs }
 }
 
 function writeOf(request: PutRequest | DeleteRequest, bucket: Bucket, key: Uint8Array, now: Now): ClientWrite {

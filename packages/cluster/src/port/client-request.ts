@@ -82,6 +82,8 @@ export interface GetRequest extends Request {
   readonly widensTo?: 'responsive' | 'reachable' | undefined
   /** Whether the value goes only to a client and is never stored again. Its checksum is then verified only once. */
   readonly isPlain?: boolean | undefined
+  /** Whether the caller needs only the first byte of each value. The rest may be missing from the result. */
+  readonly isHeadOnly?: boolean | undefined
 }
 
 export interface GetManyRequest extends Request {

@@ -44,6 +44,8 @@ export const gates = {
   closedRestore: { protocol: 12, text: 'A cluster refuses clients while a backup is restored into it.' },
   /** Records may have revisions and marks of eventual writes, and a quorum write is minted only once. */
   oneOrder: { protocol: 12, text: 'Plain and conditional writes to a multi-master key have one order.' },
+  /** A read may ask replicas for records with short values. */
+  headReads: { protocol: 12, text: 'Multi-master reads that need no values, such as EXISTS, fetch none.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

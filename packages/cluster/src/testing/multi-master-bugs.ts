@@ -16,7 +16,7 @@ export const multiMasterBugs = {
     'this.stampMs = wallMs; this.stampLogical = 0; if (false)',
   ),
   'read-repair-without-write-back': inFile('get-coordinator.js')(
-    'this.#readRepair(request, now);',
+    'this.#readRepair(request, stale, now);',
     'request.holders = route.membersMask;',
   ),
   'sibling-dropped-on-merge': local('mergeRecords(a, b, bucket.resolution', 'mergeRecords(a, b, lww'),

@@ -14,6 +14,7 @@ export const emptyBlockReplyBytes = 5
 const replacesAllFlag = 1
 const leafFlag = 2
 const rewriteFlag = 4
+const headOnlyFlag = 8
 const noBytes = new Uint8Array(0)
 
 /** The fields of an entry, except for its record. A sender reuses one object for all entries. */
@@ -25,6 +26,8 @@ export class EntryHead {
   replacesAll = false
   /** See `ReplicatedRecord.isRewrite`. */
   isRewrite = false
+  /** Whether a read compares and returns records with short values. */
+  isHeadOnly = false
   hasLeaf = false
   /** The sender's hash of the key's hash tree leaf, before and after the entry's write, in two signed halves each. */
   readonly leaf: Int32Array = new Int32Array(4)
@@ -36,7 +39,12 @@ export function writeEntry(writer: ByteWriter, head: EntryHead, record: Uint8Arr
   writer.u32(head.replicaEpoch)
   writer.u16(head.partition)
   writer.shortBytes(head.key)
-  writer.u8((head.replacesAll ? replacesAllFlag : 0) | (hasLeaf ? leafFlag : 0) | (head.isRewrite ? rewriteFlag : 0))
+  writer.u8(
+    (head.replacesAll ? replacesAllFlag : 0) |
+      (hasLeaf ? leafFlag : 0) |
+      (head.isRewrite ? rewriteFlag : 0) |
+      (head.isHeadOnly ? headOnlyFlag : 0),
+  )
   if (hasLeaf) for (let i = 0; i < 4; i++) writer.u32(leaf[i]!)
   writer.u32(bytes)
   if (record !== undefined) writer.slice(record, 0, bytes)
@@ -47,6 +55,7 @@ export interface BlockEntry extends KeyMessage {
   readonly id: number
   readonly replacesAll: boolean
   readonly isRewrite: boolean
+  readonly isHeadOnly: boolean
   /** For a write, the record. For a read, the head of the sender's record, or `undefined` if it offers none. */
   readonly record: Uint8Array | undefined
 }
@@ -123,6 +132,7 @@ export class BlockEntries {
       key: this.key(i),
       replacesAll: this.replacesAll(i),
       isRewrite: (this.#flags[i]! & rewriteFlag) !== 0,
+      isHeadOnly: (this.#flags[i]! & headOnlyFlag) !== 0,
       record: this.hasRecord(i) ? this.record(i) : undefined,
     }
   }

@@ -21,7 +21,7 @@ export interface RequestRef {
   readonly id: number
 }
 
-/** The common header of `replicate` and `forward` messages, and the entire body of a `get`. */
+/** The common header of `get`, `replicate` and `forward` messages. */
 export interface KeyMessage extends RequestRef {
   /** The topology epoch since which the partition has had its current replicas, according to the sender. */
   readonly replicaEpoch: number
@@ -44,6 +44,11 @@ export const readKeyMessage = (reader: ByteReader): KeyMessage => ({
   partition: reader.u16(),
   key: reader.shortBytes(),
 })
+
+/** The optional last byte of a `get` message, which asks for short values. */
+export const headOnlyByte = 1
+
+export const readIsHeadOnly = (reader: ByteReader): boolean => reader.remaining > 0 && reader.u8() === headOnlyByte
 
 /** Field offsets in an encoded `KeyMessage`, for reading the key without decoding the message. */
 export const keyMessageLayout = { partitionAt: 9, keyLengthAt: 11, keyAt: 13 } as const

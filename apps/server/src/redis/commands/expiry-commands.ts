@@ -130,6 +130,7 @@ const getter = (name: string, since: string, summary: string, unit: ExpireUnit, 
   since,
   complexity: 'O(1)',
   summary,
+  isHeadOnly: true,
   runOnKeys: timeToLive(unit, absolute),
 })
 

@@ -33,6 +33,7 @@ const request = new CommandRequest()
  */
 const out = new ReplyWriter(24 << 20)
 const plainRead: QuorumOptions['read'] = { isPlain: true }
+const headRead: QuorumOptions['read'] = { isPlain: true, isHeadOnly: true }
 const okReply = Buffer.from('+OK\r\n')
 
 /**
@@ -153,7 +154,7 @@ class QuorumCommand implements ExpiryRequest {
     if (access === 'conditional' || access === 'modify' || isCheckedAtLeader(this.#node))
       return this.asConditional(access === 'modify')
     this.access = access
-    if (this.#command.isPlainRead) this.read = plainRead
+    if (this.#command.isPlainRead) this.read = this.#command.isHeadOnly ? headRead : plainRead
     return this
   }
 
@@ -186,18 +187,21 @@ class QuorumCommand implements ExpiryRequest {
   }
 
   asConditional(modifies = true): ConditionalRequest {
-    return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, w: 0 })
+    const { isHeadOnly } = this.#command
+    return this.#atLeader({ command: this.#bytes.subarray(this.#start, this.#end), modifies, isHeadOnly, w: 0 })
   }
 
   #atLeader({
     command,
     modifies,
+    isHeadOnly,
     w,
     isReadOnly = false,
   }: Omit<ConditionalRequest, 'replied' | 'failed'>): ConditionalRequest {
     return {
       command,
       modifies,
+      isHeadOnly,
       w,
       isReadOnly,
       usesVersions: this.#command.recordSpec !== undefined,

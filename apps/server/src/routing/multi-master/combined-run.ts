@@ -147,14 +147,19 @@ export function runNextOnKey(deps: CombinedDeps, ended: QuorumRun): void {
   if (record === undefined) return void ended.startNext()
   const step = new CombinedStep(deps, ended, record)
   const isAtQuorum = isCombinable(ended.request) && mayReadOwnWrites(ended.fetched.bucket)
+  const isShort = ended.hasOnlyHeads && !ended.fetched.isWritten && record.status === 'ok'
 
   // First run all commands up to the last one that may write.
-  const lastWriter = isAtQuorum ? lastWriterAfter(ended) : undefined
+  const lastWriter = isAtQuorum && !isShort ? lastWriterAfter(ended) : undefined
   if (lastWriter !== undefined) step.runWhile(() => step.latest !== lastWriter)
   if (step.writers !== undefined) return void writeLast(deps, record, step.writers.first, step.writers.last)
 
   // The record is unchanged, so it also answers the reads for which it is fresh enough.
-  step.runWhile(({ request }) => areSameReads(ended.request, request) || (isAtQuorum && isQuorumRead(request)))
+  step.runWhile(
+    ({ request }) =>
+      (!isShort || request.read?.isHeadOnly === true) &&
+      (areSameReads(ended.request, request) || (isAtQuorum && isQuorumRead(request))),
+  )
   step.latest.startNext()
 }
 

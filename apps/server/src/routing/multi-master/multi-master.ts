@@ -37,6 +37,8 @@ export interface ReadOptions {
   readonly isForUpdate?: boolean
   /** Whether the value goes only to a client. See `GetRequest.isPlain`. */
   readonly isPlain?: boolean
+  /** Whether only the tag of each value is needed. See `GetRequest.isHeadOnly`. */
+  readonly isHeadOnly?: boolean
   /** If the bucket's quorums do not overlap: the further replicas to ask, so that the read sees all acknowledged writes. */
   readonly widensTo?: 'responsive' | 'reachable'
 }
@@ -56,7 +58,7 @@ export function needsMajority({ replication }: MultiMasterBucket, level?: Level,
 }
 
 /** The options of the reads for `MultiMaster.sharedStamp`. */
-export const stampRead: ReadOptions = { isPlain: true }
+export const stampRead: ReadOptions = { isPlain: true, isHeadOnly: true }
 
 /** Returns the options of the read that precedes a write. It must not need more replicas than that write. */
 export function readBefore(
@@ -177,7 +179,7 @@ export class MultiMaster {
   ): void {
     if (!admits(this.#localMember.buckets?.stored.of(key), bucket, done)) return
     const { requests } = this.#localMember.node
-    const { level, r, context: sessionContext, isForUpdate, isPlain, widensTo } = options
+    const { level, r, context: sessionContext, isForUpdate, isPlain, isHeadOnly, widensTo } = options
     const id = requests.nextId()
     requests.submit(
       {
@@ -190,6 +192,7 @@ export class MultiMaster {
         sessionContext,
         isForUpdate,
         isPlain,
+        isHeadOnly,
         widensTo,
         deadlineMs,
       },

@@ -109,6 +109,8 @@ export class QuorumRun extends OrderedRun {
   readonly fetched: FetchedKey
   /** Whether the request must make its own reads and writes, because a combined write was refused. */
   runsAlone = false
+  /** Whether the values that the request has read may be shortened. */
+  hasOnlyHeads = false
   /** False if the key has been found to have siblings, so that it gets no new expiry. */
   protected mayRewrite = true
   readonly #deps: QuorumDeps
@@ -203,14 +205,16 @@ export class QuorumRun extends OrderedRun {
     if (isBlind && !isForStamp) return
     // If the read missed an acknowledged write, `DEL` or `EXPIRE` would do nothing, and `SET` would add a sibling.
     const isWidened = access !== 'read' && !ignoresRecord && mayMissWrites(bucket.replication)
-    const read: ReadOptions = isForStamp ? stampRead : isWidened ? { ...options, widensTo: 'responsive' } : options
+    let read: ReadOptions = isForStamp ? stampRead : isWidened ? { ...options, widensTo: 'responsive' } : options
+    if (access === 'check' || access === 'overwrite') read = { ...read, isHeadOnly: true }
+    this.hasOnlyHeads = read.isHeadOnly === true
     this.#pendingCount++
     this.#deps.multiMaster.submitRead(bucket, key, read, this.deadlineMs, (result) => this.#onRead(fetched, result))
   }
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
     if (result.status === 'error') this.#error = result
-    if (result.status === 'ok' && !this.#sharesStamp(fetched.bucket))
+    if (result.status === 'ok' && !this.hasOnlyHeads)
       for (const { value } of result.values) this.#readBytes += value.length
     // The read size limit exempts single-key commands, so that a key can be read and replaced however many siblings it
     // has accumulated.

@@ -6,7 +6,13 @@ import { type BlockReply, EntryHead } from '../../wire/block-messages.js'
 import { messageType } from '../../wire/message-type.js'
 import { sameBytes } from '../record/merge-records.js'
 import { headBytesOf } from '../record/read-record.js'
-import { type ClientRead, type GetCoordinator, readQuorum } from '../replication/get-coordinator.js'
+import {
+  type ClientRead,
+  fetchesHeads,
+  type GetCoordinator,
+  readQuorum,
+  shownTo,
+} from '../replication/get-coordinator.js'
 import { resultOfRead } from '../replication/key-result.js'
 import type { Messenger } from '../replication/messenger.js'
 import { isUnverified, type MultiMasterDeps } from '../replication/multi-master-deps.js'
@@ -190,7 +196,8 @@ export class PackedReads {
   /** Returns false if the record must be loaded first. */
   #readLocal(run: ReadRun, i: number, now: Now): boolean {
     const { local, loads, store, self } = this.#deps
-    const { key, isPlain } = run.reads[i]!
+    const read = run.reads[i]!
+    const { key, isPlain } = read
     const { partition } = run.routes[i]!
     if (loads.mustWait(partition, key)) {
       this.#postpone(run, i)
@@ -200,7 +207,7 @@ export class PackedReads {
     engineReads.arePlain = isPlain === true
     let status: number
     try {
-      status = local.readOwned(partition, key)
+      status = local.readOwned(partition, key, fetchesHeads(this.#deps, read))
     } finally {
       engineReads.arePlain = werePlain
     }
@@ -231,6 +238,7 @@ export class PackedReads {
     head.replicaEpoch = route.replicaEpoch
     head.partition = route.partition
     head.key = run.reads[i]!.key
+    head.isHeadOnly = fetchesHeads(this.#deps, run.reads[i]!)
     head.hasLeaf = run.offers[i] === offer.headAndLeaf
     head.leaf[0] = head.leaf[2] = run.leaves[2 * i]!
     head.leaf[1] = head.leaf[3] = run.leaves[2 * i + 1]!
@@ -268,7 +276,10 @@ export class PackedReads {
     if (read.client.found !== undefined) return void read.client.found(read.id, record, 0, now)
     this.#counts.packed++
     const repairedMs = read.isForUpdate ? 0 : undefined
-    read.client.reply(read.id, resultOfRead(read, record, this.#deps.merges, requestTimeOf(now), repairedMs))
+    read.client.reply(
+      read.id,
+      resultOfRead(read, shownTo(read, record), this.#deps.merges, requestTimeOf(now), repairedMs),
+    )
   }
 
   /**

@@ -6,7 +6,7 @@ import { BlockEntries, type BlockEntry, type BlockException, blockEntriesMax } f
 import type { ByteReader } from '../../wire/byte-reader.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { requesterKind } from '../../wire/replication-messages.js'
-import { hasHead } from '../record/read-record.js'
+import { hasHead, withShortValues } from '../record/read-record.js'
 import { checkRecord } from '../record/record-format.js'
 import type { Leaves } from '../replication/local-replica.js'
 import type { Messenger } from '../replication/messenger.js'
@@ -39,6 +39,9 @@ interface Answer {
   /** Number of entries that wait for the disk, plus one while the block is being read. */
   waiting: number
 }
+
+const shownTo = ({ isHeadOnly }: BlockEntry, record: Uint8Array): Uint8Array =>
+  isHeadOnly ? withShortValues(record) : record
 
 /**
  * Serves the blocks of other nodes. An entry whose hash tree leaf is the sender's needs no lookup, and is served in
@@ -224,11 +227,13 @@ export class PackedReplica {
     }
     if (status === undefined) return false
     const isSame =
-      head === undefined ? status === replyStatus.absent : status === replyStatus.ok && hasHead(local.record!, head)
+      head === undefined
+        ? status === replyStatus.absent
+        : status === replyStatus.ok && hasHead(shownTo(entry, local.record!), head)
     if (!isSame && head !== undefined && status === replyStatus.ok) status = local.read(partition, key)
     if (status !== replyStatus.ok && status !== replyStatus.absent) this.#refuse(answer, entry.id, status)
     else if (isSame) this.#confirm(answer, entry)
-    else this.#return(answer, entry, local.record)
+    else this.#return(answer, entry, local.record && shownTo(entry, local.record))
     return true
   }
 

@@ -128,14 +128,26 @@ export function supersedes(record: Uint8Array, other: Uint8Array): boolean {
 }
 
 /**
- * Shrinks a large record for a key listing by truncating each value to its first byte, in which the server stores the
- * value's type.
+ * Shrinks a large record for a key listing or a head-only read by truncating each value to its first byte, in which the
+ * server stores the value's type. The result must not be stored or merged.
  */
 export function withShortValues(record: Uint8Array): Uint8Array {
   if (record.length < 512) return record
   const { history, siblings } = decodeRecord(record)
   return encodeRecord({ history, siblings: siblings.map((each) => ({ ...each, value: each.value.subarray(0, 1) })) })
 }
+
+/** Whether `withShortValues` may have truncated a value of this record. */
+export function mayBeShortened(record: Uint8Array): boolean {
+  let longest = 0
+  for (let at = siblingsAt(record); at < record.length; at = readSiblingEnd(record, at))
+    longest = Math.max(longest, readSiblingEnd(record, at) - readValueStart(record, at))
+  return longest === 1
+}
+
+/** Whether the record has seen all writes that the other one has. */
+export const hasSeenAllOf = (record: Uint8Array, other: Uint8Array): boolean =>
+  descends(decodeRecord(record).history, decodeRecord(other).history)
 
 /**
  * Strips the value from a large single-sibling record, because the response to a write need not echo it. Small values

@@ -1,12 +1,14 @@
 import type { GetRequest } from '../../port/client-request.js'
 import type { MemberNumber } from '../../port/identity.js'
 import { type Now, requestTimeOf } from '../../port/now.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import type { KeyResult } from '../../port/result.js'
 import type { Bucket } from '../../port/topology.js'
 import { type Reply, requesterKind } from '../../wire/replication-messages.js'
 import { type Context, coversSession } from '../record/context-format.js'
 import { sameBytes } from '../record/merge-records.js'
 import { purgedValues, type RepairedRecord, withoutPurgedValues } from '../record/purged-values.js'
+import { mayBeShortened, withShortValues } from '../record/read-record.js'
 import { errorResult, resultOfRead } from './key-result.js'
 import type { Messenger } from './messenger.js'
 import { isReachable, isResponsive, isUnverified, type MultiMasterDeps } from './multi-master-deps.js'
@@ -47,11 +49,21 @@ export interface ClientRead {
   readonly isForUpdate?: boolean | undefined
   readonly widensTo?: GetRequest['widensTo']
   readonly isPlain?: boolean
+  /** See `GetRequest.isHeadOnly`. `client.found` may then get a record with short values. */
+  readonly isHeadOnly?: boolean
   readonly deadlineMs: number
 }
 
 export const readQuorum = ({ r, isForUpdate }: ClientRead, bucket: Bucket): number =>
   Math.max(isForUpdate ? conditionalQuorum(bucket) : 1, Math.min(r || bucket.r, bucket.n))
+
+/** Whether the replicas are first asked for records with short values. */
+export const fetchesHeads = ({ routes }: MultiMasterDeps, { isHeadOnly }: ClientRead): boolean =>
+  isHeadOnly === true && protocolOf(routes.topology) >= gates.headReads.protocol
+
+/** Returns the record for the result of a read. That of a head-only read retains no large values, even if it has fetched them. */
+export const shownTo = ({ isHeadOnly }: ClientRead, record: Uint8Array | undefined): Uint8Array | undefined =>
+  isHeadOnly === true && record !== undefined ? withShortValues(record) : record
 
 /** The state of a read in flight. Bit i of each mask stands for `route.members[i]`. */
 interface PendingRead extends PendingRequest {
@@ -97,6 +109,10 @@ interface PendingRead extends PendingRequest {
   isDisputed: boolean
   /** The response of each replica by its bit, if this read repeats a disputed one. */
   readonly responses: Map<number, RepairedRecord> | undefined
+  /** Whether the replicas are asked for records with short values. */
+  readonly isHeadOnly: boolean
+  /** Whether a record that may have short values differs from another, with which it must not be merged. */
+  needsValues: boolean
   isRepairing: boolean
   /**
    * This node's own record, which counts as a response once `localLsn` is durable. `localLsn` is Infinity if no local
@@ -134,9 +150,9 @@ export class GetCoordinator {
 
   /**
    * Starts a read. `avoided` is a bit mask of replicas to query only if the others are too few. With `isDisputed`, it
-   * queries all others.
+   * queries all others. With `needsValues`, even a head-only read fetches whole records.
    */
-  start(read: ClientRead, now: Now, avoided = 0, isDisputed = false): void {
+  start(read: ClientRead, now: Now, avoided = 0, isDisputed = false, needsValues = isDisputed): void {
     const { routes } = this.#deps
     const { key, deadlineMs } = read
     const bucket = routes.bucketByNumber(read.bucket.number) ?? read.bucket
@@ -172,6 +188,8 @@ export class GetCoordinator {
       provenMs: 0,
       isDisputed: false,
       responses: isDisputed ? new Map() : undefined,
+      isHeadOnly: !needsValues && fetchesHeads(this.#deps, read),
+      needsValues: false,
       isRepairing: false,
       localRecord: undefined,
       localStatus: replyStatus.ok,
@@ -228,7 +246,7 @@ export class GetCoordinator {
       if (!(replicaMask & bit)) continue
       if (members[i] === this.#deps.self) this.#sendToSelf(request, bit)
       else if (request.isRepairing) this.#messenger.replicate(members[i]!, request, request.merged!)
-      else if (!this.#messenger.get(members[i]!, request)) request.failed |= bit
+      else if (!this.#messenger.get(members[i]!, request, request.isHeadOnly)) request.failed |= bit
     }
   }
 
@@ -242,7 +260,7 @@ export class GetCoordinator {
     }
     const status = request.isRepairing
       ? local.applyRepair(partition, key, request.merged!, bucket)
-      : local.readOwned(partition, key)
+      : local.readOwned(partition, key, request.isHeadOnly)
     if (status !== replyStatus.ok && status !== replyStatus.absent) {
       this.#recordResponse(request, bit, status, undefined, 0)
       return
@@ -311,6 +329,8 @@ export class GetCoordinator {
     if (record === undefined) return
     if (request.provenMs > 0 && purgedValues(record, before, request.provenMs, wallMs).length > 0)
       request.isDisputed = true
+    request.needsValues ||= before !== undefined && (isShort(request, before) || isShort(request, record))
+    if (request.needsValues) return
     request.merged = before ? this.#deps.local.merge(before, record, request.bucket) : record
     if (request.merged !== before) request.holders = 0
     if (request.merged === record) request.holders |= bit
@@ -357,11 +377,8 @@ export class GetCoordinator {
       return
     }
     if (!request.isRepairing) {
-      if (request.isDisputed) {
-        this.table.remove(request)
-        this.start(read, now, request.avoided, true)
-        return
-      }
+      if (request.isDisputed) return void this.#restartWithValues(request, now, true)
+      if (request.needsValues) return void this.#restartWithValues(request, now, false)
       if (request.unverified !== 0 && this.#awaitsUnheard(request, now)) return
       if (!hasEnoughResponses(request, request.responded) || this.#awaitsDispute(request, now)) return
       if (request.widensTo !== undefined && this.#awaitedByWidening(request, now) !== 0) return
@@ -370,7 +387,9 @@ export class GetCoordinator {
         this.table.wakeNoLaterThan(request, now.monotonicMs + retryMs)
         return
       }
-      if (request.merged !== undefined) this.#readRepair(request, now)
+      const stale = staleReplicas(request)
+      if (stale !== 0 && isShort(request, request.merged!)) return void this.#restartWithValues(request, now, false)
+      if (stale !== 0) this.#readRepair(request, stale, now)
     }
     if (!hasEnoughResponses(request, request.responded | request.holders)) return
     if (
@@ -382,6 +401,11 @@ export class GetCoordinator {
     else if (request.unwritable !== 0) this.#retryWithoutHolders(request, now)
   }
 
+  #restartWithValues(request: PendingRead, now: Now, isDisputed: boolean): void {
+    this.table.remove(request)
+    this.start(request.read, now, request.avoided, isDisputed, true)
+  }
+
   #succeed(request: PendingRead, now: Now): void {
     const { client, id } = request.read
     if (client.found !== undefined) {
@@ -391,7 +415,8 @@ export class GetCoordinator {
     }
     const repairedMs = request.read.isForUpdate ? request.provenMs : undefined
     const { route, bucket, responded, unverified } = request
-    const result = resultOfRead(request, request.merged, this.#deps.merges, requestTimeOf(now), repairedMs)
+    const record = shownTo(request.read, request.merged)
+    const result = resultOfRead(request, record, this.#deps.merges, requestTimeOf(now), repairedMs)
     const isPartial =
       repairedMs !== undefined && !isQuorum(route.readSets, responded & ~unverified, overlappingQuorum(bucket))
     this.#finish(request, isPartial && mayMissWrites(bucket) ? Object.assign(result, { mayMissWrites: true }) : result)
@@ -457,24 +482,15 @@ export class GetCoordinator {
     this.start(request.read, now, holders)
   }
 
-  /**
-   * Sends the merged record to the replicas that responded with a stale one. If a later read quorum could miss all the
-   * replicas that responded, the record is sent to the remaining replicas too.
-   */
-  #readRepair(request: PendingRead, now: Now): void {
-    const { route, laterR, responded, holders } = request
-    const targets =
-      !awaitsRepair(request) || intersectsReadQuorums(route.writeSets, responded, laterR)
-        ? responded
-        : route.membersMask
-    if (targets === holders) return
+  /** Sends the merged record to the `stale` replicas. */
+  #readRepair(request: PendingRead, stale: number, now: Now): void {
     this.repairs++
     this.table.add(request)
     request.isRepairing = true
-    request.queried = holders
+    request.queried = request.holders
     request.queriedFirst = 0
     request.localLsn = Number.POSITIVE_INFINITY
-    this.#sendTo(request, targets & ~holders)
+    this.#sendTo(request, stale)
     this.#scheduleHedge(request, now)
   }
 
@@ -534,6 +550,19 @@ export class GetCoordinator {
 }
 
 const unqueried = ({ route, queried }: PendingRead): number => route.readSets[0]! & ~queried
+
+const isShort = ({ isHeadOnly }: PendingRead, record: Uint8Array): boolean => isHeadOnly && mayBeShortened(record)
+
+/**
+ * Returns the replicas that need read repair: those that responded with a stale record. If a later read quorum could miss
+ * all the replicas that responded, the remaining ones need it too.
+ */
+function staleReplicas(request: PendingRead): number {
+  const { route, laterR, responded, holders, merged } = request
+  if (merged === undefined) return 0
+  const areEnough = !awaitsRepair(request) || intersectsReadQuorums(route.writeSets, responded, laterR)
+  return (areEnough ? responded : route.membersMask) & ~holders
+}
 
 const hasEnoughResponses = ({ route, bucket, r }: PendingRead, responded: number): boolean =>
   isQuorum(route.readSets, responded, responsesNeeded(bucket, r, route.n))

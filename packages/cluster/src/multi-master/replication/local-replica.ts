@@ -15,7 +15,7 @@ import { mergeRecords } from '../record/merge-records.js'
 import { type MintParams, mintRecord, type StampSource } from '../record/mint-record.js'
 import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
 import { purgedValues, unseenSiblings } from '../record/purged-values.js'
-import { recordVersion } from '../record/read-record.js'
+import { recordVersion, withShortValues } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { eventualFlag, flagsAt, siblingCountOf } from '../record/record-format.js'
 import { checkMinted } from '../record/record-invariants.js'
@@ -128,9 +128,11 @@ export class LocalReplica {
   }
 
   /** Reads a record like `read`, but copies it so that the caller may keep it. */
-  readOwned(partition: number, key: Uint8Array): ReplyStatus {
+  readOwned(partition: number, key: Uint8Array, isHeadOnly = false): ReplyStatus {
     const status = this.read(partition, key)
-    if (status === replyStatus.ok) this.record = ownedCopy(this.record!, 0, this.record!.length)
+    if (status !== replyStatus.ok) return status
+    const record = isHeadOnly ? withShortValues(this.record!) : this.record!
+    this.record = ownedCopy(record, 0, record.length)
     return status
   }
 

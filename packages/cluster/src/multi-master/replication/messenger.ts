@@ -6,6 +6,7 @@ import { messageType } from '../../wire/message-type.js'
 import {
   type ClientWrite,
   fixedBytesMax,
+  headOnlyByte,
   type KeyMessage,
   type RequestRef,
   requesterKind,
@@ -38,8 +39,10 @@ export class Messenger {
     this.#epoch = epoch
   }
 
-  get(to: MemberNumber, message: KeyMessage): boolean {
-    return this.#end(this.#beginRequest(to, messageType.get, message, 0, 0))
+  get(to: MemberNumber, message: KeyMessage, isHeadOnly = false): boolean {
+    const writer = this.#beginRequest(to, messageType.get, message, 0, 0)
+    if (isHeadOnly) writer?.u8(headOnlyByte)
+    return this.#end(writer)
   }
 
   /**

@@ -13,7 +13,7 @@ import {
 import { stampMsMax } from '../causality/hybrid-clock.js'
 import { foundWriteOf, hasChosenRank } from '../record/conditional-mint.js'
 import { contextOf } from '../record/context-format.js'
-import { hasSiblingsOf, supersedes, withoutLargeValue } from '../record/read-record.js'
+import { hasSeenAllOf, hasSiblingsOf, mayBeShortened, supersedes, withoutLargeValue } from '../record/read-record.js'
 import { siblingCountOf } from '../record/record-format.js'
 import { hasReplaced, isRewriteOf, lowestMint, withoutRewrite } from '../record/rewrite.js'
 import type { GetCoordinator } from './get-coordinator.js'
@@ -281,7 +281,7 @@ export class Minter {
   }
 
   /** Reads the key at a quorum, and then mints the write above the result. */
-  #readFirst(pending: Omit<StoredWrite, 'record'>, now: Now): void {
+  #readFirst(pending: Omit<StoredWrite, 'record'>, now: Now, isHeadOnly = true): void {
     const { origin, originId: id, key, write, deadlineMs } = pending
     const { partition } = pending.route
     const client = {
@@ -289,9 +289,14 @@ export class Minter {
         this.#readingCount--
         this.#fail(origin, id, replyStatus.unavailable, partition)
       },
-      found: (_id: number, record: Uint8Array | undefined, _provenMs: number, later: Now): void => {
+      found: (_id: number, found: Uint8Array | undefined, _provenMs: number, later: Now): void => {
         this.#readingCount--
-        const { routes, self } = this.#deps
+        const { routes, self, local } = this.#deps
+        // Short values must not be merged. They need not be, unless the read has passed this replica by.
+        const isShort = isHeadOnly && found !== undefined && mayBeShortened(found)
+        if (isShort && !(local.read(partition, key) === replyStatus.ok && hasSeenAllOf(local.record!, found)))
+          return void this.#readFirst(pending, later, false)
+        const record = isShort ? undefined : found
         const bucket = routes.bucketByNumber(pending.bucket.number) ?? pending.bucket
         const route = routes.writeRoute(partition, bucket)
         const status = this.start(origin, id, bucket, route, key, write, deadlineMs, later, { record })
@@ -300,7 +305,7 @@ export class Minter {
       },
     }
     this.#readingCount++
-    this.#gets.start({ client, id, bucket: pending.bucket, key, r: 0, session: undefined, deadlineMs }, now)
+    this.#gets.start({ client, id, bucket: pending.bucket, key, r: 0, session: undefined, isHeadOnly, deadlineMs }, now)
   }
 
   #leavesFor({ partition, members }: Route, bucket: Bucket): Leaves | undefined {

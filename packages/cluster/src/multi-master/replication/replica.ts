@@ -3,7 +3,7 @@ import type { Now } from '../../port/now.js'
 import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { type KeyMessage, type ReplicatedRecord, requesterKind } from '../../wire/replication-messages.js'
-import { hasSameWinner, latestSiblingAt } from '../record/read-record.js'
+import { hasSameWinner, latestSiblingAt, withShortValues } from '../record/read-record.js'
 import { readStampLogical, readStampMs, siblingCountOf } from '../record/record-format.js'
 import { refusesRewrite } from '../record/rewrite.js'
 import type { HintStore } from './hint-store.js'
@@ -33,16 +33,17 @@ export class Replica {
     this.#hints = hints
   }
 
-  onGet(from: MemberNumber, message: KeyMessage): void {
+  onGet(from: MemberNumber, message: KeyMessage, isHeadOnly = false): void {
     const { local, routes } = this.#deps
     const status = this.read(message)
-    if (status === undefined) this.#postpone(from, message)
+    if (status === undefined) this.#postpone(from, message, undefined, isHeadOnly)
     else if (status !== replyStatus.ok && status !== replyStatus.absent) this.#messenger.reply(from, message, status)
     else {
       const bucket = routes.bucketByNumber(bucketOfKey(message.key))!
       const repairedMs = local.watermarks.repairedMsFor(message.partition, bucket)
       const isRead = message.requester === requesterKind.reads
-      this.#messenger.replyWhenDurable(from, message, this.#statusOf(message, isRead), local.record, repairedMs)
+      const record = isHeadOnly ? local.record && withShortValues(local.record) : local.record
+      this.#messenger.replyWhenDurable(from, message, this.#statusOf(message, isRead), record, repairedMs)
     }
   }
 
@@ -117,10 +118,10 @@ export class Replica {
    * Defers the message until its record has been loaded from disk, or the store's pause has ended. The key is copied,
    * because it points into the network receive buffer.
    */
-  #postpone(from: MemberNumber, received: KeyMessage, replicated?: ReplicatedRecord): void {
+  #postpone(from: MemberNumber, received: KeyMessage, replicated?: ReplicatedRecord, isHeadOnly = false): void {
     const message = { ...received, key: new Uint8Array(received.key) }
     this.#deps.loads.postpone(message.key, replicated?.record.length ?? 0, Number.POSITIVE_INFINITY, (now) => {
-      if (replicated === undefined) this.onGet(from, message)
+      if (replicated === undefined) this.onGet(from, message, isHeadOnly)
       else this.onReplicate(from, message, replicated, now)
     })
   }

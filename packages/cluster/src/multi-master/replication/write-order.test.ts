@@ -162,8 +162,18 @@ describe('a minter that may lack writes', () => {
   test('mints above its read, and ignores later writes', () => {
     const rig = new Rig(second)
     expect([rig.start(), rig.stored(defaultBucket)]).toEqual([['2 get k'], {}])
-    expect([...rig.read(2, 'B1 | B1=x@1500'), ...rig.turn()]).toEqual(copies('A2 B1 | A2=v@1500.1'))
+    // A value of one byte may have been shortened, so the replicas are asked for whole records.
+    expect(rig.read(2, 'B1 | B1=x@1500')).toEqual(['2 get k'])
+    expect([...rig.read(2, 'B1 | B1=xyz@1500'), ...rig.turn()]).toEqual(copies('A2 B1 | A2=v@1500.1'))
     expect([rig.acked(2, 'A2 B2 | B2=y@1600'), rig.answers]).toEqual([[], ['7 ok']])
+  })
+
+  test('reads again with values if its own record lacks what a read of heads has found', () => {
+    const rig = new Rig(second).put({ k: 'B1 | B1=x@1500' }, defaultBucket)
+    expect(rig.start()).toEqual(['2 get k'])
+    rig.put({ k: 'C1 | C1=y@900' }, defaultBucket)
+    expect(rig.read(2, 'B1 | B1=x@1500')).toEqual([expect.stringMatching(/ get k$/)])
+    expect(rig.stored(defaultBucket)).toEqual({ k: 'C1 | C1=y@900' })
   })
 
   test.each([

@@ -1,4 +1,4 @@
-import { addressFrom } from '@caskade/cluster/internal'
+import { addressFrom, gates, protocolOf } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { asSeenAt } from '../../../routing/member/advertised-addresses.js'
 import { portsFor } from '../../../routing/member/client-ports.js'
@@ -14,11 +14,13 @@ export function hello({ node, link, isTls }: Session, args: CommandArguments, ou
   const { epoch = 0, members = [], rows = [] } = (strong && topology) ?? {}
   const replicasOf = ({ leader, owners }: (typeof rows)[number][number]) => [...new Set([leader, ...owners])]
   const { host } = addressFrom(link.localAddress)!
+  const hasMultiMaster = node.localMember?.buckets?.multiMaster.length ? true : undefined
   const reply = {
     valueBytesMax: node.valueBytesMax,
     commandBytesMax: node.limits.queryBytesMax,
     epoch,
-    hasMultiMaster: node.localMember?.buckets?.multiMaster.length ? true : undefined,
+    hasMultiMaster,
+    readsHeads: (hasMultiMaster && protocolOf(topology!) >= gates.headReads.protocol) || undefined,
     nodes: members
       .filter(({ state }) => state !== 'removed')
       .map(({ number, id, zone, clientAddresses }) => ({

@@ -22,6 +22,7 @@ const updateLevel = /^(\w*) IFVERSION (\d+)( MERGES)?$/i
 const scratchOperations = new WriteArguments()
 
 const usualRead: QuorumOptions = { access: 'read', read: { isPlain: true }, returnsContext: true }
+const headRead: QuorumOptions = { ...usualRead, read: { isPlain: true, isHeadOnly: true } }
 
 export const readSpec: RecordCommandSpec = {
   writes: () => false,
@@ -34,6 +35,7 @@ export const readSpec: RecordCommandSpec = {
   },
   repliesWithVersion: (args) => args.length(args.count - readTail + tail.since) > 0,
   inBucket(args, bucket) {
+    if (args.is(2 + tail.level, 'head')) return headRead
     const quorum = args.length(2 + tail.level) === 0 ? undefined : quorumOf(args.text(2 + tail.level), bucket)
     return quorum === undefined ? usualRead : { ...usualRead, read: { ...quorum, isPlain: true } }
   },
@@ -140,5 +142,6 @@ function conditionalWrite(
 ): Omit<ConditionalWrite, 'key'> {
   const operation = Array.from({ length: 1 + field.condition }, (_, index) => args.view(index))
   const command = encodeRedisCommand(2, 0, argumentsOf([...operation, version, ...Array<string>(writeTail).fill('')]))
-  return { command, modifies: false, w: quorum?.level === 'all' ? replication.n : (quorum?.r ?? 0) }
+  const isHeadOnly = args.is(1 + field.action, 'delete') || undefined
+  return { command, modifies: false, isHeadOnly, w: quorum?.level === 'all' ? replication.n : (quorum?.r ?? 0) }
 }

@@ -456,6 +456,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     summary: 'Delete keys',
     access: 'check',
     merge: 'sum',
+    isHeadOnly: true,
     runOnKeys: del,
   },
   {
@@ -470,6 +471,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     summary: 'Delete keys, like DEL',
     access: 'check',
     merge: 'sum',
+    isHeadOnly: true,
     runOnKeys: del,
   },
   {
@@ -483,6 +485,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of keys.',
     summary: 'Count the keys that exist',
     merge: 'sum',
+    isHeadOnly: true,
     runOnKeys: countExisting,
   },
   {
@@ -496,6 +499,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     complexity: 'O(N) where N is the number of keys.',
     summary: 'Count the keys that exist; access times are not stored',
     merge: 'sum',
+    isHeadOnly: true,
     runOnKeys: countExisting,
   },
   {
@@ -507,6 +511,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Get the type of a key',
+    isHeadOnly: true,
     runOnKeys: type,
   },
   {

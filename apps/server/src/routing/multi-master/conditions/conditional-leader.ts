@@ -112,7 +112,8 @@ export class ConditionalLeader {
     const taken = stamps.next(reservations.clockMs)
     const readAtMs = runtime.nowMs()
     waitFor(writes, tooFewReplicas)
-    const read = await this.#read(at, mintByMs)
+    const isHeadOnly = writes.every(({ request }) => request.write.isHeadOnly)
+    const read = await this.#read(at, isHeadOnly, mintByMs)
     // The read must end before a successor reads, or this write could get a later timestamp than the successor's.
     if (!reservations.hasLease(partition, stamps) && !(await reservations.isLatest(partition, stamps, mintByMs)))
       return handBack(writes)
@@ -153,12 +154,12 @@ export class ConditionalLeader {
     })
   }
 
-  #read({ bucket, key }: BatchKey, deadlineMs: number): Promise<SuccessResult> {
+  #read({ bucket, key }: BatchKey, isHeadOnly: boolean, deadlineMs: number): Promise<SuccessResult> {
     return new Promise((resolve, reject) => {
       this.#deps.multiMaster.submitRead(
         bucket,
         key,
-        { isForUpdate: true, widensTo: 'responsive' },
+        { isForUpdate: true, isHeadOnly, widensTo: 'responsive' },
         deadlineMs,
         (result) => (result.status === 'error' ? reject(failureOf(result)) : resolve(result)),
       )

@@ -48,7 +48,8 @@ export function conditionalWriteOf(
     return { ...source, key, conditions: conditionsOf(operation) }
   })
   const { key, context, siblings } = operations.at(-1)!
-  const write = { key, command: encodeOperations(checked), modifies: false, w }
+  const isHeadOnly = operations.every(({ type }) => type === 'delete') || undefined
+  const write = { key, command: encodeOperations(checked), modifies: false, isHeadOnly, w }
   if (!keepsSiblings) return write
   return {
     ...write,

@@ -5,7 +5,7 @@ import { OrderedRun } from '../ordered-run.js'
 import { type ConditionalResult, type ConditionalWrite, encodePipeline } from './conditional-write-format.js'
 
 /** A Redis command, script or EXEC on one multi-master key. Exactly one callback is called, once. */
-export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | 'modifies' | 'w'> {
+export interface ConditionalRequest extends Pick<ConditionalWrite, 'command' | 'modifies' | 'isHeadOnly' | 'w'> {
   /** Whether it only reads, and so needs no leader. */
   readonly isReadOnly?: boolean
   /** Whether its condition or its reply has a version, so that it must not share a write. */
@@ -62,9 +62,10 @@ export async function sendRequest(
   const isAlone = request.usesVersions === true
   const pipeline = isAlone ? [] : pipelineFrom(first, routed)
   const { command, modifies } = isAlone ? request : encodePipeline(pipeline.map(([, each]) => each))
+  const isHeadOnly = request.isHeadOnly && pipeline.every(([, each]) => each.isHeadOnly)
   let result: ConditionalResult
   try {
-    result = await runner.run({ key, command, modifies, w: request.w }, deadlineMs)
+    result = await runner.run({ key, command, modifies, isHeadOnly, w: request.w }, deadlineMs)
   } catch (error) {
     const { code } = error as RequestError
     // Nothing has run, and the other commands may have another outcome.

@@ -12,6 +12,8 @@ export interface KeyCommand {
   readonly command: Uint8Array
   /** Whether the command computes its value from the old one, and so must refuse a key with siblings. */
   readonly modifies: boolean
+  /** Whether the command only deletes, and so needs no value. */
+  readonly isHeadOnly?: boolean | undefined
 }
 
 export interface ConditionalWrite extends KeyCommand {
@@ -39,6 +41,8 @@ export interface ForwardedWrite {
 }
 
 const noBytes = new Uint8Array()
+/** What a request needs of the key's values. Release 0.6.0 takes `none` for `latest`. */
+const valueUse = { latest: 0, modifies: 1, none: 2 } as const
 
 export function encodeRequest({ write, remainingMs, endsAtMs }: ForwardedWrite): Uint8Array {
   const writer = sharedWriter()
@@ -46,7 +50,7 @@ export function encodeRequest({ write, remainingMs, endsAtMs }: ForwardedWrite):
   writer.varint(Math.floor(remainingMs))
   writer.varint(Math.ceil(endsAtMs))
   writer.u8(write.w)
-  writer.u8(Number(write.modifies))
+  writer.u8(write.modifies ? valueUse.modifies : write.isHeadOnly ? valueUse.none : valueUse.latest)
   writer.shortBytes(write.key)
   writer.longBytes(write.context ?? noBytes)
   writer.longBytes(write.command)
@@ -60,14 +64,15 @@ export function encodeRequest({ write, remainingMs, endsAtMs }: ForwardedWrite):
 /** Decodes a request. The result points into `bytes`. */
 export function decodeRequest(bytes: Uint8Array): ForwardedWrite {
   const reader = readerOf(bytes)
-  const [remainingMs, endsAtMs, w, modifies] = [reader.varint(), reader.varint(), reader.u8(), reader.u8() === 1]
+  const [remainingMs, endsAtMs, w, use] = [reader.varint(), reader.varint(), reader.u8(), reader.u8()]
   const [key, context, command] = [reader.shortBytes(), reader.longBytes(), reader.longBytes()]
   const siblings = []
   while (reader.remaining > 0) siblings.push({ expiresAt: reader.varint(), value: reader.longBytes() })
   const write = {
     key,
     command,
-    modifies,
+    modifies: use === valueUse.modifies,
+    isHeadOnly: use === valueUse.none || undefined,
     w,
     context: context.length === 0 ? undefined : context,
     siblings: siblings.length === 0 ? undefined : siblings,
