@@ -206,7 +206,8 @@ export class FrameReceiver {
       this.requests += packedReplica.onBlock(from, requesterKind.reads, reader, now)
     else if (type === messageType.writeBlock)
       this.requests += packedReplica.onBlock(from, requesterKind.minter, reader, now)
-    else if (type === messageType.get) replica.onGet(from, readKeyMessage(reader), this.#expectEnd(readIsHeadOnly(reader)))
+    else if (type === messageType.get)
+      replica.onGet(from, readKeyMessage(reader), this.#expectEnd(readIsHeadOnly(reader)))
     else if (type === messageType.replicate)
       replica.onReplicate(from, readKeyMessage(reader), this.#checkRecordAndEnd(readReplicatedRecord(reader)), now)
     else if (type === messageType.forward)
@@ -237,7 +238,9 @@ export class FrameReceiver {
   }
 
   #onReply(from: MemberNumber, reply: Reply, now: Now): void {
-    this.#deps.peers.of(from)?.onReply(now.monotonicMs)
+    const peer = this.#deps.peers.of(from)
+    peer?.onReply(now.monotonicMs)
+    peer?.longRequests.delete(reply)
     if (reply.requester === requesterKind.reads) this.#receivers.gets.onReply(from, reply, now)
     else if (reply.requester === requesterKind.minter) this.#receivers.minter.onReply(from, reply, now)
     else if (reply.requester === requesterKind.forwarder) this.#receivers.forwarder.onReply(reply, now)

@@ -302,6 +302,8 @@ export class MultiMasterNode {
   disconnected(id: NodeId, mayHaveArrived: boolean, now: Now): void {
     const peer = this.#deps.peers.of(this.#deps.routes.memberOf(id)?.number ?? 0)
     if (peer === undefined) return
+    peer.longRequests.clear()
+    peer.longReplies.clear()
     if (!peer.isUnresponsive) {
       peer.isUnresponsive = true
       this.gets.onDisconnected(peer.member, now)

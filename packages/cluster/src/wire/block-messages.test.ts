@@ -20,7 +20,16 @@ import {
 
 const record = Uint8Array.of(0xc1, 1, 2)
 const key = Uint8Array.of(0, 1, 0x6b)
-const entry = { requester: 1, id: 0, replicaEpoch: 3, partition: 4, key, replacesAll: false, isRewrite: false, isHeadOnly: false }
+const entry = {
+  requester: 1,
+  id: 0,
+  replicaEpoch: 3,
+  partition: 4,
+  key,
+  replacesAll: false,
+  isRewrite: false,
+  isHeadOnly: false,
+}
 const leaf = Int32Array.of(-2, 5, 6, -7)
 const head = (more?: object) => Object.assign(new EntryHead(), entry, more)
 const exceptions = [

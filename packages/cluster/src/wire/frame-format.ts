@@ -15,8 +15,11 @@ export const frameHeaderBytes = 32
 export const messageHeaderBytes = 5
 /** The largest frame that is sent or accepted. Any record of a store fits. */
 export const frameBytesMax: number = 512 << 20
-/** Maximum size of a multi-master record. Two such records fit into a frame. */
-export const recordBytesMax = 15 << 20
+/**
+ * Maximum size of a multi-master record that a write leaves. It fits the largest that a merge can produce: up to 15
+ * replicas may each have independently accepted 4 MiB for one key.
+ */
+export const recordBytesMax: number = 64 << 20
 
 export interface FrameHeader {
   /**

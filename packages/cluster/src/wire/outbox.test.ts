@@ -109,6 +109,28 @@ test('a frame with any damaged or missing byte is refused', () => {
     expect(() => readFrameHeader(frame.subarray(0, end), new ByteReader(), { ...header })).toThrow(MalformedFrameError)
 })
 
+test('a long message may wait for a sync, and keeps its place until it is sent', () => {
+  const outbox = new Outbox({ ...header }, 10_000)
+  const queue = new PeerQueue('00')
+  const push = (bytes: number, afterSync: boolean) => {
+    const writer = outbox.begin(queue, 40, bytes, afterSync)
+    writer?.bytes(new Uint8Array(bytes))
+    if (writer !== undefined) outbox.end()
+    return writer !== undefined
+  }
+  const flush = (durableLsn: number) => {
+    let bytes = 0
+    outbox.flush(durableLsn, { send: (_, frame) => (bytes += frame.length - frameHeaderBytes - messageHeaderBytes) })
+    return bytes
+  }
+  push(10, true)
+  outbox.mark(1)
+  expect([push(20_000, true), push(20_000, true), push(20_000, false)]).toEqual([true, false, false])
+  outbox.mark(2)
+  expect([flush(1), push(20_000, false), push(4000, false), flush(1)]).toEqual([10, false, true, 4000])
+  expect([flush(2), push(20_000, true)]).toEqual([20_000, true])
+})
+
 test('one message that is longer than the room waits besides the others, if it fits into a frame', () => {
   const outbox = new Outbox({ ...header }, 10_000)
   const queue = new PeerQueue('00')

@@ -35,10 +35,12 @@ export class PeerQueue {
    */
   readonly marks: number[] = []
   /**
-   * `ready` may hold one oversized message that does not count towards the queue's limit. This is that message's size,
-   * or 0 if there is none.
+   * The queue may hold one oversized message that does not count towards its limit. This is that message's size, or 0
+   * if there is none.
    */
   longBytes = 0
+  /** That message's offset in `unsynced`, or -1 if it is not there. */
+  longAt = -1
   isBusy = false
   /** Number of frames sent. */
   frames = 0
@@ -82,12 +84,15 @@ export class Outbox {
     const waiting = queue.ready.length + queue.unsynced.length
     if (canWait && waiting > this.#bytesMax / waitingShare) return undefined
     const frameBytes = waiting + frameHeaderBytes + messageHeaderBytes + bytesMax
-    const isLong = 2 * bytesMax > this.#bytesMax && queue.longBytes === 0 && !afterSync
+    const isLong = 2 * bytesMax > this.#bytesMax && queue.longBytes === 0
     if (frameBytes > frameBytesMax || (!isLong && frameBytes - queue.longBytes > this.#bytesMax)) {
       this.dropped++
       return undefined
     }
-    if (isLong) queue.longBytes = bytesMax
+    if (isLong) {
+      queue.longBytes = bytesMax
+      queue.longAt = afterSync ? queue.unsynced.length : -1
+    }
     if (!queue.isBusy) {
       queue.isBusy = true
       this.#busy.push(queue)
@@ -142,7 +147,7 @@ export class Outbox {
         const frame = frameMemory.copy(ready.buffer, 0, ready.length)
         sealFrame(frame)
         ready.clear()
-        queue.longBytes = 0
+        if (queue.longAt < 0) queue.longBytes = 0
         queue.frames++
         sink.send(queue.id, frame)
       }
@@ -164,6 +169,7 @@ export class Outbox {
     if (released === 0) return
     if (ready.length === 0) writeFrameHeader(queue.ready, this.#header)
     ready.bytes(unsynced.buffer.subarray(0, released))
+    queue.longAt = Math.max(-1, queue.longAt - released)
     marks.splice(0, releasedMarks)
     for (let i = 1; i < marks.length; i += 2) marks[i] = marks[i]! - released
     if (released === unsynced.length) unsynced.clear()

@@ -32,6 +32,8 @@ const request = new CommandRequest()
  * command may read.
  */
 const out = new ReplyWriter(24 << 20)
+/** Holds the reply to CASKADE.READ or CASKADE.WRITE, with all siblings of one record. */
+const recordOut = new ReplyWriter(Number.POSITIVE_INFINITY)
 const plainRead: QuorumOptions['read'] = { isPlain: true }
 const headRead: QuorumOptions['read'] = { isPlain: true, isHeadOnly: true }
 const okReply = Buffer.from('+OK\r\n')
@@ -110,11 +112,11 @@ function load(bytes: Uint8Array, start: number): void {
   out.protocol = bytes[start] === 3 ? 3 : 2
 }
 
-function takeReply(): Uint8Array {
-  const { bytes, length } = out
+function takeReply(from = out): Uint8Array {
+  const { bytes, length } = from
   const isOk = length === 5 && bytes[0] === okReply[0] && bytes[1] === okReply[1] && bytes[2] === okReply[2]
   const reply = isOk ? okReply : ownedCopy(bytes, 0, length)
-  out.clear()
+  from.clear()
   return reply
 }
 
@@ -227,8 +229,8 @@ class QuorumCommand implements ExpiryRequest {
   }
 
   succeeded(fetched: FetchedKey): void {
-    this.#command.recordSpec?.replyFrom(fetched, out)
-    this.#answer(this.#reply ?? takeReply())
+    this.#command.recordSpec?.replyFrom(fetched, recordOut)
+    this.#answer(this.#reply ?? takeReply(recordOut))
   }
 
   failed(error: unknown): void {

@@ -103,8 +103,8 @@ type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
 /**
- * Maximum total size of one key's siblings (concurrent values). The limit is low enough for the record to fit into one
- * peer message, even after merging the siblings that several replicas have accepted independently.
+ * Maximum total size of one key's siblings (concurrent values). The limit is low enough for the record to stay within
+ * 64 MiB, even after merging the siblings that several replicas have accepted independently.
  */
 const valuesBytesMax = 4 << 20
 

@@ -10,11 +10,10 @@ import { checkMintable, decodeRecord, encodeRecord, expiresAtMax } from './recor
 import { compareDots, type RecordState, type Sibling } from './record-state.js'
 
 /**
- * Limits on the sibling count and size of a record that a restore or import writes. They must fit the largest record
- * that a merge can produce: up to 15 replicas may each have independently accepted 255 siblings and 4 MiB for one key.
+ * Limit on the sibling count of a record that a restore or import writes. It must fit the largest record that a merge
+ * can produce: up to 15 replicas may each have independently accepted 255 siblings for one key.
  */
 export const restoredSiblingsMax = 4096
-export const restoredBytesMax: number = 64 << 20
 const replicasMax = 15
 /**
  * Size limit of an existing record after a restore has added values to it. It is large enough for a 20 MiB record,

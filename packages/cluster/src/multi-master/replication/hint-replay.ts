@@ -3,6 +3,7 @@ import type { Now } from '../../port/now.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { fixedBytesMax, type Reply, requesterKind } from '../../wire/replication-messages.js'
 import type { Hint, HintStore } from './hint-store.js'
+import { transferMsOf } from './long-records.js'
 import type { Messenger } from './messenger.js'
 import type { MultiMasterDeps } from './multi-master-deps.js'
 import { suspicion } from './peers.js'
@@ -97,7 +98,7 @@ export class HintReplay {
     if (to === self || to === undefined || peers.suspicionOf(to) === suspicion.dead) return
     // A receiver that has not heard of this node's unfenced writes may acknowledge the hint without storing it.
     if (Number.isFinite(handshake.provenMs(to, Number.POSITIVE_INFINITY))) return
-    const deadlineMs = now.monotonicMs + ackTimeoutMs
+    const deadlineMs = now.monotonicMs + ackTimeoutMs + transferMsOf(record)
     const sent = {
       ...hint,
       requester: requesterKind.hints,

@@ -47,7 +47,7 @@ test.each<[StatusName, string, RegExp]>([
   ['uncertain', 'UNCERTAIN', /^too few replicas of partition 7 confirmed.*may or may not have been applied/],
   ['condition', 'CONDITION', /^the condition.*nothing was written: read the key/],
   ['badContext', 'BAD_REQUEST', /^the context.*nothing was written: read the key/],
-  ['tooLarge', 'BAD_REQUEST', /at most 15728640 bytes together; nothing was written: write less/],
+  ['tooLarge', 'BAD_REQUEST', /at most 67108864 bytes together; nothing was written: write less/],
   ['tooManySiblings', 'TOO_MANY_SIBLINGS', /siblings.*nothing was written: read them/],
   ['diskFull', 'DISK_FULL', /partition 7 have no disk space; nothing was written: free/],
   ['readOnly', 'READ_ONLY', /partition 7 are read-only.*nothing was written: restart/],

@@ -114,14 +114,14 @@ test.each<[string | undefined, Partial<ClientWrite>, string]>([
   else expect([status, stored]).toEqual([expected, before])
 })
 
-test('a minted record has at most 15 MiB, unless it is restored', () => {
+test('a minted record has at most 64 MiB', () => {
   const value = new Uint8Array(recordBytesMax - 43)
   const writes = [
     { value: value.subarray(1) },
     { value },
     { restoredRecord: { replaces: true, values: [{ value, expiresAt: 0 }] } },
   ]
-  expect(writes.map((write) => mint(new ReplicaRig(), write))).toEqual(['ok', 'tooLarge', 'ok'])
+  expect(writes.map((write) => mint(new ReplicaRig(), write))).toEqual(['ok', 'tooLarge', 'tooLarge'])
 })
 
 test('nothing is minted if the epoch cannot be stored', () => {

@@ -13,7 +13,7 @@ import { conditionalStamp, fixedStamp, hasChosenRank, isOutdated, overtakes } fr
 import { foldEpochs } from '../record/fold-epochs.js'
 import { mergeRecords } from '../record/merge-records.js'
 import { type MintParams, mintRecord, type StampSource } from '../record/mint-record.js'
-import { mintRestored, restoredBytesMax } from '../record/mint-restored.js'
+import { mintRestored } from '../record/mint-restored.js'
 import { purgedValues, unseenSiblings } from '../record/purged-values.js'
 import { recordVersion, withShortValues } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
@@ -328,7 +328,7 @@ export class LocalReplica {
     if (this.#epoch.mayFold(this.watermarks.repairedMsFor(partition, bucket), clock.ms))
       record = foldEpochs(record, this.#epoch.actor)
     if (isNewWrite) this.#checkNewWrite(base, record)
-    if (record.length > (restoredRecord === undefined ? recordBytesMax : restoredBytesMax)) return replyStatus.tooLarge
+    if (record.length > recordBytesMax) return replyStatus.tooLarge
     this.minted = record
     if (base !== undefined && hasChosenRank(write) && bucket.resolution.rule === 'lww')
       record = this.merge(base, record, bucket)

@@ -64,6 +64,8 @@ export class Messenger {
    *
    * A replayed hint also waits until the hint itself is durable. Receivers reject new writes with timestamps up to
    * `fencedMs`, but do not apply that check to hints.
+   *
+   * A long record is not sent again while it is on its way.
    */
   replicate(
     to: MemberNumber,
@@ -73,9 +75,13 @@ export class Messenger {
     replacesAll = false,
     isRewrite = false,
   ): boolean {
+    const sent = this.#deps.peers.of(to)?.longRequests
+    if (sent?.has(message)) return true
     const { ticket: lsn } = message.requester === requesterKind.hints ? this.#deps.store : this.#epoch
     const writer = this.#beginRequest(to, messageType.replicate, message, record.length, lsn)
-    if (writer !== undefined) writeReplicatedRecord(writer, { hintFor, record, replacesAll, isRewrite })
+    if (writer === undefined) return false
+    writeReplicatedRecord(writer, { hintFor, record, replacesAll, isRewrite })
+    sent!.add(message, record)
     return this.#end(writer)
   }
 
@@ -126,6 +132,8 @@ export class Messenger {
     for (const peer of peers.all) {
       if (peer === undefined) continue
       peer.latencyMs *= 0.95
+      peer.longRequests.age(config.resendIntervalMs)
+      peer.longReplies.age(config.resendIntervalMs)
       if (peer.isUnresponsive && peers.suspicionOf(peer.member) !== suspicion.dead)
         this.#end(this.#begin(peer.member, messageType.ping, 0, 0))
     }
@@ -151,8 +159,9 @@ export class Messenger {
     lsn: number,
   ): void {
     const writer = this.#begin(to, messageType.reply, record?.length ?? 0, lsn)
-    if (writer !== undefined)
-      writeReply(writer, { requester: request.requester, id: request.id, status, repairedMs, record })
+    if (writer === undefined) return
+    writeReply(writer, { requester: request.requester, id: request.id, status, repairedMs, record })
+    if (record !== undefined) this.#deps.peers.of(to)!.longReplies.add(request, record)
     this.#end(writer)
   }
 

@@ -1,12 +1,16 @@
 import type { MemberNumber, NodeId } from '../../port/identity.js'
 import type { Liveness, Verdict } from '../../port/liveness.js'
 import { PeerQueue } from '../../wire/outbox.js'
+import { LongRecords } from './long-records.js'
 import type { RoutingTable } from './route.js'
 
 /** Another member, with its outgoing message queue and its observed latency and responsiveness. */
 export class Peer {
   readonly member: MemberNumber
   readonly queue: PeerQueue
+  /** The long records on their way to the peer, in this node's requests and in its replies. */
+  readonly longRequests = new LongRecords()
+  readonly longReplies = new LongRecords()
   /** Moving average of the peer's read latency, in milliseconds. */
   latencyMs = 0
   /**

@@ -34,7 +34,8 @@ export class Replica {
   }
 
   onGet(from: MemberNumber, message: KeyMessage, isHeadOnly = false): void {
-    const { local, routes } = this.#deps
+    const { local, routes, peers } = this.#deps
+    if (peers.of(from)?.longReplies.has(message)) return
     const status = this.read(message)
     if (status === undefined) this.#postpone(from, message, undefined, isHeadOnly)
     else if (status !== replyStatus.ok && status !== replyStatus.absent) this.#messenger.reply(from, message, status)
