@@ -1,6 +1,6 @@
 import { defaultNodeConfig, type PartitionStore } from '@caskade/cluster/internal'
 import { CaskadeError, type ErrorCode } from '@caskade/engine'
-import type { Tasks } from '@caskade/engine/internal'
+import { type Tasks, until } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { commandKind, encodeFailure } from '../../../keyspace/forwarded-command-format.js'
 import { type KeyRange, keyName } from '../../../keyspace/keys.js'
@@ -190,6 +190,10 @@ export class RangeJobs implements SubtaskHost {
       action.name === 'count'
         ? (job.deadline ?? localMember.timeouts.deadline()).timeoutMs
         : writeTimeouts * localMember.timeouts.requestTimeoutMs
+    const hasTopology = (): boolean => node.topology !== undefined
+    // A node that is becoming a cluster has no leaders yet.
+    if (!hasTopology() && !(await until(runtime, { timeoutMs: failureTimeoutMs, everyMs: retryMs }, hasTopology)))
+      throw unavailable()
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
     const cursors = new RangeCursors(
       job.partitions ?? Array(localMember.partitionCount).keys(),
