@@ -101,7 +101,7 @@ test('too many or too long requests are refused, and others go on', async () => 
   expect(await Promise.all(keys.map((key) => db.has(key)))).toEqual([true, true, false])
 })
 
-test('in a cluster, a batch may be too long, and `getMany` reads long records one by one', async () => {
+test('in a cluster, a batch may be too long, and `getMany` reads records of that size', async () => {
   await using db = await open<Uint8Array>(urlOf(hidden), patient)
   const keys = ['{b}1', '{b}2']
   const value = new Uint8Array(6.1 * 2 ** 20)
@@ -152,4 +152,29 @@ test('passwords, and seeds that do not answer', async () => {
   await expect(db.with({ timeoutMs: 50 }).get('a')).rejects.toMatchObject(withCode('UNAVAILABLE'))
   await expect(db.with({ timeoutMs: 50 }).put('a', 2)).rejects.toMatchObject(withCode('UNAVAILABLE'))
   expect(await Promise.all([db.get('a'), guarded.restart()])).toContain(1)
+})
+
+test('`getMany` of many keys is atomic for the strong ones, also beside multi-master keys', async () => {
+  await using cluster = await createTestCluster({ nodes: 3, partitions: 4 })
+  const headers = { 'content-type': 'application/json' }
+  const bucket = { method: 'PUT', headers, body: '{"kind": "multi-master"}' }
+  expect((await fetch(`${cluster.node(1).url}/api/v1/buckets/shared:`, bucket)).ok).toBe(true)
+  await using db = await open<number>(urlOf(cluster), patient)
+  const keys = Array.from({ length: 150 }, (_, i) => `key:${i}`)
+  const write = (value: number) => db.batch(keys.map((key) => ({ type: 'put', key, value })))
+  await Promise.all([write(0), db.put('shared:1', -1)])
+  let isDone = false
+  const writing = (async () => {
+    for (let value = 1; !isDone; value++) await write(value)
+  })()
+  try {
+    for (let round = 0; round < 10; round++) {
+      expect(new Set(await db.getMany(keys)).size).toBe(1)
+      const mixed = await db.getMany([...keys.toSpliced(1, 0, 'shared:1'), 'shared:none'])
+      expect(mixed).toEqual([mixed[0], -1, ...keys.slice(1).map(() => mixed[0]), undefined])
+    }
+  } finally {
+    isDone = true
+    await writing
+  }
 })

@@ -38,7 +38,7 @@ type Key = Operation['key']
 type MaybeRecord = StoredRecord | undefined
 
 /** Maximum number of keys that `getMany` reads atomically, in one command. */
-const atomicReadKeysMax = 100
+const atomicReadKeysMax = 200_000
 /** Maximum number of in-flight reads of a non-atomic `getMany`. */
 const batchRecordsMax = 1000
 /** Maximum number of operations in a write. Each takes five arguments, and a node accepts about a million. */
@@ -120,9 +120,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Reads several records, in the order of `keys`. A missing key gives `undefined`. A linearizable read of up to 100
-   * keys in strong buckets is atomic, provided that the records fit into one response. Otherwise each key is read
-   * separately.
+   * Reads several records, in the order of `keys`. A missing key gives `undefined`. A linearizable read is atomic
+   * for its keys in strong buckets, up to 200,000 keys and the node's reply limit (256 MiB). Beyond that, and in
+   * multi-master buckets, each key is read separately.
    * @throws `TypeError` or `RangeError` if a key or an option is invalid.
    * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
@@ -141,8 +141,30 @@ export class Client implements AsyncDisposable {
         return await this.#read(keys, call)
       } catch (error) {
         if (!hasCode(error, 'CASKADE_TOO_LARGE') && !hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
+        const positions = /the strong keys are at ([\d,]+)$/.exec((error as Error).message)?.[1]
+        if (positions !== undefined) return this.#readByKind(keys, new Set(positions.split(',').map(Number)), call)
       }
     }
+    return this.#readEach(keys, call)
+  }
+
+  /** Reads the keys at the positions in `strong` together, and the others separately. */
+  async #readByKind(keys: readonly Key[], strong: ReadonlySet<number>, call: CallOptions): Promise<MaybeRecord[]> {
+    const [together, separately] = await Promise.all([
+      this.getMany(
+        keys.filter((_, i) => strong.has(i)),
+        call,
+      ),
+      this.#readEach(
+        keys.filter((_, i) => !strong.has(i)),
+        call,
+      ),
+    ])
+    const parts = [separately.values(), together.values()]
+    return keys.map((_, i) => parts[Number(strong.has(i))]!.next().value)
+  }
+
+  async #readEach(keys: readonly Key[], call: CallOptions): Promise<MaybeRecord[]> {
     const records: MaybeRecord[] = []
     for (let at = 0; at < keys.length; at += batchRecordsMax)
       records.push(...(await Promise.all(keys.slice(at, at + batchRecordsMax).map((key) => this.get(key, call)))))

@@ -2,7 +2,6 @@ import { connect } from 'node:net'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { RequestError } from '../keyspace/request-error.js'
 import { Router } from '../routing/router.js'
-import { transactionKeysMax } from '../routing/strong/partitions.js'
 import { clientOf, redis, succeeded } from '../testing/api-client.js'
 import { type BucketKind, bucketKinds, multiMasterKind, strongKind } from '../testing/bucket-kinds.js'
 import { sharedClusters } from '../testing/test-cluster.js'
@@ -461,9 +460,9 @@ describe.each(deployments)('batches $where', ({ kind, api, isStandalone }) => {
     expect((await get('{t}z')).status).toBe(404)
   })
 
-  test('can have keys of several partitions, up to a limit', async () => {
+  test('can have many keys of several partitions', async () => {
     const { write, batch, ask } = await api()
-    const keys = Array.from({ length: transactionKeysMax + 1 }, (_, i) => `k${i}`)
+    const keys = Array.from({ length: 101 }, (_, i) => `k${i}`)
     const puts = keys.map((key) => ({ key, value: 1 }))
     const found = async () =>
       (await batch(...keys.slice(0, 3))).body.items.map((item: { found: boolean }) => item.found)
@@ -471,9 +470,7 @@ describe.each(deployments)('batches $where', ({ kind, api, isStandalone }) => {
     await kind.unlessRefused('transactions', async () => {
       const long = await write(...puts)
       if (long.status === 400) throw long.body.error
-      expect([long.status, await found()]).toEqual(
-        isStandalone ? [200, [true, true, true]] : [413, [false, false, false]],
-      )
+      expect([long.status, await found()]).toEqual([200, [true, true, true]])
       const refused = await write(...puts.slice(3), conflict, { ...conflict, key: 'another' })
       expect([refused.status, refused.body.failed]).toEqual([
         412,
@@ -485,7 +482,7 @@ describe.each(deployments)('batches $where', ({ kind, api, isStandalone }) => {
       const done = await write(...puts.slice(2), { type: 'delete', key: keys[2] })
       expect(done.status).toBe(200)
     })
-    expect(await found()).toEqual([isStandalone, isStandalone, false])
+    expect(await found()).toEqual([!kind.differs('transactions'), !kind.differs('transactions'), false])
     const apart = (operations: unknown[]) =>
       ask('POST', '/api/v1/kv/batch/write?atomic=false', JSON.stringify({ operations }))
     expect([(await apart(puts)).status, await found()]).toEqual([200, [true, true, true]])

@@ -1,5 +1,4 @@
 import { keyBytesMax } from '@caskade/engine'
-import { transactionKeysMax } from '../routing/strong/partitions.js'
 import { Type } from '../schema-type.js'
 
 /**
@@ -11,6 +10,8 @@ import { Type } from '../schema-type.js'
 export const batchKeysMax = 1000
 /** Maximum number of operations in a `batch/write` request. */
 export const batchOperationsMax = 10_000
+/** Maximum number of operations in a `transactions` request. */
+export const transactionKeysMax = 100
 export const tokenBytesMax = 128
 /** Maximum number of records in one page of `GET /api/v1/kv` or of an index query. */
 export const listLimitMax = 1000

@@ -21,6 +21,9 @@ import {
 } from './command.js'
 import { errorReply } from './error-replies.js'
 
+/** A transaction of a splittable command with more keys would stall the leader that executes it. */
+const leaderKeysMax = 16_384
+
 /** The connection or script that sends a command. */
 export interface RequestSource {
   readonly node: { readonly router: Pick<Router, 'refusal'> }
@@ -91,6 +94,15 @@ export class CommandRequest implements Request {
     return mayUseOtherKeys(this)
   }
 
+  /** True for DEL, UNLINK, EXISTS and TOUCH. */
+  get omitsValues(): boolean {
+    return this.command.merge === 'sum'
+  }
+
+  get isLarge(): boolean {
+    return this.keyCount > leaderKeysMax && isSplittable(this.command)
+  }
+
   get hasChannels(): boolean {
     return this.command.group === 'pubsub'
   }
@@ -142,6 +154,10 @@ export class CommandRequest implements Request {
     return lockedKeys([this])
   }
 }
+
+/** Whether the command treats each key on its own: MGET, DEL, UNLINK, EXISTS, TOUCH and CASKADE.READ. */
+export const isSplittable = ({ merge, recordSpec, isWrite }: Command): boolean =>
+  merge !== undefined || (recordSpec !== undefined && !isWrite)
 
 /** Whether the command only reads or deletes. DEL and UNLINK are the only writes with `merge: 'sum'`. */
 export const readsOrDeletes = ({ isWrite, merge }: Command): boolean => !isWrite || merge === 'sum'

@@ -58,8 +58,7 @@ export interface Route {
   /**
    * Reads records. Returns fewer entries than there are keys if the values exceed `responseBytesMax`.
    *
-   * With `isAtomic`, a strong read of up to `transactionKeysMax` keys sees all of another transaction or none of it.
-   * Otherwise that holds only within each partition.
+   * With `isAtomic`, a strong read sees all of a transaction or none of it.
    */
   read(
     keys: readonly Buffer[],

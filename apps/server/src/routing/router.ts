@@ -1,4 +1,4 @@
-import { byPartition, type Level } from '@caskade/cluster/internal'
+import type { Level } from '@caskade/cluster/internal'
 import type { Entry, Store } from '@caskade/engine'
 import { Collector, type MemberPage, type Runtime, realRuntime } from '@caskade/engine/internal'
 import type { MultiMasterBucket } from '../keyspace/bucket-table.js'
@@ -173,12 +173,12 @@ export class Router {
     return this.strong!.locate(request)
   }
 
-  /** Groups the indexes of a request's keys by their destination in a cluster: a partition or `atQuorum`. */
-  split(request: Request): Map<number, number[]> {
-    const buckets = request.database ? undefined : this.localMember!.buckets
-    return byPartition(Array(request.keyCount).keys(), (i) =>
-      buckets && bucketAt(buckets, request, i) ? atQuorum : this.strong!.partitionOf(request, i),
+  /** Groups the indexes of the keys of a request whose destination is `atQuorum` by the kind of their buckets. */
+  splitByKind(request: Request): { strong: number[]; multiMaster: number[] } {
+    const { strong = [], multiMaster = [] } = Object.groupBy(Array(request.keyCount).keys(), (i) =>
+      bucketAt(this.localMember!.buckets!, request, i) === undefined ? 'strong' : 'multiMaster',
     )
+    return { strong, multiMaster }
   }
 
   /** Returns the multi-master bucket of a key in database 0, or `undefined` if the key is in a strong bucket. */

@@ -11,8 +11,8 @@ import {
 } from '../keyspace/forwarded-command-format.js'
 import { loadKeys } from '../keyspace/key-loading.js'
 import { type KeyList, keyName, rangeUnder } from '../keyspace/keys.js'
-import { type FailedCondition, type RecordOperation, readRecords, withoutValue } from '../keyspace/operations.js'
-import { RequestError } from '../keyspace/request-error.js'
+import { type FailedCondition, type RecordOperation, readRecords } from '../keyspace/operations.js'
+import type { RequestError } from '../keyspace/request-error.js'
 import { LeasedWork } from './database/ranges/leased-work.js'
 import type { RangeJobs } from './database/ranges/range-jobs.js'
 import type { LocalMember } from './member/local-member.js'
@@ -20,13 +20,14 @@ import { relayedBytesMax } from './member/published-message-format.js'
 import type { BucketListing, EntryPage } from './multi-master/bucket-listing.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './request/key-selection.js'
 import { throwPartialClear } from './request/partition-error.js'
-import { OperationsRequest, type Request, severalPartitions } from './request/request.js'
+import { type OperationsRequest, type Request, severalPartitions } from './request/request.js'
 import type { Deadline } from './request/request-timeouts.js'
 import { responseBytesMax } from './request/response-limits.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import type { ClusterScans, ListedRange } from './strong/cluster-scans.js'
+import { ConfirmedReads, confirmedKeysMin } from './strong/confirmed-reads.js'
 import type { Partitions } from './strong/partitions.js'
-import { type LeaderResponse, responseTo, transactionKeysMax } from './strong/partitions.js'
+import { type LeaderResponse, responseTo } from './strong/partitions.js'
 import { SessionToken } from './strong/session-token.js'
 
 /**
@@ -65,7 +66,7 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
 interface StrongRouteDeps {
   readonly localMember: Pick<
     LocalMember,
-    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged'
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged' | 'peers'
   >
   readonly partitions: Partitions
   readonly scans: Pick<ClusterScans, 'list'>
@@ -92,6 +93,7 @@ export class StrongRoute implements Route {
    * lease, which the client must keep renewing by polling.
    */
   readonly clientClears: LeasedWork<{ readonly error: unknown; readonly mustRestart: boolean }>
+  readonly confirmedReads: ConfirmedReads
   readonly #deps: StrongRouteDeps
   readonly #localMember: StrongRouteDeps['localMember']
   readonly #jobs: RangeJobs
@@ -100,6 +102,7 @@ export class StrongRoute implements Route {
   constructor(deps: StrongRouteDeps, jobs: RangeJobs) {
     this.#jobs = jobs
     this.clientClears = new LeasedWork(deps.localMember.runtime)
+    this.confirmedReads = new ConfirmedReads(deps.localMember)
     this.#deps = deps
     this.#localMember = deps.localMember
   }
@@ -137,6 +140,11 @@ export class StrongRoute implements Route {
     return partition
   }
 
+  /** Groups the indexes of the keys by partition. */
+  split(keys: KeyList): Map<number, number[]> {
+    return byPartition(Array(keys.keyCount).keys(), (i) => this.partitionOf(keys, i))
+  }
+
   /**
    * Submits an encoded command to its leader, or as a transaction. `asker` receives the reply together with
    * `replySlot`.
@@ -159,6 +167,8 @@ export class StrongRoute implements Route {
           place: replySlot,
           keys: request.lockedKeys(),
           hasOtherKeys: request.hasOtherKeys === true,
+          omitsValues: request.omitsValues === true,
+          isLarge: request.isLarge === true,
           command,
           writes,
           ...(token && { token }),
@@ -205,18 +215,30 @@ export class StrongRoute implements Route {
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]> {
     const indexesByPartition = byPartition(keys.keys(), (index) => this.#partitionOfKey(keys[index]!))
-    if (isAtomic && consistency === 'strong' && indexesByPartition.size > 1 && keys.length <= transactionKeysMax) {
-      const entries = await this.#readAtomically(keys, requester)
-      if (entries !== undefined) return entries
-    }
     const session = new SessionToken(requester.session)
+    const readAll = () => this.#readSeparately(keys, consistency, session, indexesByPartition)
+    let found: (Entry | undefined)[] | undefined
+    if (!isAtomic || consistency !== 'strong' || keys.length <= 1) found = await readAll()
+    else if (indexesByPartition.size > 1 && keys.length >= confirmedKeysMin)
+      found = await this.confirmedReads.run(keys, readAll)
+    found ??= await this.#readAtomically(keys, session, indexesByPartition.keys())
+    requester.setSession(session.toString())
+    return found
+  }
+
+  /** Reads each partition on its own. Returns no entries if the values exceed `responseBytesMax`. */
+  async #readSeparately(
+    keys: readonly Buffer[],
+    consistency: Consistency,
+    session: SessionToken,
+    indexesByPartition: ReadonlyMap<number, readonly number[]>,
+  ): Promise<(Entry | undefined)[]> {
     const read: ScatterRead = { keys, consistency, session, found: new Array(keys.length), missing: [], bytes: 0 }
     await this.#readPartitions(read, indexesByPartition, Math.ceil(batchBytesMax / indexesByPartition.size))
     for (const index of read.missing.splice(0)) {
       if (read.bytes > responseBytesMax) return []
       await this.#readPartitions(read, new Map([[this.#partitionOfKey(keys[index]!), [index]]]), responseBytesMax)
     }
-    requester.setSession(session.toString())
     return read.missing.length === 0 ? read.found : []
   }
 
@@ -250,14 +272,23 @@ export class StrongRoute implements Route {
     })
   }
 
-  /** Reads the keys in one transaction. Returns `undefined` if the records are too large for a transaction. */
-  async #readAtomically(keys: readonly Buffer[], requester: Requester): Promise<(Entry | undefined)[] | undefined> {
+  /** Reads the keys in one transaction, or in one command if they share a partition. */
+  async #readAtomically(
+    keys: readonly Buffer[],
+    session: SessionToken,
+    partitions: Iterable<number>,
+  ): Promise<(Entry | undefined)[]> {
+    const locked = Array.from(new Map(keys.map((key) => [keyName(key), key])).values(), (key) => ({
+      key,
+      isRead: true,
+    }))
+    const command = encodeReads(keys, responseBytesMax)
     try {
-      return [
-        ...(await this.run(new OperationsRequest(keys.map((key) => withoutValue('get', key))), requester)).records,
-      ]
+      const { reply, version } = await this.transact({ keys: locked, command, writes: false })
+      for (const partition of partitions) session.observe(partition, version)
+      return decodeEntries(reply)
     } catch (error) {
-      if ((error as RequestError).code === 'CASKADE_TOO_LARGE') return undefined
+      if ((error as RequestError).code === 'CASKADE_TOO_LARGE') return []
       throw error
     }
   }
@@ -291,12 +322,6 @@ export class StrongRoute implements Route {
     const session = new SessionToken(requester.session)
     const { operations, token } = request
     const destination = this.locate(request)
-    if (destination === severalPartitions && operations.length > transactionKeysMax)
-      throw new RequestError(
-        'CASKADE_TOO_LARGE',
-        `a batch whose keys span several partitions must have at most ${transactionKeysMax} operations: ` +
-          'split it, or give the keys a common {tag}',
-      )
     const command = encodeOperations(operations, token !== undefined)
     const { reply, version } = await responseTo((asker) => this.submit(request, destination, command, asker, 0))
     const pause = request.writes ? this.#localMember.node.records.backpressure() : undefined

@@ -2,13 +2,19 @@ import type { Static } from 'typebox'
 import { JsonScanner, JsonSyntaxError, utf8Of } from '../../keyspace/json-scanner.js'
 import type { Operation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { transactionKeysMax } from '../../routing/strong/partitions.js'
 import { rejectMember } from '../input/input-errors.js'
 import { bodyOf } from '../input/json-body.js'
 import { checkDeadline } from '../input/request-headers.js'
 import { batchSiblingsMax, readKey, readLine, readOperation, writeTypes } from '../input/write-decoder.js'
 import { jsonType, type KvContext, type Reply, requesterOf } from '../kv-context.js'
-import { type BatchReadQuery, batchKeysMax, batchOperationsMax, tokenBytesMax, type WriteQuery } from '../kv-schema.js'
+import {
+  type BatchReadQuery,
+  batchKeysMax,
+  batchOperationsMax,
+  tokenBytesMax,
+  transactionKeysMax,
+  type WriteQuery,
+} from '../kv-schema.js'
 import { itemsJson } from './record-json.js'
 
 /* Handlers for multi-record requests. Each sets the response headers and returns the response body. */

@@ -1,6 +1,5 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import { responseBytesMax } from '../../routing/request/response-limits.js'
-import { transactionKeysMax } from '../../routing/strong/partitions.js'
 import type { KvContext } from '../kv-context.js'
 import {
   BatchBody,
@@ -14,6 +13,7 @@ import {
   SessionHeader,
   TransactionBody,
   TransactionResponse,
+  transactionKeysMax,
   WriteBody,
   WriteQuery,
 } from '../kv-schema.js'
@@ -33,8 +33,8 @@ export function batchRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           tag: 'Records',
           summary: 'Read several records',
           description:
-            `Reads up to ${batchKeysMax} keys and ${responseBytesMax / 2 ** 20} MiB of values. In a cluster, up to ${transactionKeysMax} keys ` +
-            'are read in one transaction, unless `atomic` is false. The method `BATCH_GET` is an alias, which many proxies reject.',
+            `Reads up to ${batchKeysMax} keys and ${responseBytesMax / 2 ** 20} MiB of values. Strong keys are read ` +
+            'atomically, unless `atomic` is false. The method `BATCH_GET` is an alias, which many proxies reject.',
           headers: SessionHeader,
           querystring: BatchReadQuery,
           requestBody: jsonBody(BatchBody),

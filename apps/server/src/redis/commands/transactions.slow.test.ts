@@ -181,7 +181,7 @@ describe.each(['at a node alone', 'in a cluster'])('%s', (where) => {
     expect(all).toEqual(['+OK\r\n', found(1), '+OK\r\n', found(2), ':1\r\n', ':0\r\n'])
   })
 
-  test('MGET and DEL take more keys and longer values than a transaction', async () => {
+  test('MGET and DEL take many keys, and values that no message can hold', async () => {
     const { client } = await start()
     await replies(client, 'SETRANGE a 7000000 a', 'SETRANGE b 7000000 b', 'MSET c 3 d 4')
     const [long, short] = await replies(client, 'MGET a b', 'MGET c d')
@@ -315,7 +315,7 @@ describe('in a cluster', () => {
   })
 })
 
-test('MGET of several partitions that is too long for a transaction runs in parts, with the same keys', async () => {
+test('MGET of several partitions that is too long for a message returns repeated keys in their places', async () => {
   const client = await connect(cluster.nodes[2]!.resp.port)
   const keys = Array.from({ length: 20 }, (_, i) => `long:${i}`)
   const [first, second] = [0, 1].map((partition) =>

@@ -2,6 +2,7 @@ import { CommandArguments } from '../../keyspace/command-arguments.js'
 import {
   commandKind,
   decodeLaneCommand,
+  decodeReads,
   decodeTransaction,
   hasUserFlag,
   readRedisCommand,
@@ -31,9 +32,11 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
     const args = new CommandArguments()
     const database = readRedisCommand(each, args) & ~hasUserFlag
     const command = findCommand(node, args)
-    // CASKADE.READ and CASKADE.WRITE (which have a `recordSpec`) cannot be offloaded from the leader to a worker
-    // thread, because their replies contain the record versions that the leader assigns to their writes.
-    if (command === undefined || !isForwarded(node, command) || command.recordSpec !== undefined) return undefined
+    if (command === undefined || !isForwarded(node, command)) return undefined
+    // The replies of CASKADE.READ and CASKADE.WRITE (which have a `recordSpec`) contain record versions, and a worker
+    // thread cannot know those that the leader assigns to writes. A read of one key is not worth the thread.
+    if (command.recordSpec !== undefined && (isExec || command.isWrite || args.count === -command.arity))
+      return undefined
     commands.push({ command, args, database })
   }
   return { commands, watched: watched.map(({ key }) => keyName(key)) }
@@ -44,6 +47,7 @@ export function forwardedRequest(node: CommandHost, bytes: Uint8Array): Forwarde
  * thread. Implements `LargeRunner.keysOf`.
  */
 export function forwardedKeys(node: CommandHost, bytes: Uint8Array): Uint8Array[] | undefined {
+  if (bytes[0] === commandKind.reads) return decodeReads(bytes).keys
   const request = forwardedRequest(node, bytes)
   return request && lockedKeys(request.commands, request.watched).map(({ key }) => key)
 }

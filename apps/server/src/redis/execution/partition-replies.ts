@@ -8,15 +8,13 @@ import type { ReplyWriter } from '../reply-writer.js'
 import type { ClientMemory } from '../resp-limits.js'
 import type { InFlightScripts } from './in-flight-scripts.js'
 
-interface SplitCommand {
+export interface SplitCommand {
   readonly merge: Merge
   /**
    * For each part of a command that was split by partition, the indexes of the command's keys that the part contains.
    */
   readonly parts: readonly (readonly number[])[]
   readonly writes: boolean
-  /** Position of the first part's reply in the connection's reorder buffer. */
-  readonly first: number
 }
 
 const failureReplies: Record<Exclude<CommandOutcome, 'ok'>, string> = {
@@ -85,7 +83,7 @@ export class PartitionReplies implements Asker {
   nextSlot = 0
   /** Number of replies that were written immediately, and so have no slot in this reorder buffer. */
   #immediateCount = 0
-  /** Commands that were split across partitions, by the slot of their merged reply. */
+  /** Commands that were split across partitions, by the slot of their first part. */
   readonly #splits = new Map<number, SplitCommand>()
   /** Slots whose replies CLIENT REPLY suppresses. */
   readonly #suppressedSlots = new Set<number>()
@@ -212,6 +210,11 @@ export class PartitionReplies implements Asker {
     this.#chargeBytes(end - start)
   }
 
+  /** Counts memory that a pending command holds elsewhere. A negative number returns it. */
+  charge(bytes: number): void {
+    if (!this.#isClosed) this.#chargeBytes(bytes)
+  }
+
   #chargeBytes(bytes: number): void {
     const node = this.#node
     this.#bytes += bytes
@@ -225,11 +228,11 @@ export class PartitionReplies implements Asker {
   }
 
   /**
-   * Declares that a command was split into one part per partition, and that the next entries (reply slots) of this
-   * reorder buffer are for the replies of those parts. Their merged reply is sent at position `replaced`.
+   * Declares that a command was split into parts, and that the next entries (reply slots) of this reorder buffer are for
+   * the replies of those parts. Their merged reply is sent in their place.
    */
-  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean, replaced = this.nextSlot): void {
-    this.#splits.set(replaced, { merge, parts, writes, first: this.nextSlot })
+  split(merge: Merge, parts: readonly (readonly number[])[], writes: boolean): void {
+    this.#splits.set(this.nextSlot, { merge, parts, writes })
   }
 
   answered(slot: number, outcome: CommandOutcome, reply: Uint8Array): void {
@@ -296,9 +299,9 @@ export class PartitionReplies implements Asker {
       const start = out.length
       if (split === undefined) out.rawSlice(replies[slot]!, this.#bounds[4 * slot + 2]!, this.#bounds[4 * slot + 3]!)
       else {
-        const last = split.first + split.parts.length
-        writeMerged(out, split, replies.slice(split.first, last))
-        replies.fill(empty, split.first, last)
+        const last = slot + split.parts.length
+        writeMerged(out, split, replies.slice(slot, last))
+        replies.fill(empty, slot, last)
       }
       if (out.hasErrorAt(start)) errors?.failedAt(slot, out.bytes, start)
       if (this.#suppressedSlots.size > 0 && this.#suppressedSlots.has(slot)) out.length = start
@@ -340,7 +343,11 @@ export class PartitionReplies implements Asker {
   }
 }
 
-function writeMerged(out: ReplyWriter, { merge, parts, writes }: SplitCommand, replies: readonly Uint8Array[]): void {
+export function writeMerged(
+  out: ReplyWriter,
+  { merge, parts, writes }: SplitCommand,
+  replies: readonly Uint8Array[],
+): void {
   const failure = replies.find((reply) => reply.length === 0 || reply[0] === minus)
   if (failure !== undefined)
     out.raw(writes && replies.some((reply) => Buffer.compare(reply, failure) !== 0) ? partialFailureReply : failure)
@@ -367,9 +374,10 @@ function writeMerged(out: ReplyWriter, { merge, parts, writes }: SplitCommand, r
 /** Returns the offset after the line that begins at `at`. */
 const lineEnd = (reply: Uint8Array, at: number) => reply.indexOf(10, at) + 1
 
-/** Returns the offset after the bulk string or null that begins at `at`. */
+/** Returns the offset after the bulk string, null or record (an array) that begins at `at`. */
 function elementEnd(reply: Uint8Array, at: number): number {
-  const end = lineEnd(reply, at)
+  let end = lineEnd(reply, at)
   const length = Number(Buffer.from(reply.subarray(at + 1, end - 2)).toString('latin1'))
+  if (reply[at] === 0x2a) for (let i = 0; i < length; i++) end = elementEnd(reply, end)
   return reply[at] === 0x24 && length >= 0 ? end + length + 2 : end
 }

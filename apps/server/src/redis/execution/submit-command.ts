@@ -1,14 +1,12 @@
 import type { Asker, CommandStore } from '@caskade/cluster'
 import type { Now } from '@caskade/cluster/internal'
-import type { CommandArguments } from '../../keyspace/command-arguments.js'
+import { argumentsOf, type CommandArguments } from '../../keyspace/command-arguments.js'
 import { encodeArguments, encodeRedisCommand } from '../../keyspace/forwarded-command-format.js'
 import { keyHash } from '../../keyspace/keys.js'
 import { messageBytes } from '../../routing/member/published-message-format.js'
 import { atQuorum, severalPartitions } from '../../routing/request/request.js'
-import type { Deadline } from '../../routing/request/request-timeouts.js'
-import { transactionKeysMax } from '../../routing/strong/partitions.js'
 import type { Command } from '../command.js'
-import { CommandRequest } from '../command-request.js'
+import { CommandRequest, isSplittable } from '../command-request.js'
 import { messageOf, messageRefusal } from '../commands/pubsub/publish-commands.js'
 import { runOnKeys } from '../host/body-run.js'
 import type { ReplyWriter } from '../reply-writer.js'
@@ -23,6 +21,7 @@ import { setAtLeader } from './direct-set.js'
 import { InFlightScripts } from './in-flight-scripts.js'
 import type { PartitionReplies } from './partition-replies.js'
 import { prepareAtQuorum } from './quorum-command.js'
+import { StrongKeysCommand } from './strong-keys-command.js'
 import { mayFollow, submitAsTransaction, withTransactionFallback } from './submit-script.js'
 import { recordSubmitted } from './submitted-command.js'
 
@@ -242,35 +241,25 @@ function readLocalReplica(
 }
 
 /**
- * Submits a command whose keys are in several partitions as a transaction. If it has too many keys for a transaction,
- * it is split by partition instead.
+ * Submits a command whose keys are in several partitions, to run atomically.
  *
  * Transactions can overtake each other. So CASKADE.READ, CASKADE.WRITE and splittable commands (those with `merge`) run
  * concurrently only if their keys differ. Any other command runs with nothing else in flight on its connection.
  */
 function submitMultiPartition(session: Session, request: CommandRequest, replies: PartitionReplies): boolean {
   const { router } = session.node
-  const { command, args, keyCount } = request
-  const runsInParts = command.merge !== undefined && keyCount > transactionKeysMax
+  const { command, args } = request
   const isExclusive = command.merge === undefined && command.recordSpec === undefined
-  if (runsInParts ? replies.hasReserved : isExclusive ? replies.count > 0 : !replies.reserve(keyNames(request)))
-    return false
+  if (isExclusive ? replies.count > 0 : !replies.reserve(keyNames(request))) return false
   const isSilent = recordSubmitted(session, replies, command, args, severalPartitions, request.writes)
-  if (runsInParts) {
-    submitParts(session, request, replies, isSilent, session.deadline)
-    return true
-  }
-  if (request.writes)
-    for (let i = 0; i < keyCount; i++)
-      session.writeStates[router.strong!.partitionOf(request, i)] = writeState.acknowledged
+  trackWrites(session, request)
   const bytes = encodeForLeader(session, request)
   if (request.writes) session.trackUndeclaredWrites(request)
-  const asker =
-    command.merge === undefined
-      ? askerOf(request, replies)
-      : splitIfTooLong(session, new CommandRequest().reset(session, command, args.clone()), replies, isSilent)
+  const asker = askerOf(request, replies)
   const slot = replies.add(bytes.length, isSilent)
-  if (command.script === undefined)
+  if (isSplittable(command))
+    new StrongKeysCommand(session, request, replies, asker, slot).submit(bytes, session.deadline)
+  else if (command.script === undefined)
     router.strong!.submit(request, severalPartitions, bytes, asker, slot, session.deadline)
   else submitAsTransaction(session, request, bytes, asker, slot, session.deadline)
   if (isExclusive) replies.hasBarrier = true
@@ -280,57 +269,51 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
 const keyNames = (request: CommandRequest) =>
   Array.from({ length: request.keyCount }, (_, i) => request.args.text(request.argumentOf(i)))
 
-/**
- * Returns a response handler (`Asker`) that resubmits the command in one part per partition if its values are too long
- * for a transaction. The failed transaction has had no effect.
- */
-const splitIfTooLong = (
-  session: Session,
-  request: CommandRequest,
-  replies: PartitionReplies,
-  isSilent: boolean,
-): Asker => ({
-  answered(slot, outcome, reply) {
-    if (outcome !== 'too long') return replies.answered(slot, outcome, reply)
-    queueMicrotask(() => {
-      if (session.closed) return
-      submitParts(session, request, replies, isSilent, undefined, slot)
-      replies.answered(slot, 'ok', new Uint8Array())
-    })
-  },
-})
+/** Records for WAIT the partitions that a command on strong keys may write. */
+function trackWrites({ node, writeStates }: Session, request: CommandRequest): void {
+  if (!request.writes) return
+  for (let i = 0; i < request.keyCount; i++)
+    writeStates[node.router.strong!.partitionOf(request, i)] = writeState.acknowledged
+}
+
+/** Splits a command into one part for its keys in multi-master buckets and one for its strong keys, if it has any. */
+function submitByKind(session: Session, request: CommandRequest, replies: PartitionReplies, isSilent: boolean): void {
+  const { node, protocol, deadline } = session
+  const { command, args, database, writes } = request
+  const { strong, multiMaster } = node.router.splitByKind(request)
+  const parts = strong.length === 0 ? [multiMaster] : [multiMaster, strong]
+  replies.split(command.merge!, parts, writes)
+  const [first, second] = parts.map((keys) => {
+    const indexes = [0, ...keys.map((key) => request.argumentOf(key))]
+    const bytes = encodeRedisCommand(protocol, database, args, indexes)
+    return { indexes, bytes, slot: replies.add(bytes.length, isSilent) }
+  })
+  if (second !== undefined) {
+    const { indexes, bytes, slot } = second
+    const part = new CommandRequest().reset(session, command, argumentsOf(indexes.map((index) => args.view(index))))
+    const destination = node.router.strong!.locate(part)
+    trackWrites(session, part)
+    if (destination !== severalPartitions) node.router.strong!.submit(part, destination, bytes, replies, slot, deadline)
+    else new StrongKeysCommand(session, part, replies, replies, slot).submit(bytes, deadline)
+  }
+  prepareAtQuorum(session, command, first!.bytes, replies, first!.slot, deadline)?.startAfter(undefined)
+}
 
 /**
- * Splits a command into one part per partition, plus one part for all keys in multi-master buckets, and submits the
- * parts. If `replaced` is given, the merged reply is sent in that existing reply slot: see `PartitionReplies.split`.
+ * Refuses a CASKADE.READ that has several strong keys besides multi-master ones, and returns whether it did. The client
+ * takes the positions from the end of the error, and then reads the strong keys together.
  */
-function submitParts(
+function refuseMixedRead(
   session: Session,
   request: CommandRequest,
   replies: PartitionReplies,
   isSilent: boolean,
-  deadline: Deadline | undefined,
-  replaced?: number,
-): void {
-  const { router } = session.node
-  const { command, args, database, writes } = request
-  const parts = router.split(request)
-  replies.split(command.merge!, [...parts.values()], writes, replaced)
-  const encoded = Array.from(parts, ([destination, keys]) => {
-    const bytes = encodeRedisCommand(session.protocol, database, args, [
-      0,
-      ...keys.map((key) => request.argumentOf(key)),
-    ])
-    return { site: destination, bytes, slot: replies.add(bytes.length, isSilent) }
-  })
-  for (const { site: destination, bytes, slot } of encoded) {
-    if (destination === atQuorum)
-      prepareAtQuorum(session, command, bytes, replies, slot, deadline)?.startAfter(undefined)
-    else {
-      if (writes) session.writeStates[destination] = writeState.acknowledged
-      router.strong!.submit(request, destination, bytes, replies, slot, deadline)
-    }
-  }
+): boolean {
+  const { strong } = session.node.router.splitByKind(request)
+  if (strong.length < 2) return false
+  const error = `-WRONGBUCKET one read cannot combine both kinds of bucket: the strong keys are at ${strong.join()}\r\n`
+  replies.answered(replies.add(0, isSilent), 'ok', Buffer.from(error))
+  return true
 }
 
 /**
@@ -345,12 +328,12 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   session.usesMultiMaster = true
   const isSilent = recordSubmitted(session, replies, command, args, atQuorum, request.writes)
   if (keyCount > 1) replies.hasBarrier = true
-  // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it into one
-  // command per destination.
+  // A command such as MGET or DEL may mix keys of multi-master and strong (leader-based) buckets, so split it.
   if (keyCount > 1 && command.merge !== undefined) {
-    submitParts(session, request, replies, isSilent, session.deadline)
+    submitByKind(session, request, replies, isSilent)
     return true
   }
+  if (keyCount > 1 && isSplittable(command) && refuseMixedRead(session, request, replies, isSilent)) return true
   const script = command.script && encodeForLeader(session, request)
   const encoded = script
     ? { bytes: script, start: 0, end: script.length }

@@ -18,6 +18,10 @@ export interface Request extends KeyList {
    * Whether the request may also use keys that it has not declared, as a script can. See `Transaction.hasOtherKeys`.
    */
   readonly hasOtherKeys?: boolean
+  /** Whether the request needs only the versions and types of its records. See `Transaction.omitsValues`. */
+  readonly omitsValues?: boolean
+  /** See `Transaction.isLarge`. */
+  readonly isLarge?: boolean
   /** Whether the request may use the empty key, which never has a record. */
   readonly allowsEmptyKey?: boolean
   /** Whether the keys are pub/sub channels, which are in no bucket. */
@@ -60,6 +64,10 @@ export class OperationsRequest extends OperationList implements Request {
 
   get writes(): boolean {
     return this.operations.some(isWrite)
+  }
+
+  get omitsValues(): boolean {
+    return this.operations.every(({ type }) => type !== 'get')
   }
 
   isPage(index: number): boolean {

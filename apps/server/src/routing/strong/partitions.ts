@@ -12,13 +12,6 @@ export interface LeaderResponse {
 }
 
 /**
- * Maximum number of operations in a transaction, or in a batch that spans partitions. The limit is low because of lock
- * contention: if one key is already locked, a transaction locks its partitions one after another, which can take 20
- * seconds for 1,000 keys.
- */
-export const transactionKeysMax = 100
-
-/**
  * Adapts a callback-based submission to a promise, which rejects with a `RequestError` if the command gets no reply.
  */
 export const responseTo = (submit: (asker: Asker) => void, client = 0): Promise<LeaderResponse> =>

@@ -462,14 +462,26 @@ export class CommandView implements PartitionStore {
    */
   #mark(source: Uint8Array, start: number, end: number): BorrowedRecord | undefined {
     if (source[start] !== 0) return undefined
-    const { partition, promisedTerm: term } = this.#replica!
-    const prefix = this.#hiddenPrefix(partition)
+    const prefix = this.#hiddenPrefix(this.#replica!.partition)
     const nameAt = end - markNameBytes
     if (nameAt - 1 - start !== prefix.length || !sameSlices(source, start, nameAt - 1, prefix, 0, prefix.length))
       return undefined
-    const mark = this.#marks.markOf(Buffer.from(source.subarray(nameAt, end)).readUInt32LE())
-    const stamp = versionMin + (term % 2 ** 20) * 2 ** 32 + (mark % 2 ** 32)
+    const stamp = this.#markVersion(Buffer.from(source.subarray(nameAt, end)).readUInt32LE())
     return { bytes: noWrites, valueStart: 0, valueEnd: 0, sequence: 0, expiresAt: 0, tag: valueTag.hidden, stamp }
+  }
+
+  #markVersion(hash: number): number {
+    return versionMin + (this.#replica!.promisedTerm % 2 ** 20) * 2 ** 32 + (this.#marks.markOf(hash) % 2 ** 32)
+  }
+
+  /**
+   * Returns a number that changes for good whenever the key is written or expires: the version of its record, or else
+   * the negated version of its mark. Returns `undefined` if the record must first be read from disk.
+   */
+  watchedVersion(source: Uint8Array, start: number, end: number): number | undefined {
+    if (this.loader?.load(source, start, end) !== undefined) return undefined
+    const record = this.borrow(source, start, end)
+    return record === undefined ? -this.#markVersion(markedHash(source, start, end)) : sharedVersionOf(record)
   }
 
   #findOwn(source: Uint8Array, start: number, end: number): number | undefined {

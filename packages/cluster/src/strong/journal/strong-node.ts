@@ -291,6 +291,19 @@ export class StrongNode {
     }
   }
 
+  /** See `StrongPartitions.watchedVersion`. */
+  watchedVersion(partition: number, source: Uint8Array, start: number, end: number, now: Now): number | undefined {
+    const view = this.begin(partition, now)
+    if (view === undefined) return undefined
+    try {
+      return this.hasLease(partition) ? view.watchedVersion(source, start, end) : undefined
+    } catch (error) {
+      return this.#swallowStoreError(error)
+    } finally {
+      this.abort()
+    }
+  }
+
   /** The view that `begin` returns. */
   get view(): CommandView {
     return this.#leaderRole.view

@@ -50,6 +50,11 @@ test.each<[format.TransactionStep, string]>([
   [{ kind: 'resolve', id, limitMs: 5, partition: 3 }, '03 0100aa 05 03'],
   [{ kind: 'forget' }, '04'],
   [{ kind: 'read', keys }, `05 ${keysHex}`],
+  [{ kind: 'read', keys, omitsValues: true }, `05 ${keysHex} 01`],
+  [
+    { kind: 'lock', id, limitMs: 5, waits: true, isEarly: false, home: 6, keys, omitsValues: true },
+    `00 0100aa 05 01 06 ${keysHex} 01`,
+  ],
   [{ kind: 'reset' }, '06'],
   [{ kind: 'pages', pagesMax: 4, key: bytes('61') }, '07 04 010061'],
   [{ kind: 'fetch', id, locked: 2, keys: [bytes('61'), bytes('')] }, '08 0100aa 02 010061 0000'],

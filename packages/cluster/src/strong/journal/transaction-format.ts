@@ -76,6 +76,8 @@ export type TransactionStep =
        */
       readonly isEarly?: boolean
       readonly keys: readonly LockedKey[]
+      /** Whether the leader may return records with empty values, except those of collections. */
+      readonly omitsValues?: boolean | undefined
     }
   | {
       readonly kind: 'run'
@@ -112,7 +114,7 @@ export type TransactionStep =
   | { readonly kind: 'reset' }
   /** Commits states of multi-master keys that the leader itself holds under this id. See `HistoryAppends`. */
   | { readonly kind: 'publish'; readonly id: AttemptId }
-  | { readonly kind: 'read'; readonly keys: readonly LockedKey[] }
+  | { readonly kind: 'read'; readonly keys: readonly LockedKey[]; readonly omitsValues?: boolean | undefined }
   /**
    * Reads a B-tree page of a collection that the transaction has locked, or all its pages if there are at most
    * `pagesMax`.
@@ -204,6 +206,9 @@ function readKeys(reader: ByteReader): LockedKey[] {
   return keys
 }
 
+const readOmission = (reader: ByteReader): false | { omitsValues: true } =>
+  reader.remaining > 0 && { omitsValues: true }
+
 function readRemainingKeys(reader: ByteReader): Uint8Array[] {
   const keys: Uint8Array[] = []
   while (reader.remaining > 0) keys.push(reader.shortBytes())
@@ -231,6 +236,8 @@ export const writeStep = (step: TransactionStep, forgotten: readonly AttemptId[]
     if ('limitMs' in step) writer.varint(step.limitMs)
     if ('locked' in step) writer.varint(step.locked)
     writeFields(writer, step)
+    // A leader of 0.6.0 ignores this byte, and sends the values.
+    if ('omitsValues' in step && step.omitsValues === true) writer.u8(1)
   })
 
 function writeFields(writer: ByteWriter, step: TransactionStep): void {
@@ -280,7 +287,7 @@ function readFields(reader: ByteReader): TransactionStep {
   const kind = kinds[first % withTime]
   const time = first >= withTime && { after: reader.varint() }
   if (kind === 'forget' || kind === 'reset') return { kind }
-  if (kind === 'read') return { kind, keys: readKeys(reader) }
+  if (kind === 'read') return { kind, keys: readKeys(reader), ...readOmission(reader) }
   if (kind === 'pages') return { kind, pagesMax: reader.varint(), key: reader.shortBytes() }
   if (kind === undefined) throw new MalformedFrameError(0, 'a transaction step has an unknown type')
   const id = reader.shortBytes()
@@ -306,7 +313,16 @@ function readFields(reader: ByteReader): TransactionStep {
   const flags = reader.u8()
   const waits = (flags & 1) !== 0
   if (kind === 'lock')
-    return { kind, id, limitMs, waits, isEarly: flags >= 2, home: reader.varint(), keys: readKeys(reader) }
+    return {
+      kind,
+      id,
+      limitMs,
+      waits,
+      isEarly: flags >= 2,
+      home: reader.varint(),
+      keys: readKeys(reader),
+      ...readOmission(reader),
+    }
   const token = reader.shortBytes()
   const fetched: FetchedKeys[] = []
   for (let count = reader.varint(); count > 0; count--)

@@ -400,6 +400,15 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
   }
 
   /**
+   * Returns a number that changes for good whenever the key is written or expires, whether or not the key is locked.
+   * Returns `undefined` unless this node holds the partition's lease and can tell without waiting for the disk. `now`
+   * must have been read after the request arrived.
+   */
+  watchedVersion(partition: number, source: Uint8Array, start: number, end: number, now: Now): number | undefined {
+    return this.isLeader(partition) ? this.#node.watchedVersion(partition, source, start, end, now) : undefined
+  }
+
+  /**
    * Holds back the client's later commands for the partition of the command being answered, until the returned function
    * is called. See `CommandRouter.holdBack`.
    */

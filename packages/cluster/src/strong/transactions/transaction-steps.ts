@@ -1,4 +1,4 @@
-import { type BorrowedRecord, defaultPageBytes } from '@caskade/engine'
+import { type BorrowedRecord, collectionTypeOf, defaultPageBytes } from '@caskade/engine'
 import { prefetchAt } from '@caskade/engine/internal'
 import { bodyBytes, noBytes, type RunCommand } from '../commands/command.js'
 import { forwardedBytesMax } from '../commands/command-format.js'
@@ -101,7 +101,12 @@ function runAny(
  * Returns the records of the keys that have `isRead` set, as a write list, or `undefined` if they do not fit into a
  * message.
  */
-function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: number[]): Uint8Array | undefined {
+function recordsOf(
+  view: CommandView,
+  keys: readonly LockedKey[],
+  omitsValues: boolean | undefined,
+  versions?: number[],
+): Uint8Array | undefined {
   builder.clear()
   const { loader } = view
   // If a record must first be loaded from disk, the request waits and runs again, so this empty result is never used.
@@ -113,15 +118,16 @@ function recordsOf(view: CommandView, keys: readonly LockedKey[], versions?: num
     const record = view.borrow(key, 0, key.length)
     versions?.push(...(record === undefined ? view.absentVersion() : [sharedVersionOf(record)]))
     if (record === undefined || !isRead) continue
-    addRecord(key, record)
+    addRecord(key, record, omitsValues === true && collectionTypeOf(record.tag) === undefined)
     addPages(view, pagesWith(view, key, record), firstPagesMax)
     if (builder.length > forwardedBytesMax) return undefined
   }
   return builder.copy()
 }
 
-function addRecord(key: Uint8Array, record: BorrowedRecord): void {
-  const { bytes, valueStart, valueEnd, expiresAt, tag } = record
+function addRecord(key: Uint8Array, record: BorrowedRecord, omitsValue = false): void {
+  const { bytes, valueStart, expiresAt, tag } = record
+  const valueEnd = omitsValue ? valueStart : record.valueEnd
   builder.put(key, 0, key.length, bytes, valueStart, valueEnd, expiresAt, tag, sharedVersionOf(record))
 }
 
@@ -175,9 +181,9 @@ function fetchRecords(view: CommandView, { keys }: StepOf<'fetch'>): Uint8Array 
  * Returns the records and versions of the keys without locking them, for an optimistic read-only transaction
  * (transactions.md, rule 12).
  */
-function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
+function read(view: CommandView, { keys, omitsValues }: StepOf<'read'>): Uint8Array {
   const versions: number[] = []
-  const records = recordsOf(view, keys, versions)
+  const records = recordsOf(view, keys, omitsValues, versions)
   return records === undefined ? writeResult('too long') : writeResult('done', writeVersionedRecords(versions, records))
 }
 
@@ -185,10 +191,10 @@ function read(view: CommandView, { keys }: StepOf<'read'>): Uint8Array {
  * Locks the requested keys and returns their records (transactions.md, rule 1). A zero-length key stands for all keys
  * of the partition (transactions.md, rule 21).
  */
-function lock(view: CommandView, { id, home, limitMs, keys, isEarly }: StepOf<'lock'>): Uint8Array {
+function lock(view: CommandView, { id, home, limitMs, keys, isEarly, omitsValues }: StepOf<'lock'>): Uint8Array {
   const named = keys.filter(({ key }) => key.length > 0)
   if (keys.length > 0) view.checkOtherAttempts(id, named.length < keys.length)
-  const records = recordsOf(view, named)
+  const records = recordsOf(view, named, omitsValues)
   if (records === undefined) return writeResult('too long')
   const hasIndexEntries = view.hasIndexes && view.blockedBy === undefined
   if (hasIndexEntries && hasTooManyIndexEntries(view, named)) return writeResult('too long')

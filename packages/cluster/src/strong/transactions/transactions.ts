@@ -44,6 +44,10 @@ export interface Transaction {
   readonly keys: readonly LockedKey[]
   /** Whether the command may also use undeclared keys, which are discovered only by running it. */
   readonly hasOtherKeys?: boolean
+  /** Whether the command uses no values except those of collections, so that the others need not be fetched. */
+  readonly omitsValues?: boolean
+  /** Whether the command is known to be too large for a leader's event loop, and so starts in the worker thread. */
+  readonly isLarge?: boolean
   readonly command: Uint8Array
   readonly writes: boolean
   readonly deadlineMs: number
@@ -257,7 +261,8 @@ export class Transactions {
       const isOptimistic = !writes && token === undefined && others.length > 0
       const pending = { transaction, home, hasMoved: false, token, deadlineMs, others, attempts: 0, isOptimistic }
       this.#pending.add(pending)
-      this.#begin(pending)
+      if (transaction.isLarge === true) this.#runLarge(pending)
+      else this.#begin(pending)
     }
   }
 
@@ -346,9 +351,10 @@ export class Transactions {
     const [partition, keys] = participant
     attempt.pendingSteps++
     const waits = gate ? participant === gate : pending.attempts > 1 || others.length === 1
+    const { omitsValues } = pending.transaction
     const step: TransactionStep = readVersions
-      ? { kind: 'read', keys }
-      : { kind: 'lock', id, home, limitMs, waits, keys }
+      ? { kind: 'read', keys, omitsValues }
+      : { kind: 'lock', id, home, limitMs, waits, keys, omitsValues }
     this.steps.send(partition, step, pending.deadlineMs, (outcome, reply, version) => {
       attempt.pendingSteps--
       attempt.advancedAtMs = this.#now.monotonicMs

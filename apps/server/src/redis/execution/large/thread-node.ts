@@ -7,6 +7,7 @@ import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { Effects } from '../../../keyspace/effects.js'
 import { commandKind, encodeRedisCommand } from '../../../keyspace/forwarded-command-format.js'
 import { inBuckets } from '../../../keyspace/key-view.js'
+import { runRecordCommand } from '../../../keyspace/operations.js'
 import { type PublishedMessage, relayedBytesMax } from '../../../routing/member/published-message-format.js'
 import { CommandStatistics } from '../../../routing/request/command-statistics.js'
 import type { Request } from '../../../routing/request/request.js'
@@ -98,6 +99,7 @@ export class ThreadNode {
 
   run(store: PartitionStore): Uint8Array {
     const { command, partition, partitionCount } = this.#job
+    if (command[0] === commandKind.reads) return runRecordCommand(inBuckets(store, this.#buckets), command)
     const node = this.#newNode(store)
     const run = (bytes: Uint8Array): Uint8Array => {
       const view = inBuckets(store, this.#buckets)

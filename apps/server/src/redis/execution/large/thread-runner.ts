@@ -65,7 +65,7 @@ class ThreadRun implements LargeRun, ThreadListener {
     const { limits, valueBytesMax, collections, notifications, scripts, localMember } = node
     const { prefixes, buckets } = localMember!.node.topology!
     const single =
-      job.command[0] === commandKind.transaction ? undefined : forwardedRequest(node, job.command)!.commands[0]
+      job.command[0] === commandKind.transaction ? undefined : forwardedRequest(node, job.command)?.commands[0]
     const source = single?.command.script?.bySha ? scripts.cache.named(single.args)?.source : undefined
     const startedMs = node.monotonic()
     this.#addRunTime = () => single && addRunTime(node, single.command, startedMs)
