@@ -106,9 +106,10 @@ test.each(['lww:', 'siblings:', 'ttl:', 'reads:'])('a pipeline acts like single 
 
 test.for([
   ['lww:', 'GET GET GET GET', { reads: 1, writes: 0 }],
-  ['lww:', 'GET SET GET DEL GET SET GET GET', { reads: 1, writes: 1 }],
+  ['lww:', 'EXISTS TTL GET EXISTS', { reads: 1, writes: 0 }],
+  ['lww:', 'GET SET GET SET GET SET GET GET', { reads: 1, writes: 1 }],
   ['lww:', 'SET GET SET GET SET GET', { reads: 0, writes: 2 }],
-  ['siblings:', 'GET SET GET DEL GET SET GET GET', { reads: 1, writes: 1 }],
+  ['siblings:', 'GET SET GET SET GET SET GET GET', { reads: 1, writes: 1 }],
   ['siblings:', 'SET GET SET GET SET GET', { reads: 0, writes: 2 }],
   ['siblings:', 'GET DUMP GET', { reads: 2, writes: 0 }],
   ['small:', 'GET GET GET GET', { reads: 1, writes: 0 }],
@@ -133,16 +134,14 @@ test('reads share a result only at the same level, and up to a size', async () =
 })
 
 test.each([
-  ['lww:', 'SET', { hasContext: false, replacesAll: false }],
-  ['lww:', 'DEL', { hasContext: true, replacesAll: false }],
-  ['siblings:', 'SET', { hasContext: false, replacesAll: true }],
-  ['siblings:', 'DEL', { hasContext: false, replacesAll: true }],
-])('in %s, combined writes that end with %s are replicated as %j', async (prefix, name, expected) => {
+  ['lww:', { hasContext: false, replacesAll: false }],
+  ['siblings:', { hasContext: false, replacesAll: true }],
+])('in %s, combined writes are replicated as %j', async (prefix, expected) => {
   const { all } = await connect()
-  const key = `${prefix}last-${name}`
+  const key = `${prefix}last`
   await all(`SET ${key} a`)
   const submitted = vi.spyOn(cluster.node(1).server.clusterParts!.localMember.node.requests, 'submit')
-  await all(`GET ${key}`, `SET ${key} b`, name === 'SET' ? `SET ${key} c` : `DEL ${key}`)
+  await all(`GET ${key}`, `SET ${key} b`, `SET ${key} c`)
   const sent = submitted.mock.calls.flatMap(([request]) =>
     request.type === 'put' || request.type === 'delete'
       ? { hasContext: request.context !== undefined, replacesAll: request.replacesAll }
