@@ -4,7 +4,7 @@ import { rounds } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { allStates } from './all-states.js'
 import { bite } from './bite.js'
-import { biteConditions, searchConditions } from './conditions/search.js'
+import { biteConditions, firstUpgradedSeed, searchConditions } from './conditions/search.js'
 import { type ConditionRule, conditionRules } from './conditions/world.js'
 import { randomHistories } from './random-histories.js'
 import { type Rule, rules } from './rules.js'
@@ -26,8 +26,8 @@ test.each([
   expect(allStates(bounds, rule).violation).toBeDefined()
 })
 
-test('random histories of conditional writes have no violation', () => {
-  expect(searchConditions(1, rounds(20_000, 1000))).toBeUndefined()
+test.each([1, firstUpgradedSeed])('random histories of conditional writes have no violation, from seed %i', (seed) => {
+  expect(searchConditions(seed, rounds(20_000, 1000))).toBeUndefined()
 })
 
 test.each(Object.keys(conditionRules) as ConditionRule[])('conditional writes need the rule %s', (rule) => {

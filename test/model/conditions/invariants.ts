@@ -1,4 +1,4 @@
-import { covers, type KeyRecord, merge, type Request, type Write } from './records.js'
+import { compareRanks, covers, type KeyRecord, merge, type Request, type Write } from './records.js'
 import { Violation, type World } from './world.js'
 
 export function checkRead(request: Request, read: KeyRecord): void {
@@ -8,6 +8,29 @@ export function checkRead(request: Request, read: KeyRecord): void {
 
 export function checkRefusal({ name, isRefused, isMinted }: Request): void {
   if (isRefused && isMinted) throw new Violation(`${name} is refused, but has an effect`)
+}
+
+/** A plain write wins against all writes that were acknowledged before it began, unless a replica has forgotten one. */
+export function checkPlainOrder(world: World, write: Write, acknowledgedBefore: readonly Write[]): void {
+  const later = acknowledgedBefore.find((each) => compareRanks(each, write) > 0)
+  if (later && !world.hasPowerCuts)
+    throw new Violation(`the acknowledged ${write.name} loses to the earlier ${later.name}`)
+}
+
+/**
+ * The ranks are one order of the writes: each is minted once, and no plain write lies between a conditional write and
+ * the one that it has read. The latter needs clocks that differ by less than the lag of a revision.
+ */
+export function checkOneOrder({ minted, hasSkew }: World): void {
+  const plain = minted.filter(({ batch }) => batch === undefined)
+  for (const write of plain) {
+    if (plain.some((other) => other !== write && other.name === write.name))
+      throw new Violation(`${write.name} takes effect twice`)
+    const isAround = (each: Write): boolean =>
+      each.found !== undefined && compareRanks(each.found, write) < 0 && compareRanks(write, each) < 0
+    const eraser = hasSkew ? undefined : minted.find(isAround)
+    if (eraser) throw new Violation(`${eraser.name} erases ${write.name}, which it has not seen`)
+  }
 }
 
 /** Of two acknowledged writes, one has acted on the result of the other. */

@@ -9,14 +9,18 @@
  * 5. A replica mints with exactly that stamp, or refuses.
  * 6. The replica writes to a majority. Under `siblings`, it withdraws a change of expiry whose value has been replaced.
  * 7. The leader confirms again, and acknowledges. All requests of the batch have that outcome.
+ * 8. Once the cluster is upgraded, the write is a revision: it keeps the dot and stamp of what it has read, and that of
+ *    step 4 only orders the revisions. A plain write is minted once.
  */
-import { checkAcknowledgement, checkRead, checkRefusal, checkSurvival } from './invariants.js'
+import { checkAcknowledgement, checkPlainOrder, checkRead, checkRefusal, checkSurvival } from './invariants.js'
 import {
   ancestorsOf,
+  compareRanks,
   covers,
   hasSeen,
   type KeyRecord,
   latestStamp,
+  latestTime,
   merge,
   mint,
   type NewWrite,
@@ -28,6 +32,8 @@ import { type Node, type Process, type Reservation, Violation, type World } from
 
 /** How far a ceiling is ahead of the leader's clock. */
 const reservedTicks = 60
+/** How far a revision's stamp may lag behind its time. New times are that far above the fences. */
+const lagTicks = 400
 
 type Outcome = Write | 'refused' | 'uncertain'
 type Answers = Map<Node, KeyRecord> | undefined
@@ -89,9 +95,11 @@ function* mintAndWrite(
   quorum: number,
 ): Process<[Write, KeyRecord | undefined]> {
   const base = node.record
-  node.record = mint(world.resolution, base, context, node.actor, newWrite)
-  const { record } = node
-  const write = node.record.siblings.at(-1)!
+  const record = mint(world.resolution, base, context, node.actor, newWrite)
+  const write = record.siblings.at(-1)!
+  // A revision may lose to a write that its minter already has.
+  node.record = newWrite.revisedAt === undefined ? record : merge('lww', base, record)
+  world.minted.push(write)
   world.note('node', node.id, 'mints', write.name, 'at', write.stamp)
   checkSurvival(world)
   const others = world.replicas.filter((each) => each !== node)
@@ -117,6 +125,7 @@ function* stall(world: World, node: Node): Process {
 /** A write that replaces all values. If a replica keeps another one, it is minted once more. */
 export function* plainWrite(world: World, node: Node, name: string): Process {
   const beganAt = world.now
+  if (world.hasOneOrder && world.has('plain-write-once')) return yield* writeOnce(world, node, name)
   const above = (record: KeyRecord): NewWrite => ({
     name,
     stamp: Math.max(world.clockOf(node), latestStamp(record) + 1, node.fence + 1),
@@ -136,6 +145,30 @@ export function* plainWrite(world: World, node: Node, name: string): Process {
     )
   }
   if (found === undefined) return
+  world.acknowledged.push(write)
+  world.plainWrites.set(write, beganAt)
+}
+
+/** A plain write that is minted once: above the result of a read, or else only if no later write is in its way. */
+function* writeOnce(world: World, node: Node, name: string): Process {
+  const beganAt = world.now
+  const acknowledgedBefore = [...world.acknowledged]
+  // A minter reads first if it expects another one, but nothing may depend on that.
+  const readsFirst = world.random.chance(0.5)
+  const count = readsFirst ? world.majority : 0
+  const answers = yield* world.ask<Node, KeyRecord>(node, readsFirst ? world.replicas : [], count, (each, reply) =>
+    reply(each.record),
+  )
+  if (!answers) return
+  const known = [...answers.values()].reduce((a, b) => merge('lww', a, b), node.record)
+  const stamp = Math.max(world.clockOf(node), latestTime(known) + 1, node.fence + 1)
+  const newWrite = { name, stamp, expiresAt: Number.POSITIVE_INFINITY, ancestors: ancestorsOf(known) }
+  const [write, found] = yield* mintAndWrite(world, node, known, newWrite, world.majority)
+  if (found === undefined) return
+  const winner = found.siblings[0]!.root ?? found.siblings[0]!
+  const isOwn = winner.actor === write.actor && winner.counter >= write.counter
+  if (!readsFirst && !isOwn && world.has('outranked-is-uncertain')) return
+  checkPlainOrder(world, write, acknowledgedBefore)
   world.acknowledged.push(write)
   world.plainWrites.set(write, beganAt)
 }
@@ -168,7 +201,12 @@ function* mintConditional(
   newWrite: NewWrite,
   reply: (outcome: Outcome) => void,
 ): Process {
-  const isStale = !hasSeen(read, node.record) || newWrite.stamp <= latestStamp(node.record)
+  const isRevision = newWrite.revisedAt !== undefined
+  const [own] = node.record.siblings
+  const isOvertaken = isRevision && own !== undefined && compareRanks(own, { actor: 0, counter: 0, ...newWrite }) > 0
+  const isStale = isRevision
+    ? !isOvertaken && !hasSeen(read, node.record)
+    : !hasSeen(read, node.record) || newWrite.stamp <= latestStamp(node.record)
   if ((isStale && world.has('minter-refuses')) || newWrite.stamp <= node.fence) {
     world.note('node', node.id, 'refuses', newWrite.name)
     world.start(readRepair(world, node))
@@ -182,7 +220,7 @@ function* mintConditional(
   const quorum = world.majority - (world.has('majority-write') ? 0 : 1)
   const [write, found] = yield* mintAndWrite(world, node, read, newWrite, quorum)
   const latest = found && latestStamp(found)
-  if (latest !== undefined && latest <= write.stamp) return reply(write)
+  if (latest !== undefined && (isRevision || latest <= write.stamp)) return reply(write)
   if (latest !== undefined && !world.has('no-remint'))
     yield* mintAndWrite(world, node, read, { ...newWrite, stamp: latest + 1 }, quorum)
   reply('uncertain')
@@ -287,7 +325,9 @@ export class Leadership {
     const expiresAt = random.pick([0, clock + 10, Number.POSITIVE_INFINITY])
     const [sole] = read.siblings.length === 1 ? read.siblings : []
     const origin = sole && (world.hasOnlyStalls || random.chance(0.3)) ? (sole.origin ?? sole) : undefined
-    const write: NewWrite = { name, stamp, expiresAt, ancestors: ancestorsOf(read), origin, batch: [...batch], readAt }
+    const ancestors = ancestorsOf(read)
+    const rank = world.hasOneOrder ? this.#revisionOf(stamp, read) : { stamp }
+    const write: NewWrite = { name, ...rank, expiresAt, ancestors, origin, batch: [...batch], readAt }
     // The leader prefers itself, but nothing may depend on that.
     const minter = world.replicas.includes(this.#node) && random.chance(0.5) ? this.#node : random.pick(world.replicas)
     let isHandled = false
@@ -301,6 +341,13 @@ export class Leadership {
       outcome = 'uncertain'
     if (outcome === 'uncertain' && isBeyondCeiling && world.has('step-after-uncertain')) this.#needsStep = true
     return outcome
+  }
+
+  #revisionOf(time: number, read: KeyRecord): Pick<NewWrite, 'stamp' | 'revisedAt' | 'root' | 'found'> {
+    const world = this.#world
+    const found = isCollectable(world, read, world.collectedThrough) ? undefined : read.siblings[0]
+    const stamp = world.has('keep-stamp-of-origin') ? Math.max(found?.stamp ?? 0, time - lagTicks) : time
+    return { stamp, revisedAt: time, root: found?.root ?? found, found }
   }
 
   /** Commits a reservation, unless the present one has a valid step and a ceiling of at least `needed`. */
@@ -360,7 +407,11 @@ export class Leadership {
   }
 
   get #aboveFence(): number {
-    return this.#node.fence + (this.#world.has('step-above-fence') ? this.#reservation!.step : 1)
+    return (
+      this.#node.fence +
+      (this.#world.hasOneOrder ? lagTicks : 0) +
+      (this.#world.has('step-above-fence') ? this.#reservation!.step : 1)
+    )
   }
 
   /** Returns the partition's next stamp. */
@@ -382,7 +433,7 @@ export class Leadership {
     const world = this.#world
     const { step, ceiling } = this.#reservation!
     // A collected record stays in the model, for the invariants, but its stamp is unknown to the leader.
-    const latest = isCollectable(world, read, world.collectedThrough) ? 0 : latestStamp(read)
+    const latest = isCollectable(world, read, world.collectedThrough) ? 0 : latestTime(read)
     const stamp = Math.max(time, latest + (world.has('step-for-future-keys') ? step : 1))
     if (stamp <= ceiling && world.has('advance-to-stamp')) this.#time = Math.max(this.#time, stamp)
     if (stamp > time) world.hasSkew = true

@@ -22,6 +22,11 @@ export interface NewWrite {
   readonly ancestors: ReadonlySet<Write>
   /** For a change of expiry: the write whose value it stores again. */
   readonly origin?: Write | undefined
+  /** For a revision: its own time, and the write whose dot it keeps, unless the key had no record. */
+  readonly revisedAt?: number | undefined
+  readonly root?: Write | undefined
+  /** For the invariants: the write that a conditional write has read under `lww`. */
+  readonly found?: Write | undefined
   /** The requests whose result it is, in the order of their arrival. A plain write has none. */
   readonly batch?: readonly Request[]
   /** When their read began. */
@@ -45,6 +50,15 @@ export const hasSeen = (a: KeyRecord, b: KeyRecord): boolean => a.history.every(
 
 export const latestStamp = ({ siblings }: KeyRecord): number => Math.max(0, ...siblings.map((each) => each.stamp))
 
+export const latestTime = ({ siblings }: KeyRecord): number =>
+  Math.max(0, ...siblings.map((each) => each.revisedAt ?? each.stamp))
+
+/** Positive if `a` wins against `b` under `lww`. */
+export function compareRanks(a: Write, b: Write): number {
+  const [x, y] = [a.root ?? a, b.root ?? b]
+  return a.stamp - b.stamp || x.actor - y.actor || x.counter - y.counter || (a.revisedAt ?? 0) - (b.revisedAt ?? 0)
+}
+
 export const ancestorsOf = ({ siblings }: KeyRecord): Set<Write> =>
   new Set(siblings.flatMap((each) => [each, ...each.ancestors]))
 
@@ -60,7 +74,7 @@ export function merge(resolution: Resolution, a: KeyRecord, b: KeyRecord): KeyRe
   const all = [...new Set([...a.siblings, ...b.siblings])]
   const siblings =
     resolution === 'lww'
-      ? all.sort((x, y) => y.stamp - x.stamp || y.actor - x.actor || y.counter - x.counter).slice(0, 1)
+      ? all.sort((x, y) => compareRanks(y, x)).slice(0, 1)
       : all.filter((each) => [a, b].every((record) => record.siblings.includes(each) || !covers(record, each)))
   return { history: joined(a, b), siblings }
 }

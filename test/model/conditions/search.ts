@@ -1,4 +1,4 @@
-import { checkRevival, checkSurvival } from './invariants.js'
+import { checkOneOrder, checkRevival, checkSurvival } from './invariants.js'
 import { isCollectable, Leadership, losePower, plainWrite, store } from './protocol.js'
 import { covers, latestStamp, merge, mint } from './records.js'
 import { type ConditionRule, powerCutsMax, Violation, World } from './world.js'
@@ -94,15 +94,19 @@ function schedule(world: World): void {
   for (let i = 0; i < faults.length * 3; i++) world.after(random.below(ticks), undefined, random.pick(faults))
 }
 
+/** The histories from this seed on have the rules of an upgraded cluster. */
+export const firstUpgradedSeed = 1_000_000
+
 /** Runs one history, and returns its world and its violation. */
 function runHistory(seed: number, without?: ConditionRule): [World, string | undefined] {
-  const world = new World(seed, without)
+  const world = new World(seed, without, seed >= firstUpgradedSeed)
   try {
     if (world.hasOnlyStalls) scheduleStalls(world)
     else schedule(world)
     world.run()
     checkSurvival(world)
-    checkRevival(world)
+    if (world.hasOneOrder) checkOneOrder(world)
+    else checkRevival(world)
     return [world, undefined]
   } catch (error) {
     if (error instanceof Violation) return [world, error.message]
@@ -139,6 +143,9 @@ const firstSeeds: Partial<Record<ConditionRule, number>> = {
   'withdraw-for-other-value': 15_518,
   'plain-write-replaces-all': 4990,
   'confirm-before-ack': 1122,
+  'keep-stamp-of-origin': 1_005_859,
+  'plain-write-once': firstUpgradedSeed,
+  'outranked-is-uncertain': firstUpgradedSeed,
   'excuse-late-rewrites': 855,
 }
 

@@ -34,6 +34,9 @@ export const conditionRules = {
   'plain-write-replaces-all': 6,
   'confirm-before-ack': 7,
   'share-outcome': 7,
+  'keep-stamp-of-origin': 8,
+  'plain-write-once': 8,
+  'outranked-is-uncertain': 8,
   /** Not a step, but the exception to the invariant for changes of expiry. Without it, the model shows that race. */
   'excuse-late-rewrites': 0,
 } as const
@@ -75,6 +78,8 @@ export class World {
   readonly replicas: Node[]
   readonly majority: number
   readonly hasPlainWrites: boolean
+  /** Whether the cluster has the rules of step 8. They are modelled under `lww`, with at least three replicas. */
+  readonly hasOneOrder: boolean
   readonly hasPowerCuts: boolean
   /** Whether requests share reads and writes, as Redis commands and scripts do. Otherwise they are like those of HTTP. */
   readonly hasBatches: boolean
@@ -94,13 +99,15 @@ export class World {
   readonly acknowledged: Write[] = []
   /** When each acknowledged plain write began. */
   readonly plainWrites = new Map<Write, number>()
+  /** Every write that has been minted. */
+  readonly minted: Write[] = []
   readonly log: (string | number)[][] = []
   now = 0
   readonly #without: ConditionRule | undefined
   readonly #events: (() => void)[][] = []
   readonly #faults: { readonly loss: number; readonly delay: number; readonly copy: number }
 
-  constructor(seed: number, without?: ConditionRule) {
+  constructor(seed: number, without: ConditionRule | undefined, isUpgraded: boolean) {
     const random = new SeededRandom(seed)
     const n = random.pick([1, 2, 3, 3, 3, 4, 5])
     this.actors = n + random.below(3)
@@ -120,7 +127,8 @@ export class World {
     this.replicas = this.nodes.slice(0, n)
     this.majority = (n >> 1) + 1
     this.hasOnlyStalls = random.chance(0.1)
-    this.hasPlainWrites = this.hasOnlyStalls || random.chance(0.25)
+    this.hasOneOrder = isUpgraded && this.resolution === 'lww' && n >= 3
+    this.hasPlainWrites = this.hasOnlyStalls || random.chance(this.hasOneOrder ? 0.7 : 0.25)
     this.hasPowerCuts = !this.hasOnlyStalls && n >= 3 && random.chance(0.25)
     this.partialWriteRate = this.hasOnlyStalls ? 0 : random.pick([0, 0.3, 0.6])
     this.hasBatches = seed % 2 === 1
