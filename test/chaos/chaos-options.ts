@@ -16,7 +16,7 @@ all nodes, while a plan causes faults. The last line is a JSON object. If it cou
   --plan NAME     default mixed
   --faults A,B    only these: ${faultNames.join(',')}
                   in the plan zones: ${zoneFaultNames.join(',')}
-  --partitions N  a power of two; default 1024 as in every cluster, but 128 in mixed, damage, gray, recopy, zones and conditions
+  --partitions N  a power of two; default 1024 as in every cluster, but 128 in mixed, damage, gray, recopy, zones, conditions and key-order
   --speed N       multiplies the requests per second: one for each partition, and about 200 more
   --rate N        requests per second of the load generator, with values of 1000 bytes; default 50
   --records N     the load generator first writes so many, and checks them in the end; default 0
@@ -72,7 +72,7 @@ export function chaosOptions(args: string[], hasMachines: boolean, hasLoopDevice
     throw new RangeError(`this machine cannot cause ${leftOut}: run it as root on Linux, with ip, nft and loop devices`)
   const partitions = integer(
     'partitions',
-    ['mixed', 'damage', 'gray', 'recopy', 'zones', 'conditions'].includes(plan) ? 128 : 1024,
+    ['mixed', 'damage', 'gray', 'recopy', 'zones', 'conditions', 'key-order'].includes(plan) ? 128 : 1024,
     32,
     4096,
   )

@@ -111,6 +111,12 @@ describe('npm run chaos, with history, indexes and deliberate bugs', { timeout: 
     expect(report.conditionalWrites).toBeGreaterThan(100)
   })
 
+  test('all calls on a multi-master key have one order during failovers, pauses and moves', async ({ expect }) => {
+    const [[code], out, err] = await seeded('--plan key-order --nodes 5 --partitions 32 --rate 0 --seconds 30').ended
+    expect(code, out + err).toBe(0)
+    expect(out).toMatch(/the order of each key: \{"answered":\d{4}/)
+  })
+
   test('a rolling restart outlasts the faults of other nodes', async ({ expect }) => {
     const args = '--plan rolling-restart --faults absence,hang-sync,rot --partitions 32 --seconds 1'
     const [[code], out, err] = await seeded(args).ended

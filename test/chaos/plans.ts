@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { succeedsWithin } from '@caskade/server/verify'
+import { RealPorts } from '../key-order/real-ports.js'
 import { dataFaults } from './data-faults.js'
 import { checkFollowingBucket, setReplicas } from './factor-changes.js'
 import { cause, type FaultName, faultNames, needsCalm, processFaults, zoneFaultNames } from './faults.js'
@@ -176,6 +177,12 @@ export const plans: Readonly<Record<string, Plan>> = {
     run: conditions,
   },
 
+  'key-order': {
+    help: 'failovers, pauses and moves: every command, route and call on the same lww keys is linearizable',
+    faults: ['kill', 'cut', 'pause', 'add', 'remove'],
+    run: keyOrder,
+  },
+
   steady: {
     help: 'no faults: do memory and descriptors grow?',
     async run(cluster, { seconds }) {
@@ -289,6 +296,18 @@ async function conditions(cluster: LoadedCluster, choices: PlanChoices): Promise
   const afterFaults = conditional.acknowledged
   if (!(await succeedsWithin(30_000, async () => conditional.acknowledged >= afterFaults + 50)))
     addViolation(findings, 'conditional writes do not resume after the faults')
+}
+
+/** The faults of the plan `conditions`, with more clients. */
+async function keyOrder(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {
+  const { clients, findings, print } = cluster
+  const seed = choices.random.below(2 ** 31)
+  await using ports = await RealPorts.open(clients.context.target, seed)
+  const order = ports.clients(`${clients.prefix}lww/order/`, seed, 40)
+  order.start()
+  await conditions(cluster, choices).finally(() => order.stop())
+  for (const message of await order.check()) addViolation(findings, message)
+  print(`checked the order of each key: ${JSON.stringify(order.counts)}`)
 }
 
 async function mixed(cluster: LoadedCluster, choices: PlanChoices): Promise<void> {

@@ -17,6 +17,7 @@ import { expiryPlan } from './plans/expiry-plans.js'
 import { grayPlan } from './plans/gray-plans.js'
 import { hasIndexes, withIndexes } from './plans/index-plans.js'
 import { nestingPlan } from './plans/nesting-plans.js'
+import { orderPlan } from './plans/order-plans.js'
 import { withPaths } from './plans/path-plans.js'
 import type { Plan } from './plans/plan.js'
 import { powerPlan } from './plans/power-plans.js'
@@ -39,6 +40,7 @@ const ownPlans = {
   clocks: clockPlan,
   power: powerPlan,
   expiry: expiryPlan,
+  order: orderPlan,
   'bucket-indexes': bucketIndexPlan,
 }
 export const ownPlanNames = Object.keys(ownPlans) as (keyof typeof ownPlans)[]

@@ -28,6 +28,7 @@ import { IndexLoad } from './loads/index-load.js'
 import { ListingLoad } from './loads/listing-load.js'
 import { NestingLoad } from './loads/nesting-load.js'
 import { OperationLog } from './loads/operation-log.js'
+import { OrderLoad } from './loads/order-load.js'
 import { recordsScanned } from './loads/repair-costs.js'
 import { failoverTime, messagesPerOperation, recordBytes } from './loads/request-costs.js'
 import { StrongLoad } from './loads/strong-load.js'
@@ -105,6 +106,7 @@ class SimulationRun {
   #indexes: IndexLoad | undefined
   #collections: CollectionLoad | undefined
   #conditions: ConditionLoad | undefined
+  #order: OrderLoad | undefined
   #expiries: ExpiryLoad | undefined
   #nesting: NestingLoad | undefined
   #bucketIndexes: BucketIndexLoad | undefined
@@ -190,6 +192,7 @@ class SimulationRun {
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
     if (plan.hasBucketIndexes) this.#bucketIndexes = new BucketIndexLoad(world, plan)
+    else if (plan.order) this.#order = new OrderLoad(world, plan)
     else this.#conditions = plan.conditions && new ConditionLoad(world, plan)
     this.#expiries = plan.conditions?.hasExpiryChanges ? new ExpiryLoad(world, plan) : undefined
     this.#nesting = plan.hasNesting ? new NestingLoad(world, plan) : undefined
@@ -248,6 +251,7 @@ class SimulationRun {
     if (this.#clocks !== undefined) world.failures.push(...this.#clocks.check())
     if (this.#changes !== undefined) world.failures.push(...(await this.#changes.check()))
     if (this.#conditions !== undefined) world.failures.push(...(await this.#conditions.check()))
+    if (this.#order !== undefined) world.failures.push(...(await this.#order.check()))
     if (this.#expiries !== undefined) world.failures.push(...(await this.#expiries.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     if (this.#bucketIndexes !== undefined) world.failures.push(...(await this.#bucketIndexes.check()))
@@ -443,7 +447,11 @@ class SimulationRun {
       topology: world.topology,
       violations: [...this.#brokenRules.values(), ...thrown, ...violations, ...this.#excessCosts(history)],
       counts: {
-        operations: this.#conditions?.requests ?? this.#bucketIndexes?.counts.written ?? history.operations.length,
+        operations:
+          this.#order?.counts.answered ??
+          this.#conditions?.requests ??
+          this.#bucketIndexes?.counts.written ??
+          history.operations.length,
         requestMessages: this.#requestMessages,
         ...counts,
         epochs: world.topology?.epoch ?? 0,
@@ -455,6 +463,7 @@ class SimulationRun {
         ...(this.#indexes && prefixed('indexes', this.#indexes.counts)),
         ...(this.#collections && prefixed('collections', this.#collections.counts)),
         ...(this.#conditions && prefixed('conditions', this.#conditions.counts)),
+        ...(this.#order && prefixed('order', this.#order.counts)),
         ...(this.#expiries && prefixed('expiries', this.#expiries.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
         ...(this.#bucketIndexes && prefixed('bucketIndexes', this.#bucketIndexes.counts)),

@@ -7,6 +7,7 @@ import { plans as collectionPlans } from '../plans/collection-plans.js'
 import { conditionPlan } from '../plans/condition-plans.js'
 import { expiryPlan } from '../plans/expiry-plans.js'
 import { nestingPlan } from '../plans/nesting-plans.js'
+import { orderPlan } from '../plans/order-plans.js'
 import { powerPlan } from '../plans/power-plans.js'
 import { simulationRun } from '../simulation-run.js'
 
@@ -20,14 +21,16 @@ const plans = {
   conditionPlan,
   expiryPlan,
   nestingPlan,
+  orderPlan,
   powerPlan,
 }
 
-const { seed: first, seeds, faults, violation, plan } = JSON.parse(process.argv[2]!)
+const { seed: first, seeds, faults, violation, plan, protocol } = JSON.parse(process.argv[2]!)
 for (const seed of seeds ?? Array.from({ length: seedsMax }, (_, i) => first + i)) {
-  const { violations } = await simulationRun(plans[plan as keyof typeof plans](seed, faults), {
-    cluster: caskadeCluster,
-  })
+  const { violations } = await simulationRun(
+    { protocol, ...plans[plan as keyof typeof plans](seed, faults) },
+    { cluster: caskadeCluster },
+  )
   if (!violations.some(({ checker, message }) => checker === 'invariants' || new RegExp(violation).test(message)))
     continue
   console.log(seed)

@@ -27,8 +27,8 @@ export const clockBugs: readonly ClockBug[] = [
   {
     title: 'a batch computes its expiry times before it waits for a peer',
     file: 'multi-master-route.js',
-    text: 'isKnown ? write :',
-    instead: 'true ? write :',
+    text: 'if (isKnown)',
+    instead: 'if (true)',
     violation: 'clocks: record: batch',
   },
   {

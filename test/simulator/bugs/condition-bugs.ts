@@ -1,5 +1,6 @@
 /* Deliberate bugs in conditional writes, which span the server and the cluster. See `chaos/bug-main.ts`. */
 
+import { lowestProtocol } from '@caskade/cluster/internal'
 import type { WriteFault } from '../faults/targeted.js'
 import type { Plan } from '../plans/plan.js'
 
@@ -10,6 +11,8 @@ interface ConditionBug {
   readonly instead: string
   /** The search begins with this seed, which has found the bug before. */
   readonly seed: number
+  /** Set for a bug in code that runs only until an upgrade is finished. */
+  readonly protocol?: number
   /** Selects the plans to search, if only few can show the bug. */
   readonly suits?: (plan: Plan) => boolean
 }
@@ -63,6 +66,7 @@ export const conditionBugs: readonly ConditionBug[] = [
     text: 'const isConditional = write.conditional !== undefined ||',
     instead: 'write.conditional = undefined; const isConditional =',
     seed: 10,
+    protocol: lowestProtocol,
   },
   {
     title: 'the writes of one key do not wait for each other',

@@ -60,6 +60,7 @@ function topologyOf(plan: Plan): Topology {
     partitions,
     buckets,
     settings: { ...defaultSettings, replicas },
+    protocol: plan.protocol,
   })
   // In zones the placement is the real one.
   const claimOf = (replicaCount: number) =>

@@ -15,7 +15,7 @@ export interface LeaderStall {
 /** Up to this long, a stall changes no leader. */
 export const shortStallMsMax = 1200
 
-/** A key's leader stalls in the middle of a conditional write. Only `expiry-plans.ts` has this fault. */
+/** A key's leader stalls in the middle of a conditional write. Only plans that aim at such writes have this fault. */
 export const leaderStalled = defineFault<LeaderStall>({
   name: 'leader-stalled',
   durationMaxMs: 1,

@@ -139,7 +139,7 @@ export interface WriteFault {
   readonly clockAheadMs: number
 }
 
-/** A node fails between the read and the write of a conditional write. Only `condition-plans.ts` has this fault. */
+/** A node fails between the read and the write of a conditional write. Only plans that aim at such writes have this fault. */
 export const failureInWrite = defineFault<WriteFault>({
   name: 'failure-in-write',
   durationMaxMs: 1,

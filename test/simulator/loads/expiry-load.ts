@@ -1,3 +1,4 @@
+import { gates } from '@caskade/cluster/internal'
 import { type CounterOperation, checkCounters } from '@caskade/cluster/internal/checking'
 import type { SeededRandom } from '@caskade/engine/testing'
 import type { SimulatedServer } from '@caskade/server/simulated'
@@ -45,9 +46,11 @@ export class ExpiryLoad {
   readonly #counters = new Map<string, Counter>()
   readonly #violations: string[] = []
   readonly #isCalm: boolean
+  readonly #hasRevisions: boolean
   #isStopped = false
 
-  constructor(world: World, { conditions, faults }: Plan) {
+  constructor(world: World, { conditions, faults, protocol = gates.oneOrder.protocol }: Plan) {
+    this.#hasRevisions = protocol >= gates.oneOrder.protocol
     this.#world = world
     this.#isCalm = faults.length === 0
     this.#random = randomStream(world.options.seed, 'expiries')
@@ -137,12 +140,12 @@ export class ExpiryLoad {
       ),
     )
     if (!hasOld) return
-    // The race of docs/reference/guarantees.md#changes-of-expiry.
+    // Until an upgrade is finished, a change of expiry races the plain writes that bypass its stalled leader.
     const overlaps = changes.some(
       (each) => each.invokedAt < answeredAt && (each.outcome === 'unknown' || invokedAt < each.answeredAt),
     )
     const isNearStall = stalls.some(({ fromMs, toMs }) => fromMs < answeredAt && invokedAt < toMs + bypassMs)
-    if (overlaps && isNearStall && !isInShortStall) this.counts.excused++
+    if (!this.#hasRevisions && overlaps && isNearStall && !isInShortStall) this.counts.excused++
     else this.#violations.push(`${key}: a change of expiry has revived the value that was replaced at ${answeredAt}`)
   }
 

@@ -8,7 +8,8 @@ import { conditionPlan } from '../plans/condition-plans.js'
 import { type RunResult, simulationRun } from '../simulation-run.js'
 
 const timeout = 600_000
-const run = (seed: number): Promise<RunResult> => simulationRun(conditionPlan(seed), { cluster: caskadeCluster })
+const run = (seed: number, protocol?: number): Promise<RunResult> =>
+  simulationRun({ ...conditionPlan(seed), protocol }, { cluster: caskadeCluster })
 
 test.for(
   ciCases(
@@ -51,10 +52,14 @@ test('without a majority, a conditional write is refused and does not hold up pl
   expect(await command('SET', 'm:{1}', 'conditional', 'GET')).toBe('$5\r\nplain\r\n')
 })
 
-test.for(ciCases(conditionBugs, 2))('the checks notice that $title', { timeout }, async ({ seed, suits, ...bug }) => {
-  // Every fourth seed has only aimed faults.
-  const aimed = Array.from({ length: 1000 }, (_, i) => seed + 4 * i)
-  const seeds = aimed.filter((each) => suits?.(conditionPlan(each)) ?? true).slice(0, 30)
-  const search = { seeds, plan: 'conditionPlan', violation: '^\\w+:\\{\\d+\\}\\w+: .*\\n' }
-  expect((await run(await seedWithBug(bug, search))).violations).toEqual([])
-})
+test.for(ciCases(conditionBugs, 2))(
+  'the checks notice that $title',
+  { timeout },
+  async ({ seed, suits, protocol, ...bug }) => {
+    // Every fourth seed has only aimed faults.
+    const aimed = Array.from({ length: 1000 }, (_, i) => seed + 4 * i)
+    const seeds = aimed.filter((each) => suits?.(conditionPlan(each)) ?? true).slice(0, 30)
+    const search = { seeds, plan: 'conditionPlan', protocol, violation: '^\\w+:\\{\\d+\\}\\w+: .*\\n' }
+    expect((await run(await seedWithBug(bug, search), protocol)).violations).toEqual([])
+  },
+)

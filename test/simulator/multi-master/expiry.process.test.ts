@@ -9,7 +9,7 @@ const timeout = 600_000
 const run = (seed: number): Promise<RunResult> => simulationRun(expiryPlan(seed), { cluster: caskadeCluster })
 const seeds = Array.from({ length: 12 }, (_, i) => i + 1)
 
-test.for(ciCases(seeds, 0, 2))(
+test.for(ciCases(seeds, 0, 2, 4))(
   'changes of expiry revive no value, lose no count and leave no counter without an expiry: seed %i',
   { timeout },
   async (seed) => {
@@ -21,6 +21,7 @@ test.for(ciCases(seeds, 0, 2))(
   },
 )
 
+const oldSeeds = [5, 6, 13, 14, 21, 22, 29, 30]
 const bugs = [
   {
     title: 'a change of expiry is a plain write with a new timestamp',
@@ -29,23 +30,34 @@ const bugs = [
     instead: 'undefined',
     also: [{ file: 'replication/minter.js', text: 'write.ifVersion > 0', instead: 'false' }],
     violation: '^lww.*(revived|counter)',
+    seeds,
   },
   {
-    title: 'replicas accept a change of expiry that has missed a write',
+    title: 'a change of expiry is no revision',
+    file: 'conditional-leader.js',
+    text: 'hasOneOrder && isRevision(write, fetched)',
+    instead: 'false',
+    violation: 'revived',
+    seeds: [1, 2, 3, 9, 10, 11, 17, 18, 19],
+  },
+  {
+    title: 'at the lowest protocol, replicas accept a change of expiry that has missed a write',
     file: 'replication/replica.js',
     text: 'refusesRewrite(local.record, record)',
     instead: 'false',
     violation: '^siblings.*revived',
+    seeds: oldSeeds,
   },
   {
-    title: 'DEL replaces only the siblings that it has read',
+    title: 'at the lowest protocol, DEL replaces only the siblings that it has read',
     file: 'quorum-run.js',
     text: 'fetched.result === undefined || this.#canReplaceAll(bucket)',
     instead: 'fetched.result === undefined',
     violation: '^siblings.*revived',
+    seeds: oldSeeds,
   },
 ]
 
-test.for(ciCases(bugs, 2))('the checks notice that $title', { timeout }, async ({ violation, ...bug }) => {
+test.for(ciCases(bugs, 3))('the checks notice that $title', { timeout }, async ({ violation, seeds, ...bug }) => {
   expect((await run(await seedWithBug(bug, { seeds, plan: 'expiryPlan', violation }))).violations).toEqual([])
 })

@@ -1,3 +1,4 @@
+import { lowestProtocol } from '@caskade/cluster/internal'
 import type { Bucket } from '@caskade/cluster/internal/checking'
 import type { PlannedFault } from '../faults/fault.js'
 import { type LeaderStall, leaderStalled, shortStallMsMax } from '../faults/stalls.js'
@@ -7,11 +8,12 @@ import type { Plan } from './plan.js'
 
 /**
  * Changes of expiry race increments, deletions and replacements in one partition. By the seed modulo 4, its leader has no
- * fault (0), stalls briefly (1 and 2), or stalls and crashes for long enough to be replaced (3).
+ * fault (0), stalls briefly (1 and 2), or stalls and crashes for long enough to be replaced (3). Seeds 5 to 7 of
+ * every 8 have the lowest protocol, which has no revisions.
  */
 export function expiryPlan(seed: number): Plan {
   const random = randomStream(seed, 'expiry plan')
-  const { repair: _, ...base } = conditionPlan(4 * seed)
+  const base = conditionPlan(4 * seed)
   const n = base.replicas
   const majority = (n >> 1) + 1
   const buckets: Bucket[] = [
@@ -37,6 +39,9 @@ export function expiryPlan(seed: number): Plan {
     syncMs: [0.1, 2],
     clockErrorsMs: [],
     clockDrift: 0,
+    // The default grace period, which lets a revision keep the timestamp of a recent write.
+    repair: { repairIntervalMs: 4000, tombstoneGraceMs: 60_000 },
+    ...(seed % 8 > 4 && { protocol: lowestProtocol }),
     conditions: { ...base.conditions!, buckets, tags: [tag], pauseMs: 1000, timeoutMs: 5000, hasExpiryChanges: true },
     faults,
     features: [`replicas ${n}`, ...faults.map(({ details }) => JSON.stringify(details))],

@@ -68,6 +68,18 @@ export interface ConditionsPlan {
   readonly timeoutMs: number
 }
 
+/** Clients send every kind of request to the same keys. */
+export interface OrderPlan {
+  /** The periods in which they do. */
+  readonly periodsMs: readonly (readonly [fromMs: number, toMs: number])[]
+  /** See `OrderOptions`. */
+  readonly plainShare: number
+  /** After this time, keys are used again. */
+  readonly restMs: number
+  /** The most by which a clock is wrong. */
+  readonly skewMs: number
+}
+
 /** The history publishes the changes of the multi-master buckets. Their keys begin with the bucket's name. */
 export interface ChangesPlan {
   /** The times at which the history is switched. It is on after the last one. */
@@ -124,6 +136,10 @@ export interface Plan {
   readonly hasNesting?: boolean
   /** With `conditions`: its buckets get plain writes and index queries, in place of conditional writes. */
   readonly hasBucketIndexes?: boolean
+  /** With `conditions`: takes the place of its load. */
+  readonly order?: OrderPlan
+  /** The cluster's protocol. Absent: the highest. */
+  readonly protocol?: number | undefined
   /** Takes the place of the loads of strong partitions. */
   readonly changes?: ChangesPlan
   /** With `changes`: clients use the buckets through the router, with the buckets' names as prefixes. */

@@ -19,6 +19,7 @@ export interface StoredWrite {
   readonly key: string
   readonly storedKey: Uint8Array
   readonly partition: number
+  /** Its entry in the record's history. A revision has one too, although its sibling keeps the dot of its origin. */
   readonly actor: number
   readonly counter: number
   /** When the first node stored it. */
@@ -43,7 +44,9 @@ export class WriteWatch {
   /** For each bucket, the time of the latest reset that its readers get. Earlier writes need no event either. */
   readonly #resetAtMs = new Map<string, number>()
   readonly #world: World
-  readonly #mintedAtMs = new Map<string, number>()
+  readonly #minted = new Map<string, Pick<StoredWrite, 'actor' | 'counter' | 'mintedAtMs'>>()
+  /** By key: all that any node has stored. */
+  readonly #seen = new Map<string, VersionVector>()
   readonly #stored = new Map<SimulatedNode, Map<string, StoredWrite>>()
   /** By key: all that its published states have seen. */
   readonly #published = new Map<string, VersionVector>()
@@ -87,14 +90,18 @@ export class WriteWatch {
       if (key.startsWith(probeKeyPrefix)) return
       const { nowMs, trace } = world
       this.buckets.set(key, world.topology!.buckets.find(({ number }) => number === bucketOfKey(storedKey))!.name)
-      for (const { actor, counter, tombstone, value, stampMs } of decodeRecord(record).siblings) {
-        const name = `${key} ${actor} ${counter}`
+      const { history, siblings } = decodeRecord(record)
+      const seen = this.#seen.get(key) ?? []
+      this.#seen.set(key, joinVectors(seen, history))
+      for (const { actor, counter, tombstone, value, stampMs, revisedAt } of siblings) {
+        const name = `${key} ${actor} ${counter} ${revisedAt?.stampMs} ${revisedAt?.stampLogical}`
         const text = `${key} = ${tombstone ? 'deleted' : textOf(value).slice(0, 30)} @${stampMs}`
-        const mintedAtMs = this.#mintedAtMs.get(name) ?? nowMs
-        this.#mintedAtMs.set(name, mintedAtMs)
+        const minted = this.#minted.getOrInsertComputed(name, () => ({
+          ...(revisedAt === undefined ? { actor, counter } : newEntry(history, seen)),
+          mintedAtMs: nowMs,
+        }))
         if (trace.isLogged) trace.log(nowMs, `node ${node.index} stores ${text}`)
-        if (!writes.has(name))
-          writes.set(name, { key, storedKey, partition, actor, counter, mintedAtMs, storedAtMs: nowMs, text })
+        if (!writes.has(name)) writes.set(name, { key, storedKey, partition, ...minted, storedAtMs: nowMs, text })
       }
     }
   }
@@ -113,6 +120,13 @@ export class WriteWatch {
       this.#published.set(key, joinVectors(this.#published.get(key) ?? [], decodeContext(multiMaster.context).history))
     }
   }
+}
+
+/** Returns the entry that a minter has just added to a history. An entry for its folded epochs would come before it. */
+function newEntry(history: VersionVector, seen: VersionVector): Pick<StoredWrite, 'actor' | 'counter'> {
+  const at = history.findLastIndex((actor, i) => i % 2 === 0 && !covers(seen, actor, history[i + 1]!))
+  if (at < 0) throw new Error('a new revision has no new entry in its history')
+  return { actor: history[at]!, counter: history[at + 1]! }
 }
 
 function has({ disk }: SimulatedNode, { partition, storedKey, actor, counter }: StoredWrite): boolean {

@@ -158,7 +158,7 @@ export class SimulatedServer {
       scripts: new InterruptedScripts(() => node, new StoreClock(clock), random),
       newScriptCaller: () => new ScriptSession(node),
       traffic: { isWatched: false },
-      notifications: { isOn: false },
+      notifications: { isOn: false, observe: unobserved },
       log() {},
     } as unknown as RespNode
     const waiters = new Waiters(() => node, new KeySubscriptions(localMember))

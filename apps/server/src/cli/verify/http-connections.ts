@@ -9,10 +9,10 @@ const accept = [404, 409, 500, 503, 507]
 
 /** Connections to the HTTP ports of all nodes. */
 export class HttpConnections {
-  readonly #context: LoadContext
+  readonly #context: Pick<LoadContext, 'target' | 'late'>
   readonly #clients = new Map<string, NodeClient>()
 
-  constructor(context: LoadContext) {
+  constructor(context: Pick<LoadContext, 'target' | 'late'>) {
     this.#context = context
   }
 

@@ -20,10 +20,10 @@ const connectMsMax = 2000
 
 /** A pool of connections to the Redis ports of all nodes. Each connection is used by one caller at a time. */
 export class RespConnections {
-  readonly #context: LoadContext
+  readonly #context: Pick<LoadContext, 'target' | 'random' | 'late'>
   readonly #idle = new Map<number, Connection[]>()
 
-  constructor(context: LoadContext) {
+  constructor(context: Pick<LoadContext, 'target' | 'random' | 'late'>) {
     this.#context = context
   }
 
