@@ -4,6 +4,7 @@ import { RespClient } from '@caskade/loadgen/testing'
 import { RespServer, Router } from '@caskade/server/simulated'
 import { expect, onTestFinished } from 'vitest'
 import { collectionPlan } from '../plans/collection-plans.js'
+import type { Plan } from '../plans/plan.js'
 import { Trace } from '../world/trace.js'
 import { modelDisk, World } from '../world/world.js'
 import { caskadeCluster } from './caskade-cluster.js'
@@ -37,9 +38,9 @@ export async function directory(): Promise<Deployment> {
   }
 }
 
-export async function cluster(seed = 1, nodes = 3): Promise<Deployment & { world: World }> {
+export async function cluster(seed = 1, nodes = 3, repair?: Plan['repair']): Promise<Deployment & { world: World }> {
   const drawn = collectionPlan(seed, [])
-  const plan = { ...drawn, nodes, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
+  const plan = { ...drawn, ...(repair && { repair }), nodes, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
   const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
   const world = new World({
     seed,

@@ -10,7 +10,8 @@ const timeout = 120_000
 const keys = [1, 2, 3, 4, 5, 6].map((tag) => `m:{${tag}}`)
 
 async function withKeys(settings: { n?: number; r?: number; w?: number; rule?: 'lww' | 'siblings' }) {
-  const deployment = await cluster()
+  // With the default grace period, a change of expiry loses to the unseen writes of the last 15 seconds.
+  const deployment = await cluster(1, 3, { tombstoneGraceMs: 60_000 })
   await deployment.use(({ clusterParts }) =>
     clusterParts!.bucketSettings.put('m:', { kind: 'multi-master', ...settings }),
   )
