@@ -40,7 +40,13 @@ export async function directory(): Promise<Deployment> {
 
 export async function cluster(seed = 1, nodes = 3, repair?: Plan['repair']): Promise<Deployment & { world: World }> {
   const drawn = collectionPlan(seed, [])
-  const plan = { ...drawn, ...(repair && { repair }), nodes, replicas: 3, strong: { ...drawn.strong!, owners: 3, config: {} } }
+  const plan = {
+    ...drawn,
+    ...(repair && { repair }),
+    nodes,
+    replicas: 3,
+    strong: { ...drawn.strong!, owners: 3, config: {} },
+  }
   const times = { latencyMs: [1, 3], syncMs: [1, 3] } as const
   const world = new World({
     seed,

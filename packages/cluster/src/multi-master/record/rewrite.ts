@@ -1,4 +1,4 @@
-import type { ConditionalMint } from '../../port/client-request.js'
+import type { ConditionalMint, Stamp } from '../../port/client-request.js'
 import type { Resolution } from '../../port/resolution.js'
 import { compareStamps, logicalMax } from '../causality/hybrid-clock.js'
 import { decodeContext } from './context-format.js'
@@ -21,9 +21,14 @@ export function isRewriteOf(record: Uint8Array, value: Uint8Array, wallMs: numbe
 }
 
 /** Returns the lowest timestamp that a rewrite without a leader can have: just above what it has seen, or the floor. */
-export function lowestMint(seen: Uint8Array, context: Uint8Array | undefined, floorMs: number): ConditionalMint {
+export function lowestMint(
+  seen: Uint8Array,
+  context: Uint8Array | undefined,
+  floorMs: number,
+  revisedAt?: Stamp,
+): ConditionalMint {
   const { stampMs, stampLogical } = [
-    decodeContext(seen),
+    revisedAt ?? decodeContext(seen),
     decodeContext(context ?? seen),
     { stampMs: floorMs, stampLogical: 0 },
   ].reduce((a, b) => (compareStamps(a.stampMs, a.stampLogical, b.stampMs, b.stampLogical) < 0 ? b : a))

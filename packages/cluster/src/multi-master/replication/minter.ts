@@ -346,12 +346,12 @@ export class Minter {
   /** Keeps a rewrite that no leader has ordered from winning against the writes that this replica has not seen. */
   #withLowestStamp(key: Uint8Array, write: ClientWrite, base: Uint8Array, now: Now): ClientWrite {
     const { clock, local } = this.#deps
-    const floorMs = Math.max(clock.floorMs, clock.fenceMs + 1, local.watermarks.fencedMs + 1)
-    const seen = contextOf(key, base)
-    if (!hasOneOrder(this.#deps)) return { ...write, conditional: lowestMint(seen, write.context, floorMs) }
-    const { origin, latest } = foundWriteOf(base, requestTimeOf(now))
-    const stampMs = Math.max(Math.floor(requestTimeOf(now)), floorMs, latest.stampMs + 1)
-    return { ...write, conditional: { stampMs, stampLogical: 0, repairedMs: 0, seen, origin } }
+    const found = hasOneOrder(this.#deps) ? foundWriteOf(base, requestTimeOf(now)) : undefined
+    // The timestamp of a revision must be above the fences too.
+    const aboveFencesMs = Math.max(clock.fenceMs, local.watermarks.fencedMs) + 1 + (found ? local.revisionLagMs : 0)
+    const floorMs = Math.max(clock.floorMs, aboveFencesMs)
+    const lowest = lowestMint(contextOf(key, base), write.context, floorMs, found?.latest)
+    return { ...write, conditional: found ? { ...lowest, origin: found.origin } : lowest }
   }
 
   /**

@@ -262,8 +262,8 @@ describe('a revision', () => {
   })
 
   test.each([
-    ['B1 | B1=v@960', 'A2 B1 | B1=v@960^1000~5000'],
-    ['B2 | B1=v@960^1200.7', 'A2 B2 | B1=v@1101^1201~5000'],
+    ['B1 | B1=v@960', 'A2 B1 | B1=v@960^960.1~5000'],
+    ['B2 | B1=v@960^1200.7', 'A2 B2 | B1=v@1100.8^1200.8~5000'],
   ])('is what a change of the expiry of %s becomes without a leader', (stored, expected) => {
     const rig = new Rig().put({ k: stored }, defaultBucket)
     expect(rig.start({ ifVersion: recordVersion(recordOf(stored), 1000), expiresAt: 5000 })).toEqual(copies(expected))
