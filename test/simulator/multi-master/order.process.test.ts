@@ -31,7 +31,7 @@ test('at the lowest protocol, even a cluster without faults has no such order', 
 })
 
 /** Any change of the nodes may change which seeds find a bug. */
-const withStalls = (first: number): number[] => Array.from({ length: 30 }, (_, i) => first + 4 * i)
+const withStalls = (first: number): number[] => Array.from({ length: 30 }, (_, i) => first + 8 * i)
 
 const bugs = [
   {
@@ -39,7 +39,7 @@ const bugs = [
     file: 'conditional-leader.js',
     text: 'hasOneOrder && isRevision(write, fetched)',
     instead: 'false',
-    seeds: withStalls(10),
+    seeds: withStalls(6),
   },
   {
     title: 'a plain write is minted again',

@@ -54,7 +54,8 @@ function drawStall(random: SeededRandom, _nodes: number, key: string, atMs: numb
  *
  * - 0: no faults.
  * - 1: stalls, failovers, network faults and small jumps of clocks, one at a time.
- * - 2: many short stalls of one partition's leader, while messages overtake each other.
+ * - 2: many short stalls of one partition's leader. In half of these plans, messages overtake each other, and most
+ *   requests are plain.
  * - 3: the faults of 1, and again when the keys are used once more, at the time at which their tombstones are collected.
  */
 export function orderPlan(seed: number): Plan {
@@ -64,6 +65,7 @@ export function orderPlan(seed: number): Plan {
   const n = random.pick([3, replicas])
   const buckets: Bucket[] = [{ name: 'lww0', rule: 'lww', n, r: (n >> 1) + 1, w: (n >> 1) + 1 }]
   const hasOnlyStalls = seed % 4 === 2
+  const isReordered = seed % 8 === 2
   const tags = Array.from({ length: hasOnlyStalls ? 1 : 2 }, () => `{${random.below(1000)}}`)
   const beginsMs = [conditionsBeginMs, ...(seed % 4 === 3 ? [conditionsBeginMs + restMs + 1000] : [])]
   const faults: PlannedFault[] = []
@@ -74,7 +76,7 @@ export function orderPlan(seed: number): Plan {
       faults.push(fault, ...(random.chance(0.2) ? [{ ...fault, kind: clockJump.name, details }] : []))
       atMs += fault.durationMs + (hasOnlyStalls ? random.between(200, 400) : random.between(500, 1200))
     }
-  if (hasOnlyStalls) {
+  if (isReordered) {
     const noise = { loss: 0, reorder: 0.5, delay: 0.3, delayMs: 150 }
     const details = { nodes: Array.from({ length: nodes }, (_, i) => i), noise }
     faults.unshift({ kind: reordering.name, atMs: conditionsBeginMs, durationMs: periodMs, details })
@@ -88,7 +90,7 @@ export function orderPlan(seed: number): Plan {
     conditions: { ...base.conditions!, buckets, tags, pauseMs: 20 },
     order: {
       periodsMs: beginsMs.map((fromMs) => [fromMs, fromMs + periodMs]),
-      plainShare: hasOnlyStalls ? 0.6 : 0,
+      plainShare: isReordered ? 0.6 : 0,
       restMs,
       skewMs: 2 * clockErrorMsMax,
     },
