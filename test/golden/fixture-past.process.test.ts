@@ -11,7 +11,7 @@ import { Runner, scratch } from '../backup/runner.js'
 import { changesUpTo, type StreamedChange } from '../support/change-stream.js'
 import { recordsOfServer, recordsOfStore, type StoredRecords } from '../support/stored-records.js'
 import { type FixturePast, readCollectionsAndIndexes } from './fixture-features.js'
-import { configsOf, type Fixture, fixtures, hasHistory, unpack } from './fixture-nodes.js'
+import { configsOf, type Fixture, fixtures, hasHistory, releasedProtocolOf, unpack } from './fixture-nodes.js'
 
 // The cursors and backup targets of released programs go on working.
 
@@ -93,7 +93,10 @@ describe.each(fixtures.filter(hasHistory))('$name', (fixture) => {
       await finishUpgrade()
       await runner.reach(wallMsOf(await put('after')))
       await runner.stop()
-      if (isUnbroken) expect([runner.count('gap'), (await listBackup(path)).bases]).toEqual([0, before.bases])
+      // The migration resets buckets whose changes the history lacks, and the runner may already have their new base.
+      const hasReset = fixture.nodes > 1 && releasedProtocolOf(fixture) < 10
+      const bases = (await listBackup(path)).bases.slice(0, hasReset ? before.bases.length : undefined)
+      if (isUnbroken) expect([runner.count('gap'), bases]).toEqual([0, before.bases])
       expect(await restored(path, key)).toEqual(await recordsOfServer(client))
       expect(await restored(path, key, before.spans[0]!.to)).toEqual(new Map(past.records))
     }

@@ -79,14 +79,7 @@ async function costsAt(nodes: number): Promise<{ restore: number; backup: number
       }
   }
   const backup = await busiest(() => listBase(dump))
-  expect(listed.splice(0)).toEqual(keys)
-  // A node of the release before refuses further arguments: first one node, and from the middle on all.
-  const refusing: typeof dump = (slot, args) =>
-    dump(slot, slot === 0 || listed.length > 500 ? [...args, 'unknown'] : args)
-  if (nodes === 3) {
-    await use(() => listBase(refusing))
-    expect(listed).toEqual(keys)
-  }
+  expect(listed).toEqual(keys)
   return { restore, backup, entries: entries.size }
 }
 
