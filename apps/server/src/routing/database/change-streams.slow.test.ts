@@ -289,7 +289,8 @@ describe('multi-master keys', () => {
     })
     expect(await attempt(`watch --since ${oldest} --limit 1`)).toEqual({
       code: 0,
-      out: expect.stringMatching(/put {2}cart:ada {2}tea\n$/),
+      // The key's first state may have been replaced before it was published.
+      out: expect.stringMatching(/put {2}cart:ada {2}(tea|2 siblings.*\n {2}milk\n {2}tea)\n$/),
       err: '',
     })
     expect((await attempt(`watch --prefix cat --since ${oldest} --limit 1`)).err).toBe('')
