@@ -324,13 +324,13 @@ test('an isolated node refuses conditional writes, and still deletes and sets ex
   await using split = await createTestCluster({ nodes: 3, partitions: 4, config: { requestTimeoutMs: 1500 } })
   const [alone, other] = [bucketClient(split.node(3)), bucketClient(split.node(1))]
   const patiently = { timeout: 60_000 }
-  // Redis commands use the bucket's quorums, and both are 1 only if N is.
-  for (const [prefix, n] of Object.entries({ 'm:': 3, 'one:': 1 }))
-    await expect.poll(async () => (await other.create(prefix, { n })).body.state, patiently).toBe('active')
+  // Redis commands use the bucket's quorums.
+  for (const [prefix, quorums] of Object.entries({ 'm:': { n: 3 }, 'one:': { n: 1 }, 'small:': { n: 3, r: 1, w: 1 } }))
+    await expect.poll(async () => (await other.create(prefix, quorums)).body.state, patiently).toBe('active')
   const local = range(100)
     .map((i) => `one:${i}`)
     .find((key) => split.leaderOf(key) === split.node(3))!
-  for (const key of ['m:a', 'm:b', local])
+  for (const key of ['m:a', 'm:b', 'small:a', local])
     await expect.poll(async () => (await other.set(`${key}?consistency=all`, 1)).status, patiently).toBe(200)
   split.partition(3)
   // An isolated node closes a connection that has got TRYAGAIN.
@@ -354,5 +354,7 @@ test('an isolated node refuses conditional writes, and still deletes and sets ex
   expect(partly.body.error.message).toMatch(
     /^1 of the batch's 2 multi-master keys failed, and the remaining keys may have been/,
   )
-  expect(await send(`EXPIRE ${local} 500`, `GET ${local}`, `DEL ${local}`)).toEqual([':1', '1', ':1'])
+  expect(await send(`EXPIRE ${local} 500`, `GET ${local}`, 'DEL small:a')).toEqual([':1', '1', ':1'])
+  // One replica of one is a majority, so this deletion is a conditional write.
+  expect(await send(`DEL ${local}`)).toEqual([expect.stringMatching(/^-TRYAGAIN/)])
 })

@@ -56,7 +56,7 @@ async function measuredCluster(nodes: number) {
 
 /** Restores the records and lists a base. */
 async function costsAt(nodes: number): Promise<{ restore: number; backup: number; entries: number }> {
-  const { routers, use, leaders, atLeader, busiest, dump } = await measuredCluster(nodes)
+  const { routers, leaders, atLeader, busiest, dump } = await measuredCluster(nodes)
   const restore = await busiest(async () => {
     const { bytes, commands } = loadCommands(list, leaders())
     const replies = commands

@@ -3,7 +3,7 @@ import { inTurns, type TaskStatus } from '@caskade/engine/internal'
 import { estimatedKeys } from '../keyspace/database-sizes.js'
 import { residentMemoryBytes } from '../resident-memory.js'
 import { storeStats } from '../routing/member/store-stats.js'
-import { localBucketKeys } from '../routing/multi-master/key-estimate.js'
+import { localBucketKeys, withoutReservations } from '../routing/multi-master/key-estimate.js'
 import type { Router } from '../routing/router.js'
 import { type TransitWarning, transitWarnings } from '../tls/transit-warnings.js'
 import { version } from '../version.js'
@@ -35,7 +35,7 @@ export async function nodeStatus(node: ReportedNode): Promise<object> {
     residentMemoryBytes: residentMemoryBytes(),
     store: {
       ...storeStats(store, node.localMember),
-      keysEstimate: await inTurns(router.runtime, estimatedKeys(store)),
+      keysEstimate: withoutReservations(await inTurns(router.runtime, estimatedKeys(store)), store, node.localMember),
     },
     ...(node.localMember?.buckets?.multiMaster.length && {
       bucketKeysEstimate: await inTurns(router.runtime, localBucketKeys(router.clusterParts)),

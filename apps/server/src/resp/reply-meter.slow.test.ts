@@ -5,10 +5,10 @@ import { postponed } from '../redis/command.js'
 import { InFlightScripts } from '../redis/execution/in-flight-scripts.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
 import { PipelineGroup } from '../redis/execution/pipeline-group.js'
+import { StrongKeysCommand } from '../redis/execution/strong-keys-command.js'
 import { ReplyTooLargeError, ReplyWriter } from '../redis/reply-writer.js'
 import { MultiMaster } from '../routing/multi-master/multi-master.js'
 import { MultiMasterRoute } from '../routing/multi-master-route.js'
-import { Router } from '../routing/router.js'
 import { Partitions } from '../routing/strong/partitions.js'
 import { StrongRoute } from '../routing/strong-route.js'
 import { createTestCluster, type TestCluster } from '../test-cluster/index.js'
@@ -178,9 +178,9 @@ const routes = [
     bad: 'SUNIONSTORE b c a',
   },
   {
-    route: 'split',
+    route: 'many strong keys',
     at: follower,
-    via: [Router, 'split'] as const,
+    via: [StrongKeysCommand, 'submit'] as const,
     good: [`DEL ${manyKeys}`],
     bad: `DEL ${manyKeys}`,
     fault: failAllParts,

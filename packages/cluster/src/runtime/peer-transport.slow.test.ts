@@ -233,7 +233,7 @@ test('a frame that is announced too long ends the connection before it takes mem
   const ended = new Promise((resolve) => socket.on('close', resolve).resume())
   socket.write(Buffer.from([1, 0, 0, 32]))
   await ended
-  const reason = expect.stringContaining('a frame must have 1 to 33554432 bytes, got 33554433')
+  const reason = expect.stringContaining('a frame must have 1 to 536870912 bytes, got 536870913')
   expect(a.events).toEqual([['peer-refused', { address: '0000000000000009', reason }]])
 })
 

@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs'
 import { storeStats } from '../../routing/member/store-stats.js'
+import { withoutReservations } from '../../routing/multi-master/key-estimate.js'
 import { kind } from '../../routing/request/operation-kinds.js'
 import { BigKeys } from './big-keys.js'
 import { BucketKeyCount } from './bucket-key-count.js'
@@ -127,9 +128,9 @@ function totalsOf({ env, resp, traffic }: LiveSources): Totals {
 }
 
 function storageOf({ store, localMember, config }: LiveSources, bucketKeys: number | undefined): Storage {
-  const { keysEstimate: keys, sequence, diskBytes, writesRefused, details } = storeStats(store, localMember)
+  const { keysEstimate, sequence, diskBytes, writesRefused, details } = storeStats(store, localMember)
   return {
-    keys,
+    keys: withoutReservations(keysEstimate, store, localMember),
     bucketKeys,
     wasWritten: sequence > 0 || (bucketKeys ?? 0) > 0,
     diskBytes,

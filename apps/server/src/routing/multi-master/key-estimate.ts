@@ -1,4 +1,5 @@
-import { CorruptionError } from '@caskade/engine'
+import { reservationKeys } from '@caskade/cluster/internal'
+import { CorruptionError, type Store } from '@caskade/engine'
 import { Pause, type Steps } from '@caskade/engine/internal'
 import type { LocalMember } from '../member/local-member.js'
 import type { BucketKeys } from './bucket-keys.js'
@@ -48,4 +49,21 @@ export function* clusterBucketKeys(deps: EstimateDeps | undefined): Steps<number
   const n = Math.max(0, ...(buckets?.multiMaster ?? []).map(({ replication }) => replication.n))
   const held = claim.filter((owners) => owners.slice(0, n).includes(node.member)).length
   return held === 0 ? 0 : (local * claim.length) / held
+}
+
+/**
+ * Returns an estimate of the strong store's keys without the hidden record that conditional writes leave in each
+ * partition. Otherwise a cluster that has only multi-master keys would seem to have strong ones.
+ */
+export function withoutReservations(estimate: number, store: Store, member: LocalMember | undefined): number {
+  if (!member?.buckets?.multiMaster.length) return estimate
+  const keyOf = reservationKeys(member.partitionCount)
+  let count = 0
+  try {
+    for (let partition = 0; partition < member.partitionCount; partition++)
+      if (store.getEntry(keyOf(partition)) !== undefined) count++
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+  }
+  return Math.max(0, estimate - count)
 }

@@ -5,7 +5,7 @@ import type { Bucket } from '../../port/topology.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import type { PackedReads } from '../packed/packed-reads.js'
 import { sameBytes } from '../record/merge-records.js'
-import { unseenSiblings } from '../record/purged-values.js'
+import { unseenWrites } from '../record/purged-values.js'
 import { isReachable, type MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { conditionalQuorum, isQuorum } from '../replication/quorum.js'
 import { replyStatus } from '../replication/reply-status.js'
@@ -334,5 +334,5 @@ export class MarkSender {
  */
 function covers(result: Uint8Array | undefined, own: Uint8Array | undefined, provenMs: number): boolean {
   if (own === undefined || (result !== undefined && sameBytes(result, own))) return true
-  return unseenSiblings(own, result).every(({ stampMs }) => stampMs <= provenMs)
+  return unseenWrites(own, result).every(({ stampMs }) => stampMs <= provenMs)
 }

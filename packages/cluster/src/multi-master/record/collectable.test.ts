@@ -41,6 +41,12 @@ test.each([
   ['A1 B1 | A1=x@2 B1-@1', undefined, false],
   ['A1 B1 | A1=x@2 B1-@1', 'A1 | A1=x@2', true],
   ['A1 B1 | A1-@2 B1=y@1', 'A1 | A1-@2', false],
+  ['A2 | A1=y@1^5', 'A1 | A1=x@1', false],
+  ['A3 | A1=z@1^6', 'A2 | A1=y@1^5', false],
+  ['A3 | A1-@1^6', 'A2 | A1=y@1^5', true],
+  ['A2 B1 | A1=y@1^5', 'A2 | A1=y@1^5', true],
+  ['A2 B1 | A1=y@9^15', 'A1 B1 | B1=x@2', false],
+  ['A2 | A1=y@1^5', 'A2 B1 | B1=x@6', true],
 ])('%s after %s counts as a deletion: %s', (record, before, expected) => {
   expect(isDeletion(recordOf(record), optional(before))).toBe(expected)
 })

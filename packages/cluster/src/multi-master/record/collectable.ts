@@ -1,7 +1,6 @@
-import { covers, emptyVector } from '../causality/version-vector.js'
+import { unseenWrites } from './purged-values.js'
 import { hasVisibleSibling } from './read-record.js'
 import {
-  decodeRecord,
   expiresFlag,
   flagsAt,
   readExpiresAt,
@@ -43,9 +42,7 @@ export function collectableAtMs(record: Uint8Array): number {
  * concurrent values too.
  */
 export function isDeletion(record: Uint8Array, before: Uint8Array | undefined): boolean {
-  const history = before === undefined ? emptyVector : decodeRecord(before).history
-  const added = decodeRecord(record).siblings.filter(({ actor, counter }) => !covers(history, actor, counter))
-  return added.sort(compareWinners).at(-1)?.tombstone !== false
+  return unseenWrites(record, before).sort(compareWinners).at(-1)?.tombstone !== false
 }
 
 /** Whether every sibling's timestamp is at most `throughMs`. */

@@ -1,7 +1,7 @@
-import { covers, emptyVector } from '../causality/version-vector.js'
+import { covers, descends, emptyVector } from '../causality/version-vector.js'
 import { isVisible } from './read-record.js'
 import { decodeRecord, encodeRecord, readSiblingEnd, readStampMs, siblingsAt } from './record-format.js'
-import { compareDots, type Sibling } from './record-state.js'
+import { compareDots, compareWinners, type Sibling } from './record-state.js'
 
 /** A replica's record of a key, and the timestamp up to which that replica has received every write. */
 export interface RepairedRecord {
@@ -29,6 +29,17 @@ export function purgedValues(
 export function unseenSiblings(received: Uint8Array, own: Uint8Array | undefined): Sibling[] {
   const history = own === undefined ? emptyVector : decodeRecord(own).history
   return decodeRecord(received).siblings.filter(({ actor, counter }) => !covers(history, actor, counter))
+}
+
+/** Like `unseenSiblings`, but also returns the revisions that `own` lacks, although it has seen their origins. */
+export function unseenWrites(received: Uint8Array, own: Uint8Array | undefined): Sibling[] {
+  const { history, siblings } = decodeRecord(received)
+  const known = own === undefined ? { history: emptyVector, siblings: [] } : decodeRecord(own)
+  const lacksRevision = (each: Sibling): boolean =>
+    each.revisedAt !== undefined &&
+    !descends(known.history, history) &&
+    !known.siblings.some((other) => compareDots(other, each) === 0 && compareWinners(other, each) >= 0)
+  return siblings.filter((each) => !covers(known.history, each.actor, each.counter) || lacksRevision(each))
 }
 
 /**
