@@ -491,7 +491,10 @@ let processRegistry: Registry | undefined
 function processMetrics(): Registry {
   if (processRegistry === undefined) {
     processRegistry = new Registry()
-    collectDefaultMetrics({ register: processRegistry })
+    // The names of the two utilization metrics break Prometheus's rules, and their timer would wake an idle node.
+    collectDefaultMetrics({ register: processRegistry, eventLoopUtilizationTimeout: 2 ** 31 - 1 })
+    for (const type of ['histogram', 'summary'])
+      processRegistry.removeSingleMetric(`nodejs_eventloop_utilization_${type}`)
     // Remove the gauges whose `_total` suffix Prometheus reserves for counters. They are only sums of other gauges.
     for (const kind of ['handles', 'requests', 'resources'])
       processRegistry.removeSingleMetric(`nodejs_active_${kind}_total`)
