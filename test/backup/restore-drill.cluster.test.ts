@@ -128,9 +128,9 @@ withStore('minio', (s3) => {
     await using store = await openStore(inside('before'), { readOnly: true, encryption })
     expect(headsOf(recordsOfStore(store))).toEqual(heads)
 
-    const { cluster: fresh } = await clusterOf(5, () => ({ encryption }))
+    const { cluster: fresh } = await clusterOf(5, () => ({ encryption, clusterSecret: { secrets: ['a new secret'] } }))
     await restore(moment, '--url', fresh.url)
-    await using client = await connect(urlOf(fresh))
+    await using client = await connect(urlOf(fresh), { user: 'admin', password: 'correct-horse' })
     expect(headsOf(await recordsOfServer(client))).toEqual(heads)
     expect(await valuesAt(clientsOf(fresh.node(3).port))).toEqual(values)
   })
