@@ -6,6 +6,7 @@ import type { Topology } from '../../port/topology.js'
 import { type ConfigPolicyView, canWait, isAlive, nextConfigSteps } from '../../rebalance/partition-config-policy.js'
 import type { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
+import type { LeaderDrain } from './leader-drain.js'
 
 /**
  * Non-urgent partition configuration changes are batched for this many milliseconds times the number of partitions. The
@@ -22,6 +23,7 @@ const proposerTimeoutMs = 2000
 export interface PlannerDeps {
   readonly view: ConfigPolicyView
   readonly pace: PlannedPace
+  readonly drain: LeaderDrain
   readonly propose: Propose
   /** Asks another member to propose these partition configuration changes. */
   readonly forward: (proposer: MemberNumber, steps: readonly ConfigStep[]) => void
@@ -63,7 +65,7 @@ export class LeaderPlanner {
    * called while `isProposing` is true.
    */
   plan(topology: Topology, now: Now): boolean {
-    const { view, pace, forward } = this.#deps
+    const { view, pace, drain, forward } = this.#deps
     const plans = now.monotonicMs >= this.plansAtMs
     if (plans) {
       // Align the planning time with the wall clock, so that all leaders plan at about the same time and their
@@ -73,12 +75,12 @@ export class LeaderPlanner {
     }
     const isUrgent = (step: ConfigStep) => !pace.hasClients || !canWait(topology, view, step)
     const next = nextConfigSteps(topology, view, plans ? pace.steps : 0, this.leaderTransfersMax, pace.leaderTransfers)
-    const own = plans ? next : next.filter(isUrgent)
+    const own = drain.release(topology, plans ? next : next.filter(isUrgent), now.monotonicMs)
     if (own.length > 0) this.#waitsSinceMs = Math.min(this.#waitsSinceMs, now.monotonicMs)
     else if (plans) this.#waitsSinceMs = Number.POSITIVE_INFINITY
     const hasForwardedSteps = this.#pending.size > 0
     for (const step of own) this.#pending.set(step.partition, step)
-    if (this.#pending.size === 0) return false
+    if (this.#pending.size === 0) return drain.isDraining
     const steps = [...this.#pending.values()]
     const proposer = hasForwardedSteps ? view.self : this.#proposer(topology, now)
     // If this member is the proposer, hold its own non-urgent changes until the next call of `plan`. They then share

@@ -511,6 +511,15 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
     return this.#node.leasedSince(partition, now)
   }
 
+  /** Begins a write that a leadership transfer waits for. See `LeaderDrain.beginWrite`. */
+  beginLeaderWrite(partition: number, now: Now): boolean {
+    return this.#reconciler.drain.beginWrite(this.#topology, partition, now.monotonicMs)
+  }
+
+  endLeaderWrite(partition: number): void {
+    this.#reconciler.drain.endWrite(partition)
+  }
+
   /** Whether a partition is available: its leader and a majority of its replicas are considered alive. */
   works(partition: number): boolean {
     return isAvailable(this.#view, this.#topology.rows[partition]!.at(-1)!)

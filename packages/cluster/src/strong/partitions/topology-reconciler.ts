@@ -15,6 +15,7 @@ import { PlannedPace } from '../../rebalance/planned-pace.js'
 import type { Propose } from '../../rebalance/rebalance.js'
 import type { StrongConfig } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
+import { LeaderDrain } from './leader-drain.js'
 import { LeaderPlanner } from './leader-planner.js'
 import type { MemberWatch } from './member-watch.js'
 
@@ -86,6 +87,7 @@ export interface ReconcilerDeps {
 export class TopologyReconciler {
   readonly view: ConfigPolicyView
   readonly pace: PlannedPace
+  readonly drain: LeaderDrain
   readonly #options: ReconcilerOptions
   readonly #members: MemberWatch
   readonly #node: () => ReconciledNode
@@ -118,6 +120,7 @@ export class TopologyReconciler {
     this.#topology = options.topology
     this.#now = options.now
     this.pace = new PlannedPace(options.config)
+    this.drain = new LeaderDrain(self)
     this.view = {
       self,
       fitness,
@@ -135,7 +138,7 @@ export class TopologyReconciler {
         node().isCaughtUp(partition, member) && !this.#hasJustReturned(member) && !fitness?.isStalled(member),
       refuses: (member) => node().refusals.refuses(member),
     }
-    this.#planner = new LeaderPlanner({ view: this.view, pace: this.pace, propose, forward })
+    this.#planner = new LeaderPlanner({ view: this.view, pace: this.pace, drain: this.drain, propose, forward })
   }
 
   /** Adopts a new topology. `MemberWatch` must have adopted it first. */

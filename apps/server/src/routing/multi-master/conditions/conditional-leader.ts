@@ -130,8 +130,15 @@ export class ConditionalLeader {
     }
 
     const batch = new CommandBatch(this.#deps, at, read)
+    const { node } = this.#localMember
+    const strong = node.strong!
+    if (!strong.beginLeaderWrite(partition, node.now)) return handBack(writes)
     const executed = execute(batch, writes)
-    if (executed.length > 0) await this.#commit(batch, executed, partition, stamps, taken)
+    try {
+      if (executed.length > 0) await this.#commit(batch, executed, partition, stamps, taken)
+    } finally {
+      strong.endLeaderWrite(partition)
+    }
     if (!writes[0]!.mayRun()) Object.assign(queue, { retries: 0, readAgeMsMax: defaultNodeConfig.resendIntervalMs })
     // A refused write is retried at once the first time. A postponed script needs another event loop turn.
     else if (queue.retries++ > 0 || executed.length === 0) await pauseBeforeRetry(runtime, queue.retries)

@@ -55,6 +55,8 @@ class Rig {
   leader = 1
   term = 5
   hasLease = true
+  isTransferring = false
+  writesInFlight = 0
   /** The outcomes of the next strong commands. Further ones succeed. */
   readonly journalFaults: Parameters<Asker['answered']>[1][] = []
   reservation: Uint8Array | undefined
@@ -96,6 +98,8 @@ class Rig {
         works: () => !this.isDown,
         leadsSince: () => this.term,
         leasedSince: () => (this.hasLease ? this.term : 0),
+        beginLeaderWrite: () => !this.isTransferring && ++this.writesInFlight > 0,
+        endLeaderWrite: () => this.writesInFlight--,
         get dead() {
           return rig.dead
         },
@@ -214,6 +218,17 @@ describe('at the leader', () => {
     expect(await rig.answer(absent)).toBe('effect, write, get')
     expect(await rig.answer(stored)).toBe('effect, set written, read')
     expect(await rig.start(writeOf('get', { key: Buffer.from('other') }))).toBe('read')
+  })
+
+  test('a leadership transfer waits for the write in flight, and the next write goes to the successor', async () => {
+    const rig = await started()
+    await rig.start()
+    expect([await rig.answer(absent), rig.writesInFlight]).toEqual(['write', 1])
+    rig.isTransferring = true
+    expect([await rig.answer(stored), rig.writesInFlight]).toEqual(['effect, set written, read', 0])
+    expect([await rig.answer(absent), rig.writesInFlight]).toEqual(['', 0])
+    rig.handOver(true)
+    expect(await rig.after(100)).toBe('ask')
   })
 
   test('a write gets the timestamp at which its read began', async () => {
