@@ -411,7 +411,8 @@ test('without koffi, files are not mapped, and locks work', async () => {
   const mmap = fileURLToPath(new URL('..', import.meta.resolve('@caskade/mmap')))
   for (const name of ['dist', 'package.json'])
     cpSync(join(mmap, name), join(bare, 'node_modules/@caskade/mmap', name), { recursive: true })
-  for (const name of ['io', 'bytes', 'errors', 'tools']) cpSync(join(built, name), join(bare, name), { recursive: true })
+  for (const name of ['io', 'bytes', 'errors', 'tools'])
+    cpSync(join(built, name), join(bare, name), { recursive: true })
   writeFileSync(join(bare, 'package.json'), '{"type":"module"}')
   writeFileSync(
     join(bare, 'main.js'),
