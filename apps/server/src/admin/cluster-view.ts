@@ -181,11 +181,9 @@ export class ClusterView {
     const { overview } = this
     const self = overview?.self ?? 0
     const bucket = localMember?.buckets?.of(key)
-    const readers = isMultiMaster(bucket)
-      ? this.#options.bucketKeys!.localRecords(bucket).readers(partition)
-      : undefined
-    const partitionConfig = readers
-      ? { leader: readers[0]!, owners: readers }
+    const records = isMultiMaster(bucket) ? this.#options.bucketKeys!.localRecords(bucket) : undefined
+    const partitionConfig = records
+      ? { leader: records.mintersOf(key)[0]!, owners: records.readers(partition) }
       : localMember?.node.topology?.rows[partition]?.at(-1)
     const { leader, owners } = partitionConfig ?? { leader: self, owners: [self] }
     const dead = new Set(overview?.members.filter((each) => each.deadForMs !== undefined).map((each) => each.number))

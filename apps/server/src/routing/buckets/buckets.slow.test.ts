@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../test-cluster/index.js'
 import { bucketClient } from '../../testing/bucket-client.js'
 import { redisClient } from '../../testing/redis-client.js'
@@ -76,6 +76,16 @@ describe('over HTTP', () => {
     expect(await a.get('s:cart')).toMatchObject({ status: 200, body: { value: 'all' } })
     await a.del('s:cart')
     expect((await b.get('s:cart')).status).toBe(404)
+  })
+
+  test("explain names the partition's leader for a multi-master key too", async () => {
+    const leadersOf = (prefix: string) =>
+      Promise.all(
+        [...'abcdefghijklmnopqrstuvwxyz'].map(
+          async (tag) => (await a.ask('GET', `/api/v1/explain/${prefix}%7B${tag}%7D`)).body.leader,
+        ),
+      )
+    await vi.waitFor(async () => expect(await leadersOf('l:')).toEqual(await leadersOf('t:')), 5000)
   })
 
   test('a write is refused if it would make too many siblings', async () => {
