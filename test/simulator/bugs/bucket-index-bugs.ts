@@ -52,9 +52,16 @@ export const bucketIndexBugs = [
   {
     title: "a replica's clock expires entries",
     file: 'multi-master-indexes.js',
-    text: 'nextEntries(deps, index, request)',
-    instead: 'nextEntries(deps, index, { ...request, wallMs: now.wallMs })',
+    text: 'nextEntries(deps, index, request,',
+    instead: 'nextEntries(deps, index, { ...request, wallMs: now.wallMs },',
     seed: 20,
+  },
+  {
+    title: 'a sweep does not record how far it has removed entries',
+    file: 'expiry-sweep.js',
+    text: 'index.sweptMs = sweptMs',
+    instead: '',
+    seed: 5,
   },
   {
     title: 'a record and its entries are separate writes',

@@ -8,6 +8,7 @@ interface Claim {
   readonly number: number
   readonly bucket: number
   readonly unbuilt: ReadonlySet<number>
+  readonly sweptMs: number
 }
 
 /**
@@ -27,7 +28,8 @@ export function wrongBucketEntry(
     if (entry !== undefined) stored.set(JSON.stringify([entry.number, entry.values, entry.record]), expiresAt)
   }
   const wanted = new Map<string, number>()
-  for (const { number, bucket, unbuilt } of claims) {
+  const lasting = new Set<string>()
+  for (const { number, bucket, unbuilt, sweptMs } of claims) {
     const index = indexes.find((each) => each.number === number)!
     for (const partition of store.partitions().filter((each) => each < entriesPartition && !unbuilt.has(each)))
       for (const { key, record } of store.peekAll(partition)) {
@@ -37,11 +39,13 @@ export function wrongBucketEntry(
           for (const values of valuesOf(index, textOf(value.subarray(1)))) {
             const entry = JSON.stringify([number, values, name])
             wanted.set(entry, Math.max(wanted.get(entry) ?? 0, expiresAt || Number.POSITIVE_INFINITY))
+            if (wanted.get(entry)! > sweptMs) lasting.add(entry)
           }
       }
   }
   for (const [entry, expiresAt] of wanted)
-    if (stored.get(entry) !== expiresAt) return `lacks the entry ${entry} that expires at ${expiresAt}`
+    if (stored.get(entry) !== expiresAt && (stored.has(entry) || lasting.has(entry)))
+      return `lacks the entry ${entry} that expires at ${expiresAt}`
   const extra = isFinal ? [...stored.keys()].find((entry) => !wanted.has(entry)) : undefined
   return extra && `has the entry ${extra}, which no record gives`
 }

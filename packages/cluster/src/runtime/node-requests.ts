@@ -138,6 +138,12 @@ export abstract class NodeRequests {
     return this.indexes!.build.step()
   }
 
+  /** Like `buildIndexes`, for `ExpirySweep.step`. */
+  sweepIndexes(): number | undefined {
+    this.wake()
+    return this.indexes!.sweep.step()
+  }
+
   /** The publication of multi-master changes, or `undefined` until this node is a member. */
   get changeFeed(): ChangeFeed | undefined {
     return this.core?.node?.changes

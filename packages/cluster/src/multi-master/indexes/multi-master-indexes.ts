@@ -5,6 +5,7 @@ import { entriesOf } from '../replication/index-entry-format.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { coversKey } from '../replication/replica-indexes.js'
 import { keyPrefix, leafCount, leafOfKey } from '../replication/stored-key.js'
+import { ExpirySweep } from './expiry-sweep.js'
 import { IndexBuild } from './index-build.js'
 import type { CheckRequest, CheckResponse, EntriesRequest, EntriesResponse } from './index-messages.js'
 import { IndexQuorum } from './index-quorum.js'
@@ -17,10 +18,11 @@ const sampledBytesMax = 256 << 10
 
 /**
  * A node's entry point for the indexes of multi-master buckets. It starts quorums, serves the requests of all nodes,
- * and owns the node's build. The caller transports the requests and responses.
+ * and owns the node's build and sweep. The caller transports the requests and responses.
  */
 export class MultiMasterIndexes {
   readonly build: IndexBuild
+  readonly sweep: ExpirySweep
   /** Whether this node's disk may still turn out to be an old copy. */
   isCheckingDisk = (_now: Now): boolean => false
   readonly #deps: MultiMasterDeps
@@ -29,20 +31,22 @@ export class MultiMasterIndexes {
   constructor(deps: MultiMasterDeps) {
     this.#deps = deps
     this.build = new IndexBuild(deps)
+    this.sweep = new ExpirySweep(deps)
   }
 
   quorum(bucket: number, isFirstBuild: boolean): IndexQuorum {
     return new IndexQuorum(this.#deps, this.#deps.routes.bucketByNumber(bucket)!, isFirstBuild)
   }
 
-  /** Returns `undefined` if this node has another topology, or cannot read its store. */
+  /** Returns `undefined` if this node has another topology, has removed entries that the request needs, or cannot read its store. */
   handleRequest(request: EntriesRequest | CheckRequest, now: Now): EntriesResponse | CheckResponse | undefined {
     const deps = this.#deps
     const index = deps.local.indexes.all.find(({ number }) => number === request.number)
     if (index === undefined || request.epoch !== deps.routes.epoch || this.isCheckingDisk(now)) return undefined
     try {
       if (request.about === 'index-check') return checkReplica(deps, index, request)
-      const response = nextEntries(deps, index, request)
+      if (request.limit > 0 && !this.sweep.covers(index, request.wallMs)) return undefined
+      const response = nextEntries(deps, index, request, this.sweep)
       if (request.limit > 0) return response
       const error = this.build.errors.get(index.number)
       const code = index.unbuilt.size > 0 ? storeErrorCode(error) : undefined

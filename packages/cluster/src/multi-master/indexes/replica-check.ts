@@ -58,6 +58,7 @@ function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckReq
     after = readRecords(deps, partition, () => store.visit(partition, after, keyPrefix(index.bucket), visitor, skips))
     for (const [key, entries] of index.unbuilt.has(partition) ? [] : found) {
       const isStored = ([values, expiresAt]: [string, number]): boolean => {
+        if (expiresAt <= index.sweptMs) return true
         const value = deps.local.indexes.read(() => store.borrow(entriesPartition, shape.entryKey(values, key)))
         return value !== undefined && decodeExpiry(value) === expiresAt
       }

@@ -479,6 +479,65 @@ describe('a request for entries', () => {
   })
 })
 
+describe('a sweep', () => {
+  function sweep(rig: IndexRig, earliestMs: number): number[] {
+    const counts: number[] = []
+    for (rig.indexes.sweep.begin(earliestMs); rig.indexes.sweep.hasWork;) counts.push(rig.indexes.sweep.step()!)
+    return counts
+  }
+  const swept = () => {
+    const rig = new IndexRig().build()
+    rig.write('k', 'A1 B1 C1 | C1=a@30~2000 B1=b@20~5000 A1=c@10')
+    sweep(rig, 3000)
+    return rig
+  }
+
+  test('removes entries a second after their expiry, and is due only then', () => {
+    const rig = swept()
+    expect([rig.entries, rig.check().missing]).toEqual([['1 b k 5000', '1 c k'], []])
+    expect([5999, 6000].map((wallMs) => rig.indexes.sweep.isDue(wallMs))).toEqual([false, true])
+    expect([sweep(rig, 6000), rig.entries, rig.indexes.sweep.isDue(1e12)]).toEqual([[1], ['1 c k'], false])
+    rig.write('k2', 'A1 | A1=a@10~9000')
+    expect([9999, 10_000].map((wallMs) => rig.indexes.sweep.isDue(wallMs))).toEqual([false, true])
+  })
+
+  test('leaves the entry of a record that has got a later expiry', () => {
+    const rig = swept()
+    rig.write('k', 'A2 B1 C1 | A2=a@40~9000')
+    expect([sweep(rig, 6000), rig.entries]).toEqual([[0], ['1 a k 9000']])
+  })
+
+  test('is undone for a clock that is earlier, also after a restart, and answers it only then', () => {
+    const rig = swept()
+    expect([rig.restarted().all[0]!.sweptMs, valuesIn(rig.ask({ wallMs: 2000 }))]).toEqual([2000, 'bc'])
+    expect([sweep(rig, 2000), rig.indexes.build.hasWork, rig.indexes.sweep.isDue(2000)]).toEqual([[], false, false])
+    expect([rig.ask({ wallMs: 1999 }), rig.indexes.sweep.isDue(1999)]).toEqual([undefined, true])
+    sweep(rig, 1999)
+    expect(valuesIn(rig.build().ask({ wallMs: 1999 }))).toBe('abc')
+  })
+
+  test.each([false, true])('of a large index pauses, except where a query is slow (reverse: %s)', (reverse) => {
+    const rig = new IndexRig().preload(sortedNames(20_000), 'A1 | A1=a@10')
+    rig.preload(sortedNames(1500, 'kb'), 'A1 | A1=b@10~2500').preload(['kc'], 'A1 | A1=c@10').build()
+    expect(sweep(rig, 3000)).toHaveLength(21)
+    expect([5150, 5151].map((wallMs) => rig.indexes.sweep.isDue(wallMs))).toEqual([false, true])
+    let after: string | undefined
+    do after = rig.ask({ gte: '\x14b', wallMs: 4000, reverse, after })!.last
+    while (after !== undefined)
+    expect([rig.indexes.sweep.isDue(4000), sweep(rig, 4000).length < 10]).toEqual([true, true])
+    expect(rig.entries.length).toBeLessThan(20_010)
+  })
+
+  test('waits for the store, and ends with its index', () => {
+    const rig = swept()
+    rig.indexes.sweep.begin(6000)
+    rig.store.sortStepsLeft = 2
+    expect(rig.indexes.sweep.step()).toBeUndefined()
+    rig.adopt(withIndexes())
+    expect([rig.indexes.sweep.step(), rig.indexes.sweep.hasWork]).toEqual([0, false])
+  })
+})
+
 describe('a check', () => {
   test('counts live records and entries at the first replica, in bounded steps', () => {
     const rig = new IndexRig({ self: 2, claim: Array(128).fill([1, 2, 3]) })

@@ -66,26 +66,37 @@ export interface BuildState {
   /** The stored key up to which the first of them has been scanned. */
   after: Uint8Array | undefined
   scanned: number
+  /** Entries that expire up to this time may have been removed. */
+  sweptMs: number
 }
 
 /** The key of the one record that has the states of all indexes. */
 export const statesKey: Uint8Array = Buffer.from('states')
 
-interface StoredState extends Omit<BuildState, 'unbuilt' | 'after'> {
+interface StoredState extends Omit<BuildState, 'unbuilt' | 'after' | 'sweptMs'> {
+  readonly sweptMs?: number | undefined
   readonly unbuilt: number[]
   readonly after?: string | undefined
 }
 
 export function encodeStates(states: readonly BuildState[]): Uint8Array {
-  const stored = states.map(({ number, bucket, unbuilt, after, scanned }): StoredState => {
-    return { number, bucket, unbuilt: [...unbuilt], after: after && bufferOf(after).toString('base64'), scanned }
-  })
+  const stored = states.map(
+    ({ number, bucket, unbuilt, after, scanned, sweptMs }): StoredState => ({
+      number,
+      bucket,
+      unbuilt: [...unbuilt],
+      after: after && bufferOf(after).toString('base64'),
+      scanned,
+      sweptMs: sweptMs || undefined,
+    }),
+  )
   return Buffer.from(JSON.stringify(stored))
 }
 
 export const decodeStates = (bytes: Uint8Array): BuildState[] =>
-  (JSON.parse(bufferOf(bytes).toString()) as StoredState[]).map(({ unbuilt, after, ...rest }) => ({
+  (JSON.parse(bufferOf(bytes).toString()) as StoredState[]).map(({ unbuilt, after, sweptMs = 0, ...rest }) => ({
     ...rest,
+    sweptMs,
     unbuilt: new Set(unbuilt),
     after: after === undefined ? undefined : Buffer.from(after, 'base64'),
   }))

@@ -18,6 +18,10 @@ import { bucketOfKey, clientKeyOf, keyHeadBytes } from './stored-key.js'
 /** An index of a multi-master bucket, as one node has it. */
 export interface LocalIndex extends BuildState {
   readonly shape: IndexShape
+  /** No entry expires earlier, except for those that a running pass of `ExpirySweep` has not reached. */
+  firstExpiryMs: number
+  /** The time before which no pass of `ExpirySweep` begins. */
+  nextPassMs: number
 }
 
 /** An entry to write, or with an expiry of 0 to delete. */
@@ -29,6 +33,7 @@ export interface EntryChange {
 
 const allKeys = new Uint8Array()
 const verifiedPerStep = 1024
+const unswept = { firstExpiryMs: 0, nextPassMs: 0 }
 
 export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boolean =>
   bucket === bucketOfKey(key) && shape.covers(key, keyHeadBytes, key.length)
@@ -37,8 +42,9 @@ export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boole
  * Keeps index entries for this node's own multi-master records (docs/internals/cluster/bucket-indexes.md).
  * `LocalReplica` writes through it, and `IndexBuild` adds the entries of older records.
  *
- * Its invariant: outside an index's `unbuilt` partitions, the store has an entry for every sibling that it has. The
- * build states are in the same store as the records and entries, so the invariant holds for any copy of the disk.
+ * Its invariant: outside an index's `unbuilt` partitions, the store has an entry for every sibling that it has and
+ * that expires after `sweptMs`. The build states are in the same store as the records and entries, so the invariant holds
+ * for any copy of the disk.
  */
 export class ReplicaIndexes {
   all: readonly LocalIndex[] = []
@@ -76,7 +82,7 @@ export class ReplicaIndexes {
       const bucket = topology.buckets.find((each) => each.name === name)?.number
       if (bucket === undefined || other !== undefined) return []
       const known = before.find((each) => each.number === index.number && each.bucket === bucket)
-      return { shape: IndexShape.of(index), ...(known ?? this.#unbuilt(index.number, bucket)) }
+      return { shape: IndexShape.of(index), ...unswept, ...(known ?? this.#unbuilt(index.number, bucket)) }
     })
     for (const { number, bucket } of before)
       if (!this.all.some((each) => each.number === number && each.bucket === bucket))
@@ -88,7 +94,7 @@ export class ReplicaIndexes {
   rebuild(): void {
     for (const { shape, unbuilt } of this.all)
       if (unbuilt.size === 0) this.#sink.event('index-rebuilding', { index: shape.name })
-    this.all = this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), shape }))
+    this.all = this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), ...unswept, shape }))
     if (this.#mayHaveEntries) this.#discard(allKeys)
     this.#verifiedUpTo = undefined
     storeErrorOf(() => this.settle())
@@ -127,7 +133,14 @@ export class ReplicaIndexes {
 
   #unbuilt(number: number, bucket: number): BuildState {
     this.#isSettled = false
-    return { number, bucket, unbuilt: new Set(Array(this.#partitions).keys()), after: undefined, scanned: 0 }
+    return {
+      number,
+      bucket,
+      unbuilt: new Set(Array(this.#partitions).keys()),
+      after: undefined,
+      scanned: 0,
+      sweptMs: 0,
+    }
   }
 
   #discard(prefix: Uint8Array): void {
@@ -181,8 +194,10 @@ export class ReplicaIndexes {
       const old = entriesOf(shape, key, before)
       const next = entriesOf(shape, key, after)
       for (const values of old.keys()) if (!next.has(values)) changes.push({ shape, values, expiresAt: 0 })
-      for (const [values, expiresAt] of next)
+      for (const [values, expiresAt] of next) {
         if (old.get(values) !== expiresAt) changes.push({ shape, values, expiresAt })
+        if (expiresAt < index.firstExpiryMs) index.firstExpiryMs = expiresAt
+      }
     }
     return changes
   }

@@ -9,9 +9,10 @@ import { BucketIndex, type BucketIndexDeps } from './bucket-index.js'
 /** Interval at which a node looks whether it must build again, and at most between two polls of a first build. */
 const pollMsMax = 500
 const storePauseMs = 2
+const clockTimeoutMs = 1000
 
 /**
- * A member's part in the indexes of multi-master buckets. It answers the other nodes, runs its own builds, and
+ * A member's part in the indexes of multi-master buckets. It answers the other nodes, runs its own builds and sweeps, and
  * declares an index ready once enough replicas have built it.
  */
 export class BucketIndexes {
@@ -26,6 +27,7 @@ export class BucketIndexes {
         if (request.canWait && node.replicaStore?.prepareScan?.() === false) return null
         return node.indexes?.handleRequest(request, node.now)
       })
+    deps.localMember.peers.handlers.set('index-clock', () => this.#clockMs)
   }
 
   /** Returns the index, or `undefined` if its keys are strong. */
@@ -55,6 +57,7 @@ export class BucketIndexes {
       isWanted: () => all().length > 0 || localMember.node.indexes?.build.hasWork === true,
       run: async (round) => {
         await this.#build(round)
+        await this.#sweep(round)
         builds.wake(pollMsMax)
       },
       onError,
@@ -80,11 +83,40 @@ export class BucketIndexes {
     wake()
   }
 
-  async #build(round: TaskRound): Promise<void> {
+  #build(round: TaskRound): Promise<void> {
+    const { node } = this.#deps.localMember
+    return this.#runSteps(
+      round,
+      () => node.indexes?.build.hasWork === true,
+      () => node.buildIndexes(),
+    )
+  }
+
+  /** This node's time, unless it is only a guess. */
+  get #clockMs(): number | undefined {
+    const { clock } = this.#deps.multiMaster
+    return !this.#deps.localMember.node.isClosed && clock.isKnown ? clock.now() : undefined
+  }
+
+  /** Removes the entries that have expired by the clocks of all live members. It gives way to a build. */
+  async #sweep(round: TaskRound): Promise<void> {
+    const { node, peers } = this.#deps.localMember
+    const ownMs = this.#clockMs
+    const { indexes, strong } = node
+    if (ownMs === undefined || strong === undefined || !indexes?.sweep.isDue(ownMs)) return
+    const ask = (member: number) => peers.callMember<number>(member, { about: 'index-clock' }, clockTimeoutMs)
+    const times = await Promise.all(strong.livingOthers.map(ask))
+    if (node.isClosed || !times.every((each) => each !== undefined)) return
+    indexes.sweep.begin(Math.min(ownMs, ...times))
+    const hasWork = (): boolean => node.indexes === indexes && indexes.sweep.hasWork && !indexes.build.hasWork
+    await this.#runSteps(round, hasWork, () => node.sweepIndexes())
+  }
+
+  async #runSteps(round: TaskRound, hasWork: () => boolean, step: () => number | undefined): Promise<void> {
     const { node, runtime } = this.#deps.localMember
-    while (!node.isClosed && node.indexes?.build.hasWork) {
+    while (!node.isClosed && hasWork()) {
       const beganMs = runtime.nowMs()
-      const count = node.buildIndexes()
+      const count = step()
       const workedMs = runtime.nowMs() - beganMs
       if (count === undefined) await runtime.sleep(storePauseMs)
       else round.done += count
