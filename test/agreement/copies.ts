@@ -171,8 +171,8 @@ export class Copies {
     for (const format of ['ndjson', 'rdb', ...(fitsCsv ? ['csv'] : [])]) {
       const file = `${this.#newPath()}.${format}`
       const { err } = await caskade('export', file, ...urlOf(source))
-      const { err: ofDryRun } = await caskade('import', file, '--dry-run', ...urlOf(source))
-      if (!ofDryRun.includes('eviction is on')) throw new Disagreement('an import into a cache does not warn')
+      const refusal = await caskade('import', file, ...urlOf(source)).then(() => '', String)
+      if (!refusal.includes('eviction is on')) throw new Disagreement('an import into a cache is not refused')
       await this.#withNode(this.#newPath(), async (node) => {
         await caskade('import', file, ...urlOf(node))
         await this.#compare('export', original, node, err, format === 'rdb')

@@ -39,6 +39,7 @@ test('a program can read the directory of a stopped member, and cannot write the
       }
       await using db = await open(path, { readOnly: false })
       if (path === directory) expect(await db.get('a')).toBe('of the cluster')
+      if (path === directory) await expect(db.backup(`${directory}-copy`)).rejects.toThrow('caskade backup --data-dir')
       for (const write of [() => db.put('a', 1), () => db.batch([{ type: 'del', key: 'a' }]), () => db.clear()])
         await expect(write()).rejects.toMatchObject({
           code: 'CASKADE_READ_ONLY',

@@ -52,7 +52,7 @@ export interface Destination extends AsyncDisposable {
    */
   unfinishedPlan(): Promise<RestorePlan | undefined>
   /** Set by `unfinishedPlan`. `undefined` for a server that cannot be closed, which also takes no protections. */
-  readonly own: OwnProtections | undefined
+  readonly own: OwnProtections
   /** Closes the destination to its users until `finish`, also across restarts. */
   begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections): Promise<void>
   /** Writes the batches. It is idempotent, so a resumed restore may repeat records. */

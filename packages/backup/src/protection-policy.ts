@@ -37,15 +37,15 @@ function usersFor(users: NewestLogins['users'], hasOwn: boolean): [Protections, 
 export function protectionsFor(
   logins: NewestLogins,
   eviction: Catalog['eviction'],
-  own: OwnProtections | undefined,
+  own: OwnProtections,
 ): { protections: Protections; result: RestoredProtections } {
-  const [protections, users] = usersFor(logins.users, own?.hasUsers === true)
-  const takesLimit = own?.hasLimit === false
+  const [protections, users] = usersFor(logins.users, own.hasUsers)
+  const takesLimit = !own.hasLimit
   return {
     protections: { ...protections, ...(takesLimit && eviction && { eviction }) },
     result: {
       ...(users && { users }),
-      ...(logins.hasPassword && !own?.hasPassword && { omitsPassword: true }),
+      ...(logins.hasPassword && !own.hasPassword && { omitsPassword: true }),
       ...(!takesLimit && Boolean(eviction?.maxmemory) && { omitsEviction: true }),
     },
   }

@@ -105,11 +105,6 @@ export interface Restored extends Partial<MultiMasterAge>, RestoredProtections {
    * Prefixes of the multi-master buckets whose replica count (N) was lowered to the destination's replication factor.
    */
   readonly loweredBuckets?: readonly string[]
-  /**
-   * Present if the nodes could not refuse clients during the restore, because they or the client in `to` are of release
-   * 0.6.0 or an earlier one, or their upgrade is not finished.
-   */
-  readonly wasOpen?: true
 }
 
 /**
@@ -243,7 +238,6 @@ export async function restoreTo(
     ...(hasBucketFile && { pendingBuckets: prefixes }),
     ...(lowered.length > 0 && { loweredBuckets: lowered }),
     ...result,
-    ...(destination.own === undefined && { wasOpen: true }),
   }
 }
 

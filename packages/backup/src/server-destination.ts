@@ -42,7 +42,8 @@ export class ServerDestination implements Destination {
   /** Two writes overlap, so that leaders that have finished one batch can start on the next. */
   readonly writesMax = 2
   readonly #workDirectory: string
-  own: LoadingStatus | undefined
+  /** Set by `unfinishedPlan`, which a restore calls first. */
+  own!: LoadingStatus
   /** The caller's client, until `begin` replaces it with `#joined`. */
   #client: RawClient
   #joined: (RawClient & Database) | undefined
@@ -74,8 +75,14 @@ export class ServerDestination implements Destination {
   }
 
   async unfinishedPlan(): Promise<RestorePlan | undefined> {
-    if (this.#client.rawConnect !== undefined) this.own = await this.#withRetries(() => this.#status())
-    const { loading, reason } = this.own ?? {}
+    const status = this.#client.rawConnect && (await this.#withRetries(() => this.#status(), false))
+    if (status === undefined)
+      throw badDestination(
+        'nodes and clients of release 0.6.0 cannot keep other clients out during a restore: upgrade them and run ' +
+          '"caskade upgrade finish", or restore to a directory',
+      )
+    this.own = status
+    const { loading, reason } = status
     if (loading?.plan !== undefined) return this.#planOf(loading)
     if (reason !== undefined)
       throw badDestination(
@@ -135,20 +142,15 @@ export class ServerDestination implements Destination {
           'Delete them first: the restore creates the buckets of the backup',
       )
     this.#checkTakesUsers(settings, protections)
-    if (this.own !== undefined) await this.#close(plan)
+    await this.#close(plan)
     await this.#storePlan(plan)
     await this.createBuckets(settings)
   }
 
-  #checkTakesUsers({ buckets }: DatabaseSettings, { users, awaitsLogin }: Protections): void {
+  #checkTakesUsers({ buckets }: DatabaseSettings, { users }: Protections): void {
     const { own } = this
-    if (own === undefined && (users !== undefined || awaitsLogin))
-      throw badDestination(
-        'the original database had users, which nodes and clients of release 0.6.0 cannot restore: upgrade them and ' +
-          'run "caskade upgrade finish", or restore to a directory',
-      )
     // A bucket turns a standalone node into a cluster.
-    if (users !== undefined && !own!.hasOwnSecret && (own!.isCluster || buckets.length > 0))
+    if (users !== undefined && !own.hasOwnSecret && (own.isCluster || buckets.length > 0))
       throw badDestination(
         'the backup has users, and a cluster with users needs a secret that its clients do not know: ' +
           'start all nodes with --cluster-secret-file, and without --peer-tls optional',
@@ -163,7 +165,7 @@ export class ServerDestination implements Destination {
       isChecked: this.#hasUnmarkedPlan,
       plan: JSON.stringify(plan),
     }
-    await this.#step(['BEGIN', JSON.stringify(mark), this.own!.loading?.id ?? ''])
+    await this.#step(['BEGIN', JSON.stringify(mark), this.own.loading?.id ?? ''])
     this.#hasClosed = true
   }
 
@@ -219,7 +221,6 @@ export class ServerDestination implements Destination {
       restoreIndexes(this.#client.indexes(callOptionsWith(this.#signal)), catalog, this.#signal),
     )
     await this.#request(['DEL', restoreKey])
-    if (!this.#hasClosed) return
     await this.#step(['END', this.#runId, JSON.stringify(protections)]).catch((error: unknown) => {
       // The restored users reject the repetition of a request whose reply was lost.
       const isLockedOut = codeOf(error) === 'CASKADE_UNAUTHORIZED' || codeOf(error) === 'CASKADE_FORBIDDEN'
@@ -247,7 +248,7 @@ export class ServerDestination implements Destination {
       } catch (error) {
         deadlineMs ??= performance.now() + retryTimeoutMs
         if (!transientCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
-        if (this.own !== undefined && checksOwner) await this.#checkOwner()
+        if (checksOwner) await this.#checkOwner()
       }
       await pause(pauseMs, this.#signal)
     }
@@ -256,7 +257,7 @@ export class ServerDestination implements Destination {
   /** Throws if a node's refusal is final. It is not if that node has only been late to learn about this run. */
   async #checkOwner(): Promise<void> {
     const status = await this.#status().catch(() => undefined)
-    if (status !== undefined && status.loading?.id !== (this.#hasClosed ? this.#runId : this.own?.loading?.id))
+    if (status !== undefined && status.loading?.id !== (this.#hasClosed ? this.#runId : this.own.loading?.id))
       throw badDestination('another restore or import has taken over the database, or has discarded this restore')
   }
 

@@ -28,6 +28,7 @@ import {
   allocatedBytes,
   asyncReadsOf,
   Collector,
+  checkNoMemberBackup,
   deleteOrphans,
   envOf,
   nextTurn,
@@ -532,7 +533,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
     return historyOf(this.#store)
   }
 
-  backup(directory: string): Promise<void> {
+  async backup(directory: string): Promise<void> {
+    checkNoMemberBackup(this.#store.directory)
     return this.#store.checkpoint(directory)
   }
 

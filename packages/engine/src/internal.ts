@@ -84,7 +84,7 @@ export { keysExcludedFrom, kindOf, type RecordPurpose, recordIs, recordKinds, ta
 export { type ChangeSubscription, futureChanges } from './log/change-subscription.js'
 export { defaultSizingLimits } from './log/sizing-policy.js'
 export { lookupBytesFor } from './lsm/lookup/lookup-memory.js'
-export { checkNoBucketRecords, openWholeStore } from './offline/whole-store.js'
+export { checkNoBucketRecords, checkNoMemberBackup, openWholeStore } from './offline/whole-store.js'
 export { checkOpenOptions } from './open-options.js'
 export { type AsyncReads, asyncReadsOf, notLoaded } from './store-parts/async-reads.js'
 export { addKeys, type CensusScope, type KeyCount, keyCensus } from './store-parts/key-census.js'

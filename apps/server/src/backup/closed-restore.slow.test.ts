@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { backup, type RestoreOptions, restore } from '@caskade/backup'
 import { restoreKey } from '@caskade/backup/internal'
 import { connect } from '@caskade/client'
@@ -111,6 +112,18 @@ describe.each<TestClusterOptions>([{ nodes: 1 }, { nodes: 3 }, { nodes: 3, defau
       expect(await to.redis.all('GET a', 'DBSIZE')).toEqual(['mine', ':1'])
     })
 
+    test('eviction waits until the database opens', async () => {
+      const { redis } = await emptyCluster({ nodes, ...kind })
+      const id = 'a'.repeat(12)
+      const steps = [`CASKADE.LOADING BEGIN ${mark('import', 'a')} `, `CASKADE.LOADING JOIN ${id}`]
+      await redis.all('SELECT 1', 'CONFIG SET maxmemory 10kb maxmemory-policy allkeys-random', ...steps)
+      await redis.all(...Array.from({ length: 100 }, (_, i) => `SET ${i} ${'v'.repeat(1000)}`))
+      await sleep(1000)
+      expect(await redis.last('DBSIZE')).toBe(':100')
+      await redis.last(`CASKADE.LOADING END ${id} {}`)
+      await expect.poll(async () => Number((await redis.last('DBSIZE')).slice(1)), pollOptions).toBeLessThan(20)
+    })
+
     test('an import refuses the writes of other connections until it ends', async () => {
       const { server, redis, http } = await emptyCluster({ nodes, ...kind })
       const { redis: own } = await clientsOf(server)
@@ -156,6 +169,26 @@ test('status and doctor name the ways out, and no copy of an unfinished restore 
     expect((out + err).replace(/\s+/g, ' ')).toContain('caskade restore --discard')
     expect(code).not.toBe(0)
   }
+})
+
+test("the export of a member's directory says that its restore is unfinished", async () => {
+  const kind = { defaultBucket: 'multi-master' } as const
+  const [target, cluster] = [await newTarget(kind), await newCluster(kind)]
+  const { server } = cluster.node(1)
+  await abandon(server, target)
+  await cluster.stop()
+  const { code, err } = await caskade(['export', '-', '--data-dir', server.config.dataDir])
+  expect([code, err]).toEqual([0, expect.stringContaining('only a part of a backup')])
+})
+
+test('a restore refuses a database that it cannot close, and writes nothing', async () => {
+  const [target, to] = [await newTarget(), await emptyCluster()]
+  const client = Object.assign(await connectTo(to.server), { rawConnect: undefined })
+  await expect(restore(target, client)).rejects.toMatchObject({
+    code: 'CASKADE_BAD_DESTINATION',
+    message: expect.stringContaining('caskade upgrade finish'),
+  })
+  expect(await to.redis.last('DBSIZE')).toBe(':0')
 })
 
 test('another backup is refused, and a second run of the same one locks the first out', async () => {

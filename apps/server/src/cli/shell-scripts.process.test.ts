@@ -148,12 +148,12 @@ test('only a missing record gives the code of --missing-exit-code, and a wrong p
   })
 })
 
-test('watch says how it reads a time without a zone, and refuses a day that does not exist', async () => {
+test('watch refuses a time that needs a zone, and a day that does not exist', async () => {
   const { url, caskade: run } = await nodeWithCommands()
   const watch = async (since: string, TZ = 'Asia/Tokyo') =>
     (await startCaskade(['watch', '--since', since, '--url', url], { env: { TZ } }).ended).err
-  expect(await watch('2020-01-02 10:00')).toContain('has no time zone, and is read as 2020-01-02T01:00:00.000Z')
-  expect(await watch('2020-01-02')).toContain('has no time zone, and is read as 2020-01-02T00:00:00.000Z')
+  expect(await watch('2020-01-02 10:00')).toContain('has no time zone, and may mean local time or UTC')
+  expect(await watch('2020-01-02')).toContain('has no time zone, and may mean local time or UTC')
   expect(await watch('2020-01-02T10:00-05:00')).not.toContain('zone')
   expect(await watch('2020-01-02 10:00', 'UTC')).not.toContain('zone')
   expect((await run('watch', '--since', '2020-02-30T10:00Z')).code).toBe(2)

@@ -23,8 +23,8 @@ test.each([
 test.each([
   ['2021-01-31', Date.UTC(2021, 0, 31), false],
   ['2021-01-31 UTC', Date.UTC(2021, 0, 31), true],
-  ['2021-07-31 9:02', new Date(2021, 6, 31, 9, 2).getTime(), false],
-  ['2021-01-31T14:02:07.25', new Date(2021, 0, 31, 14, 2, 7, 250).getTime(), false],
+  ['2021-07-31 9:02', Date.UTC(2021, 6, 31, 9, 2), false],
+  ['2021-01-31T14:02:07.25', Date.UTC(2021, 0, 31, 14, 2, 7, 250), false],
 ])('%s is a time only where a zone or an hour is optional', (text, ms, hasZone) => {
   expect([instantOf(text), looseInstantOf(text)]).toEqual([undefined, { ms, hasZone }])
 })

@@ -19,15 +19,12 @@ export function instantOf(text: string): number | undefined {
   }
 }
 
-/** Like `instantOf`, but a date alone means midnight UTC, and a time without a zone is local. */
+/** Like `instantOf`, but a date alone means midnight, and a time without a zone is in UTC. */
 export function looseInstantOf(text: string): { ms: number; hasZone: boolean } | undefined {
   const iso = respelled(text)
   const [, day, time, zone] = /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:.,]+)|(Z))?$/i.exec(iso) ?? []
   const ms = instantOf(day === undefined ? iso : `${day}T${time ?? '00'}Z`)
-  if (ms === undefined) return undefined
-  if (time === undefined) return { ms, hasZone: day === undefined || zone !== undefined }
-  // Without its `Z`, `Date` reads the same wall-clock time in the local zone.
-  return { ms: Date.parse(new Date(ms).toISOString().slice(0, -1)), hasZone: false }
+  return ms === undefined ? undefined : { ms, hasZone: day === undefined || zone !== undefined }
 }
 
 /** Returns a sentence to append to the refusal of a time, if a word at its end is the cause. */

@@ -4,6 +4,7 @@ import type { ChangeResult } from '../coordination/topology-change-request.js'
 import type { ClusterClock } from '../health/cluster-clock.js'
 import type { ChangeFeed } from '../multi-master/changes/change-feed.js'
 import type { CatchUpRequest, CatchUpResponse } from '../multi-master/convergence/catch-ups.js'
+import type { LostReplicas } from '../multi-master/convergence/lost-replicas.js'
 import type { MultiMasterIndexes } from '../multi-master/indexes/multi-master-indexes.js'
 import type { BucketScans } from '../multi-master/listing/bucket-scans.js'
 import type { RoutingTable } from '../multi-master/replication/route.js'
@@ -72,6 +73,10 @@ export abstract class NodeRequests {
   /** The replicas of multi-master partitions, or `undefined` until this node is a member. */
   get routes(): RoutingTable | undefined {
     return this.core?.node?.routes
+  }
+
+  get lostReplicas(): LostReplicas | undefined {
+    return this.core?.node?.repair.lostReplicas
   }
 
   /** See `CatchUps.poll`. `sync` fsyncs the multi-master store. Returns `undefined` until this node is a member. */

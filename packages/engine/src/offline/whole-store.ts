@@ -105,3 +105,13 @@ async function checkMember(path: string, encryption: EncryptionOptions | undefin
       `of only this member's strong records, run "caskade backup --data-dir ${path} --partial"`,
   )
 }
+
+/** Throws if a checkpoint of the store in `directory` would lack the buckets, which a member keeps beside its store. */
+export function checkNoMemberBackup(directory: string): void {
+  if (!isMemberFolder(openNodeStorage({ mmap: 'off' }), join(directory, 'cluster'))) return
+  throw new CaskadeError(
+    'CASKADE_WRONG_STORE',
+    `${directory} belongs to a member of a cluster, and this backup would lack its buckets: close the database, and ` +
+      `run "caskade backup --data-dir ${directory}"`,
+  )
+}

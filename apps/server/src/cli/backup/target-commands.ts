@@ -230,11 +230,10 @@ const usersWarnings: Record<NonNullable<Restored['users']>, string[]> = {
   unknown: ['any users are left out'],
 }
 
-const protectionWarnings = ({ users, omitsPassword, omitsEviction, wasOpen }: Restored): string[] => [
+const protectionWarnings = ({ users, omitsPassword, omitsEviction }: Restored): string[] => [
   ...(users ? usersWarnings[users] : []),
   ...(omitsPassword ? ['the password of the nodes is left out: start them with --password-file'] : []),
   ...(omitsEviction ? ['the settings of eviction are left out'] : []),
-  ...(wasOpen ? ['the nodes have served clients meanwhile: they refuse them only after "caskade upgrade finish"'] : []),
 ]
 
 /** Says how to go on if a failed restore has left the database closed. */

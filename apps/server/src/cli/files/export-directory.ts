@@ -64,7 +64,8 @@ export async function exportDirectory(context: CommandContext, path: string, for
   const started = performance.now()
   let [records, bytes, isDamaged] = [0, 0, false]
   const encryption = await encryptionFrom(config)
-  const layout = hasLayout(config) ? await memberLayout(directory, encryption) : undefined
+  const stored = await memberLayout(directory, encryption)
+  const layout = hasLayout(config) ? stored : undefined
   const pages = (await loadStoredBuckets()).readStoredBuckets(state, {
     encryption,
     prefix: Buffer.from(config.optionalText('prefix') ?? ''),
@@ -106,6 +107,7 @@ export async function exportDirectory(context: CommandContext, path: string, for
   const warning = formatter.warning?.()
   if (warning !== undefined) warn(err, [warning])
   warn(err, [`the export has only this node's multi-master records. For the records of strong buckets, see ${runbook}`])
+  if (stored?.isRestoring) warn(err, ['the node has only a part of a backup, because its restore is unfinished'])
   if (hasLayout(config) && layout === undefined)
     warn(err, ['the buckets and indexes are unreadable: import the records into a cluster that has them'])
   if (toFile) report(context, path, records, bytes, started)

@@ -95,10 +95,12 @@ function inFlightMaxOf(config: Config, nodes: number): number {
 async function serverInfoOf({ config, err }: CommandContext, client: NodeClient): Promise<ServerInfo> {
   try {
     const serverInfo = await fetchServerInfo(client)
-    if (serverInfo.isCache)
-      err.write(
-        'warning: eviction is on, so keys may be deleted during the import, and a collection may be ' +
-          'incomplete. To keep all, first run CONFIG SET maxmemory 0\n',
+    // An import that follows its source closes the database, which then evicts nothing.
+    if (serverInfo.isCache && !config.boolean('follow') && !config.boolean('finish'))
+      throw new CliError(
+        exitCode.failed,
+        'eviction is on, and could delete keys or parts of a collection during the import: ' +
+          'run CONFIG SET maxmemory 0 first, and set the limit again afterwards',
       )
     return serverInfo
   } catch (error) {

@@ -11,12 +11,13 @@ import { type DatabaseLayout, type ExportedBucket, exportedBuckets } from './exp
 export async function memberLayout(
   directory: string,
   encryption: EncryptionOptions | undefined,
-): Promise<DatabaseLayout | undefined> {
+): Promise<(DatabaseLayout & { readonly isRestoring: boolean }) | undefined> {
   const topology = (await readStoredMember(join(directory, 'cluster'), encryption).catch(() => undefined))?.topology
   return (
     topology && {
       buckets: exportedBuckets(new BucketTable(topology).all.map(describeBucket)),
       indexes: indexDefinitionsIn(topology.catalog?.value),
+      isRestoring: topology.catalog?.value.loading?.kind === 'restore',
     }
   )
 }

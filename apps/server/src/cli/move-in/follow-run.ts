@@ -138,7 +138,7 @@ export class FollowRun {
       if (stored.length > 0) report.print('the import cannot resume where it stopped, so everything is loaded again')
       await this.#load(masters, node, isOwn)
     } else {
-      await this.#close(node, true)
+      await this.#closure.close(node, true)
       report.print('resuming the import where it stopped')
     }
     this.#stopped ??= onStopSignal(() => process.exit(exitCode.failed)).then(() => {
@@ -162,13 +162,6 @@ export class FollowRun {
     const results = await Promise.allSettled(runs.map((run) => run.finally(end)))
     for (const { applied } of followers) this.#applied += applied
     for (const result of results) if (result.status === 'rejected') throw result.reason
-  }
-
-  async #close(node: RedisConnection, isOwn: boolean): Promise<void> {
-    if (!(await this.#closure.close(node, isOwn)))
-      this.#deps.report.print(
-        'warning: keep writers away from the nodes, which refuse them only after "caskade upgrade finish"',
-      )
   }
 
   #connect(sources: readonly RedisSource[], stored: readonly string[]): Promise<Master[]> {
@@ -205,7 +198,7 @@ export class FollowRun {
         ['SELECT', '0'],
         ['MSET', ...masters.flatMap(({ number, stored }) => [positionKey(number), stored])],
       ])
-    await this.#close(node, isOwn)
+    await this.#closure.close(node, isOwn)
     for (const master of masters) master.stored = incompleteMarker
     await savePositions()
     this.#hasBegun = this.#isEmptying = true

@@ -33,14 +33,17 @@ export class NodeClosure {
       throw new CliError(exitCode.failed, 'another import has taken over the database, or has finished this one')
   }
 
-  /** Resolves to false if the nodes cannot be closed. Unless `isOwn`, it fails if the database has keys by then. */
-  async close(node: RedisConnection, isOwn: boolean): Promise<boolean> {
-    if (this.#status === undefined) return false
+  /** Fails if the nodes cannot be closed, and unless `isOwn`, if the database has keys by then. */
+  async close(node: RedisConnection, isOwn: boolean): Promise<void> {
+    if (this.#status === undefined)
+      throw new CliError(
+        exitCode.failed,
+        'nodes of release 0.6.0 cannot keep other writers out: upgrade them, and run "caskade upgrade finish"',
+      )
     const mark: CatalogLoading = { kind: 'import', id: this.#id, isChecked: isOwn }
     await node.call('CASKADE.LOADING', 'BEGIN', JSON.stringify(mark), this.#status.loading?.id ?? '')
     this.#hasClosed = true
     await this.join(node)
-    return true
   }
 
   /** Lets another connection of this run write. */

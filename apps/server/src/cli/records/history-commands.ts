@@ -4,10 +4,10 @@ import { durationOf } from '@caskade/loadgen/internal'
 import { percentEncode } from '../../keyspace/percent-bytes.js'
 import { clockText, countOf, historyText, unpublishedText } from '../../number-text.js'
 import { type HttpRequest, NodeClient } from '../client/node-client.js'
-import type { Command, CommandContext, Output } from '../command-context.js'
+import type { Command, CommandContext } from '../command-context.js'
 import { CliError, ConnectionError, type ExitCode, exitCode } from '../exit-code.js'
 import { pageText, type RecordText, recordText } from '../output/record-text.js'
-import { printable, warn } from '../output/terminal-text.js'
+import { printable } from '../output/terminal-text.js'
 import { looseInstantOf, timeAdvice } from '../typed-time.js'
 
 const path = '/api/v1/history'
@@ -50,8 +50,8 @@ function publicationLine(status: PublicationStatus | undefined): string {
   return `multi-master   ${unpublishedText(unpublishedMs)}${unknown}\n`
 }
 
-/** Parses a date or time. Without a zone, a date is in UTC and a time is local, so this warns if the two differ. */
-function timeOf(text: string, err: Output): number {
+/** Parses a date or time. It needs a zone, unless the local time is UTC. */
+function timeOf(text: string): number {
   const { ms = 0, hasZone } = looseInstantOf(text) ?? {}
   if (ms <= 0)
     throw new CliError(
@@ -59,13 +59,12 @@ function timeOf(text: string, err: Output): number {
       '--since must be a cursor, an age such as 10m, a time such as 2027-01-31T12:00Z, or snapshot, got ' +
         `${JSON.stringify(text)}${timeAdvice(text)}`,
     )
-  const time = new Date(ms)
   const day = text.trim().slice(0, 10)
-  if (!hasZone && time.getTimezoneOffset() !== 0)
-    warn(err, [
-      `--since has no time zone, and is read as ${time.toISOString()}: ` +
-        `write a time with its zone, such as ${day}T12:00Z or ${day}T12:00+01:00`,
-    ])
+  if (!hasZone && new Date(ms).getTimezoneOffset() !== 0)
+    throw new CliError(
+      exitCode.usage,
+      `--since has no time zone, and may mean local time or UTC: write ${day}T12:00Z or ${day}T12:00+01:00, for example`,
+    )
   return ms
 }
 
@@ -74,7 +73,7 @@ async function sinceOf({ config, err }: CommandContext, client: NodeClient): Pro
   const given = config.optionalText('since')
   if (given === undefined || /^(snapshot|\d{5,}(-\d+)?)$/.test(given)) return given
   const agoMs = durationOf(given)
-  if (agoMs === undefined) return String(timeOf(given, err))
+  if (agoMs === undefined) return String(timeOf(given))
   const history = await client.json<HistoryStatus>(path)
   if (!history.isOn) return undefined
   if (agoMs < history.keptMs) return String(Number.parseInt(history.newest, 10) - agoMs)

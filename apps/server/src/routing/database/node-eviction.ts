@@ -192,11 +192,14 @@ export class NodeEviction implements EvictingNode {
     // each mode needs its own evictor.
     const standalone = storeEvictionTarget(this.#env, { reads, onGarbage, onEvicted, admit })
     const cluster = this.#cluster
-    this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: () => !this.#isClustered })]
+    // A restore or import writes a large collection in parts, and would continue one that has been evicted.
+    const isOpen = (): boolean => this.#env.catalog?.loading === undefined
+    const isAlone = (): boolean => isOpen() && !this.#isClustered
+    this.#evictors = [new Evictor(tasks, settings, standalone, { ...options, isWanted: isAlone })]
     if (cluster === undefined) return
     // Do not evict until this node's command-line eviction flags have been stored as the cluster's settings. The flags
     // may raise `maxmemory`, and the old limit would then evict too many keys.
-    const isWanted = () => this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
+    const isWanted = () => isOpen() && this.#isClustered && this.#storingFlags === undefined && cluster.runsEvictor
     this.#evictors.push(new Evictor(tasks, settings, cluster, { ...options, isWanted }))
   }
 }

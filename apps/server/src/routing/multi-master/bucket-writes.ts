@@ -10,15 +10,16 @@ interface Written {
   /** See `PartitionWrites`. `sinceMs` is Infinity while all replicas have all writes. */
   copies: number
   sinceMs: number
+  sinceEpoch: number
 }
 
 /** The partitions of multi-master buckets to which one connection has written, for `WAIT` and `WAITAOF`. */
 export class BucketWrites {
-  readonly #localMember: Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'runtime'>
+  readonly #localMember: Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'runtime' | 'node'>
   /** By the buckets' numbers. */
   readonly #buckets = new Map<number, Written>()
 
-  constructor(localMember: Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'runtime'>) {
+  constructor(localMember: Pick<LocalMember, 'partitionCount' | 'partitionOf' | 'runtime' | 'node'>) {
     this.#localMember = localMember
   }
 
@@ -39,11 +40,17 @@ export class BucketWrites {
   #statesOf({ replication: { number, w } }: MultiMasterBucket, hasOwnQuorum: boolean): Uint8Array {
     let written = this.#buckets.get(number)
     if (written === undefined) {
-      written = { states: new Uint8Array(this.#localMember.partitionCount), copies: w, sinceMs: Infinity }
+      written = {
+        states: new Uint8Array(this.#localMember.partitionCount),
+        copies: w,
+        sinceMs: Infinity,
+        sinceEpoch: 0,
+      }
       this.#buckets.set(number, written)
     }
     if (written.sinceMs === Infinity) {
       written.sinceMs = this.#localMember.runtime.nowMs()
+      written.sinceEpoch = this.#localMember.node.routes!.epoch
       written.copies = w
     }
     written.copies = Math.min(written.copies, hasOwnQuorum ? 1 : w)
@@ -53,10 +60,10 @@ export class BucketWrites {
   /** Lists all written partitions. With `onDisk`, only synced writes count as confirmed. */
   list(onDisk: boolean): PartitionWrites[] {
     const listed: PartitionWrites[] = []
-    for (const [bucket, { states, copies, sinceMs }] of this.#buckets)
+    for (const [bucket, { states, ...writes }] of this.#buckets)
       for (const [partition, known] of states.entries())
         if (known !== state.unwritten)
-          listed.push({ bucket, partition, copies, sinceMs, isConfirmed: known <= goalOf(onDisk) })
+          listed.push({ bucket, partition, ...writes, isConfirmed: known <= goalOf(onDisk) })
     return listed
   }
 

@@ -34,7 +34,7 @@ export class CopyTracker {
     this.#writes = writes
     this.#written = writes.list(onDisk)
     this.#onDisk = onDisk
-    this.#copies = new CopyCount(this.#written, onDisk)
+    this.#copies = new CopyCount(this.#written, onDisk, localMember.node.lostReplicas!)
   }
 
   get counts(): [first: number, others: number] {

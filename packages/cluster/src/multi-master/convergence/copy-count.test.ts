@@ -18,26 +18,28 @@ class Waiter {
   readonly synced = new Set<number>()
   /** When each member that has lost power has started again. */
   readonly startedAtMs = new Map<number, number>()
+  /** The member that counts. */
+  client = 1
   readonly #bucket: Bucket
   #copies!: CopyCount
 
-  constructor(quorums: Partial<Bucket> = {}, protocol: number = gates.bucketWaits.protocol) {
+  constructor(quorums: Partial<Bucket> = {}, protocol: number = gates.bucketWaits.protocol, spares = 0) {
     this.#bucket = { ...defaultBucket, ...quorums }
     const replicas = [1, 2, 3, 4, 5].slice(0, this.#bucket.n)
     // Without hints, only a pull can bring a late replica the write.
     const config = { hintBytesMax: 0 }
-    this.cluster = new SmallCluster({ nodes: replicas.length, replicas, buckets: [this.#bucket], config })
+    this.cluster = new SmallCluster({ nodes: replicas.length + spares, replicas, buckets: [this.#bucket], config })
     this.cluster.adopt({ ...this.cluster.topology, epoch: 2, protocol })
   }
 
   /** Writes the key while these members are cut off. */
   write(onDisk: boolean, missing: number[] = [], fields: Partial<PartitionWrites> = {}): this {
-    const sinceMs = this.cluster.nowMs
+    const since = { sinceMs: this.cluster.nowMs, sinceEpoch: this.cluster.topology.epoch }
     this.cluster.isolate(...missing)
     expect(this.cluster.put(1, 'k', 'v').status).toBe('ok')
     this.cluster.run(300)
-    const writes = { bucket: 0, partition: 0, copies: this.#bucket.w, sinceMs, isConfirmed: false, ...fields }
-    this.#copies = new CopyCount([writes], onDisk)
+    const writes = { bucket: 0, partition: 0, copies: this.#bucket.w, ...since, isConfirmed: false, ...fields }
+    this.#copies = new CopyCount([writes], onDisk, this.cluster.nodes[this.client]!.repair.lostReplicas)
     return this
   }
 
@@ -56,10 +58,10 @@ class Waiter {
   /** Polls every 10 ms, and returns the count. */
   wait(ms: number): number {
     const { cluster } = this
-    const { routes } = cluster.nodes[1]!
+    const { routes } = cluster.nodes[this.client]!
     for (let waitedMs = 0; waitedMs < ms; waitedMs += 10) {
       for (const { member, request, onResponse } of this.#copies.polls(routes)) {
-        if (this.silent.has(member) || !cluster.link(1, member)) continue
+        if (this.silent.has(member) || !cluster.link(this.client, member)) continue
         const { catchUps } = cluster.nodes[member]!.repair
         onResponse(catchUps.poll(request, cluster.nowMs - (this.startedAtMs.get(member) ?? 0)), cluster.nowMs)
         const onSynced = catchUps.beginSync()
@@ -122,6 +124,37 @@ test.each([
   for (const member of cut) waiter.losePower(member)
   waiter.cluster.isolate()
   expect([waiter.wait(2000), waiter.holders.length]).toEqual([count, count])
+})
+
+test.each([
+  [[2], [3], 'dead', 3, 3],
+  [[2], [1], 'dead', 3, 3],
+  [[2], [1, 3], 'dead', 0, 0],
+  [[], [1, 3], 'alive', 3, 3],
+])('a write that %j has missed, after %j were replaced while %s, is on %i disks', (missing, gone, state, ...counts) => {
+  const waiter = new Waiter({}, undefined, 2)
+  waiter.client = 2
+  waiter.write(true, missing)
+  const { cluster } = waiter
+  cluster.isolate(...(state === 'dead' ? gone : []))
+  const claim = [[1, 2, 3].map((member) => (gone.includes(member) ? 4 + gone.indexOf(member) : member))]
+  cluster.adopt({ ...cluster.topology, epoch: 3, changedAt: [3], claim, target: claim })
+  const count = waiter.wait(400)
+  expect([count, waiter.holders.filter((member) => claim[0]!.includes(member)).length]).toEqual(counts)
+})
+
+test('only the replacements after a write count against it', () => {
+  const { cluster } = new Waiter({}, undefined, 2)
+  const replace = (epoch: number, dead: number, replicas: number[]) => {
+    cluster.isolate(dead)
+    cluster.adopt({ ...cluster.topology, epoch, changedAt: [epoch], claim: [replicas], target: [replicas] })
+  }
+  replace(3, 2, [1, 4, 3])
+  replace(4, 3, [1, 4, 3])
+  replace(5, 3, [1, 4, 5])
+  const { lostReplicas } = cluster.nodes[1]!.repair
+  expect([2, 3, 4, 5].map((epoch) => lostReplicas.countSince(0, 3, epoch))).toEqual([2, 1, 1, 0])
+  expect(lostReplicas.countSince(0, 1, 2)).toBe(0)
 })
 
 test('a power cut before the write does not matter', () => {

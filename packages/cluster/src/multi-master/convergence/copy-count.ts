@@ -2,6 +2,7 @@ import type { MemberNumber } from '../../port/identity.js'
 import { gates, protocolOf } from '../../port/protocol.js'
 import { type RoutingTable, readReplicas } from '../replication/route.js'
 import type { CatchUpRequest, CatchUpResponse } from './catch-ups.js'
+import type { LostReplicas } from './lost-replicas.js'
 
 /** A client's acknowledged writes to one partition of a multi-master bucket. */
 export interface PartitionWrites {
@@ -9,8 +10,9 @@ export interface PartitionWrites {
   readonly partition: number
   /** The fewest replicas that have acknowledged one of the writes. It may exceed their number. */
   readonly copies: number
-  /** The monotonic time before the first of the writes. */
+  /** The monotonic time and the topology's epoch before the first of the writes. */
   readonly sinceMs: number
+  readonly sinceEpoch: number
   /** Whether an earlier count has found the writes at all replicas. */
   readonly isConfirmed: boolean
 }
@@ -27,17 +29,19 @@ interface Progress {
  * is high enough.
  *
  * A write is on `copies` of n replicas. So a replica has it once it has the records of n - copies + 1, none of which has
- * forgotten anything since the write.
+ * forgotten anything since the write. Each dead replica that has been replaced since may have taken one of the copies.
  */
 export class CopyCount {
   readonly #written: readonly PartitionWrites[]
   readonly #onDisk: boolean
+  readonly #lost: LostReplicas
   readonly #progress = new Map<PartitionWrites, Progress>()
   /** For each member that has answered: its ticket, and the latest time at which it can have forgotten writes. */
   readonly #members = new Map<MemberNumber, { ticket: number; forgotAtMs: number }>()
 
-  constructor(written: readonly PartitionWrites[], onDisk: boolean) {
+  constructor(written: readonly PartitionWrites[], onDisk: boolean, lost: LostReplicas) {
     this.#written = written
+    this.#lost = lost
     this.#onDisk = onDisk
   }
 
@@ -104,7 +108,8 @@ export class CopyCount {
       const answer = this.#members.get(source)
       return answer === undefined ? trustsSilent : answer.forgotAtMs < writes.sinceMs
     })
-    return intact.length > replicas.length - copiesOf(routes, writes)
+    const lost = this.#lost.countSince(writes.partition, routes.bucketByNumber(writes.bucket)!.n, writes.sinceEpoch)
+    return intact.length > replicas.length - copiesOf(routes, writes) + lost
   }
 }
 

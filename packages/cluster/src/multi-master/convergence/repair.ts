@@ -13,6 +13,7 @@ import { DeletedValueRemover } from './deleted-value-remover.js'
 import type { FenceClock } from './fence-clock.js'
 import { HiddenValues } from './hidden-values.js'
 import { LossReports } from './loss-reports.js'
+import { LostReplicas } from './lost-replicas.js'
 import { PartitionDrop } from './partition-drop.js'
 import { PartitionHandoff } from './partition-handoff.js'
 import { PartitionTrees } from './partition-trees.js'
@@ -48,6 +49,7 @@ export class Repair implements ColdReceiver {
   readonly losses: LossReports
   readonly verification: Verification
   readonly catchUps: CatchUps
+  readonly lostReplicas: LostReplicas
   readonly #hints: HintStore
   readonly #hidden: HiddenValues
   readonly #scrubs = new Map<string, ReplicaScrub>()
@@ -64,6 +66,7 @@ export class Repair implements ColdReceiver {
     this.#deps = deps
     this.#send = send
     this.#hints = hints
+    this.lostReplicas = new LostReplicas(deps)
     this.trees = new PartitionTrees(deps.store, deps.routes, deps.config.pageRecordsMax)
     const random = deps.random()
     this.poll = new ReplicaPoll(deps, messenger, random)
@@ -235,6 +238,7 @@ export class Repair implements ColdReceiver {
     storeErrorOf(() => local.watermarks.forget(gainedBuckets(before, routes, self)))
     this.trees.adopt(routes)
     this.#drop.adopt()
+    this.lostReplicas.adopt(before)
   }
 
   receive(from: NodeId, type: number, body: Uint8Array, now: Now, member: MemberNumber): void {
