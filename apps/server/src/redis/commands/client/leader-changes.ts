@@ -5,7 +5,7 @@ import type { Session } from '../../sessions/session.js'
 
 export type VersionedChange = Change & { readonly version: number }
 
-/** One CASKADE.WATCH. */
+/** The watchers of one prefix on one connection. */
 export interface Watcher {
   readonly prefix: Uint8Array
   onChange(change: VersionedChange, round: number): void

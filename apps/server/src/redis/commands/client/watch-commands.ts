@@ -35,7 +35,7 @@ export function watch(session: Session, args: CommandArguments, out: ReplyWriter
   else if (bucket !== undefined) {
     const hasStrongKeys = router.history.includedBucket(prefix, false) === undefined
     out.error(`WRONGBUCKET ${latin1Of(needsSinceMessage(bucket, hasStrongKeys))}`)
-  } else if (collector?.watchers.has(id))
+  } else if (collector?.has(id))
     out.error('ERR CASKADE.WATCH must not be sent twice on one connection, except with different ids')
   // The client must know this node's topology epoch. Otherwise two nodes, or none, might report a partition's changes.
   else if (Number(args.text(2)) === router.route.epoch && collectorOf(session).add(id, prefix, isAuto)) out.ok()
