@@ -30,6 +30,9 @@ async function pauseUntilTimeouts(load: LoadedNodes, node: number): Promise<void
   nodes.pause(node)
   const outcomes = await load.finish('commands time out', visitor.run(otherThan(node), [...writes, ...reads]))
   expect(outcomes).toEqual(expect.arrayContaining(['uncertain', 'refused']))
+  const puts = pipelines.keysOf('two:', 16).map((model) => set(model, pipelines.value()))
+  const failed = await load.finish('HTTP requests fail', visitor.runOverHttp(otherThan(node), puts))
+  expect(failed.filter((outcome) => outcome !== 'succeeded')).not.toEqual([])
   nodes.resume(node)
 }
 
@@ -72,7 +75,7 @@ async function killAndRestart(load: LoadedNodes, node: number): Promise<void> {
 const seeds = Array.from({ length: rounds(3, 1) }, (_, i) => testSeed + i)
 
 test.each(seeds)(
-  'random pipelines get the right replies through pauses, timeouts and a kill (seed %i)',
+  'random pipelines and HTTP requests get the right replies through pauses, timeouts and a kill (seed %i)',
   async (seed) => {
     const random = new SeededRandom(seed)
     await using load = new LoadedNodes(random)

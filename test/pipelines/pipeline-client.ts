@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { SeededRandom } from '@caskade/engine/testing'
 import { CheckedConnection, type Outcome } from './checked-connection.js'
+import { CheckedRequests } from './checked-requests.js'
 import { echo, type KnownCommand } from './known-commands.js'
 import { RandomPipelines } from './random-pipelines.js'
 import type { ThreeNodes } from './three-nodes.js'
@@ -17,6 +18,7 @@ export class PipelineClient {
   readonly #nodes: ThreeNodes
   /** The connections by node. */
   readonly #connections = new Map<number, CheckedConnection>()
+  #requests: CheckedRequests | undefined
   #isLoading = false
   #loaded: Promise<void> | undefined
 
@@ -29,7 +31,7 @@ export class PipelineClient {
   /** Describes the reply that the client waits for, if any. */
   get awaited(): string | undefined {
     for (const [node, { awaited }] of this.#connections) if (awaited) return `${this.#at(node)}: ${awaited()}`
-    return undefined
+    return this.#requests?.awaited?.()
   }
 
   #at(node: number): string {
@@ -43,8 +45,20 @@ export class PipelineClient {
   }
 
   async run(node: number, commands: readonly KnownCommand[]): Promise<Outcome[]> {
-    const connection = await this.connect(node)
-    const outcomes = await connection.run(commands).catch((error: Error) => {
+    return this.#count(node, (await this.connect(node)).run(commands))
+  }
+
+  /** Like `run`, for GETs and SETs as concurrent HTTP requests. */
+  runOverHttp(node: number, commands: readonly KnownCommand[]): Promise<Outcome[]> {
+    if (this.#requests?.node !== this.#nodes.at(node)) {
+      this.#requests?.close()
+      this.#requests = new CheckedRequests(this.#nodes.at(node))
+    }
+    return this.#count(node, this.#requests.run(commands))
+  }
+
+  async #count(node: number, running: Promise<Outcome[]>): Promise<Outcome[]> {
+    const outcomes = await running.catch((error: Error) => {
       throw new Error(`${this.#at(node)}: ${error.message}`)
     })
     for (const outcome of outcomes) this.counts[outcome]++
@@ -65,7 +79,7 @@ export class PipelineClient {
     await this.run(node, [echo('the end')])
   }
 
-  /** Sends random pipelines to a node until `stop`. */
+  /** Sends random pipelines to a node until `stop`, every third one over HTTP. */
   load(node: number): void {
     this.#isLoading = true
     this.#loaded = this.#load(node).catch((error: Error) => {
@@ -74,12 +88,13 @@ export class PipelineClient {
   }
 
   async #load(node: number): Promise<void> {
-    while (this.#isLoading) {
+    for (let round = 1; this.#isLoading; round++) {
       const target = this.#nodes.at(node)
       const connection = await this.connect(node).catch((error: unknown) => {
         if (!target.isKilled) throw error
       })
       if (connection === undefined) await delay(20)
+      else if (round % 3 === 0) await this.runOverHttp(node, this.pipelines.nextForHttp())
       else await this.run(node, this.pipelines.next())
     }
   }
@@ -92,6 +107,6 @@ export class PipelineClient {
 
   close(): void {
     this.#isLoading = false
-    for (const connection of this.#connections.values()) connection.close()
+    for (const connection of [...this.#connections.values(), this.#requests]) connection?.close()
   }
 }

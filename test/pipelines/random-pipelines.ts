@@ -60,6 +60,17 @@ export class RandomPipelines {
     })
   }
 
+  /** Leaves out the buckets with siblings, where a PUT without a context would add one. */
+  nextForHttp(): KnownCommand[] {
+    const random = this.#random
+    const keys = [strongPrefix, 'lww:', 'two:'].flatMap((prefix) =>
+      this.keysOf(prefix, random.pick([2, keysPerPrefix])),
+    )
+    return Array.from({ length: random.between(1, 40) }, () =>
+      random.chance(0.3) ? set(random.pick(keys), this.value()) : get(random.pick(keys)),
+    )
+  }
+
   /** Returns a new value. Each part of it names the write, and the longest ones exceed a block between replicas. */
   value(): string {
     const random = this.#random

@@ -16,6 +16,9 @@ interface ClusterStatus {
   nodes: { node: number; leads: number }[]
 }
 
+/** A node logs the HTTP requests that fail for lack of a peer. Their clients check the outcome. */
+const timedOut = /"event":"request-failed".*"code":"CASKADE_(UNCERTAIN|UNAVAILABLE)"/
+
 export const nodeIndexes = [0, 1, 2]
 
 /** A cluster of three processes that a test pauses, kills and starts again. */
@@ -72,7 +75,7 @@ export class ThreeNodes implements AsyncDisposable {
   problems(): string[] {
     return this.#all.flatMap(({ server: { exit, output }, isKilled }) => [
       ...(exit !== undefined && !isKilled ? [`a node has ended with ${exit}: ${output.slice(-3000)}`] : []),
-      ...output.split('\n').filter((line) => /"level":"(error|fatal)"|broken invariant/.test(line)),
+      ...output.split('\n').filter((line) => /"level":"(error|fatal)"|broken invariant/.test(line) && !timedOut.test(line)),
     ])
   }
 

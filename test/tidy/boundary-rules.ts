@@ -178,6 +178,7 @@ export const serverFoldersPointDown: Rule = (tree) => rowsPointDown(tree, server
 /** The folders and files at the top of `routing/`. Each imports only those of later rows. */
 const routingRows = [
   ['open-records.ts'],
+  ['single-run.ts'],
   ['router.ts'],
   ['standalone-route.ts', 'strong-route.ts', 'multi-master-route.ts'],
   ['route.ts', 'cluster-parts.ts'],

@@ -367,6 +367,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
       backups,
       valueBytesMax: config.valueBytesMax,
       users: resp.users,
+      slowLog: resp.slowLog,
       gate: resp.gate,
       password: config.password,
       loopbackHostOnly: config.password === undefined && isLoopback(config.httpHost),

@@ -163,11 +163,19 @@ test.each(['strong', 'lww'] as const)(
     await create(deployment, '{b', kind)
     const refusal = { code: 'CASKADE_UNAVAILABLE' }
     await expect(
-      deployment.use((router) => router.multiMaster!.writeOne(parent, put('{b}'), {}, nobody)),
+      deployment.use(
+        (router) =>
+          new Promise((succeeded, failed) =>
+            router.multiMaster!.writeOne(parent, put('{b}'), {}, nobody, { succeeded, failed }),
+          ),
+      ),
     ).rejects.toMatchObject(refusal)
-    await expect(deployment.use((router) => router.multiMaster!.read(parent, key, {}, nobody))).rejects.toMatchObject(
-      refusal,
-    )
+    await expect(
+      deployment.use(
+        (router) =>
+          new Promise((succeeded, failed) => router.multiMaster!.read(parent, key, {}, nobody, { succeeded, failed })),
+      ),
+    ).rejects.toMatchObject(refusal)
   },
 )
 

@@ -53,7 +53,7 @@ async function ask({ url }: TestNode, path: string, body?: object): Promise<stri
 
 /** Removes versions, contexts and content lengths, which differ between two clusters. */
 const withoutTimes = (text: string) =>
-  text.replace(/\d{12,}|"context":"[^"]*"|^(caskade-session|caskade-context|content-length): .*/gm, '$1')
+  text.replace(/\d{12,}|"context":"[^"]*"|^(caskade-session|caskade-context|caskade-epoch|content-length): .*/gm, '$1')
 
 const requestCounts = (metrics: string) => metrics.match(/^caskade_http_\w+_count.*/gm)!.sort()
 const directRequests = (metrics: string) => Number(/^caskade_http_direct_requests_total (\d+)/m.exec(metrics)![1])
@@ -100,6 +100,9 @@ test.each<[string, number, Partial<NodeConfig> & { isTls?: boolean }]>([
   const metrics = await Promise.all(nodes.map((node) => ask(node, '/metrics')))
   for (const each of metrics) expect(requestCounts(each)).toEqual(requestCounts(metrics[0]!))
   expect(metrics.slice(0, 2).map(directRequests)).toEqual([0, 0])
+  expect(Number(/^caskade_http_repeated_heads_total (\d+)/m.exec(metrics[2]!)![1])).toBeGreaterThan(
+    statuses.length / 30,
+  )
   expect(directRequests(metrics[2]!)).toBeGreaterThan(statuses.length / 3)
 })
 

@@ -3,6 +3,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { performance } from 'node:perf_hooks'
 import type { TSchema } from 'typebox'
 import { percentDecode } from '../keyspace/percent-bytes.js'
+import type { Arrival } from '../routing/request/request-timeouts.js'
+import { settleWith } from '../routing/request/result-sink.js'
+import { runSingles, type SingleRequest } from '../routing/single-run.js'
 import type { Caller } from './auth/caller.js'
 import type { Logins } from './auth/logins.js'
 import { readBatch, runTransaction, writeBatch } from './data/batch-handlers.js'
@@ -11,20 +14,20 @@ import { type BodyReader, type BodyType, bodyTypes } from './input/body-reader.j
 import { queryValidator } from './input/query-validator.js'
 import type { RequestChecks } from './input/request-checks.js'
 import type { RequestHead } from './input/request-head.js'
-import { recordRoute } from './input/request-headers.js'
-import type { KvContext, Reply } from './kv-context.js'
+import { recordPath, recordRoute } from './input/request-headers.js'
+import type { KvContext, Responding, ResponseBody } from './kv-context.js'
 import { BatchReadQuery, DeleteQuery, NoQuery, PutQuery, ReadQuery, WriteQuery } from './kv-schema.js'
 import { countedResponseBytesMin, type ResponseRules } from './response-rules.js'
 
-type ResponseBody = string | Buffer | undefined
-/** A route handler. `query` has already been validated against the endpoint's schema. */
+/** A route handler, which may also throw instead of calling `call`. `query` has passed the endpoint's schema. */
 type Handler = (
   context: KvContext,
   key: Buffer,
   query: never,
   body: Buffer | undefined,
-  reply: Reply,
-) => Promise<ResponseBody>
+  call: DirectCall,
+  arrival: Arrival | undefined,
+) => void
 
 interface Endpoint {
   readonly route: string
@@ -39,7 +42,7 @@ const endpoint = (route: string, query: TSchema, handle: Handler): Endpoint => (
 })
 
 const recordEndpoints = new Map<string | undefined, Endpoint>([
-  ['GET', endpoint(recordRoute, ReadQuery, (context, key, query, _, reply) => getRecord(context, key, query, reply))],
+  ['GET', endpoint(recordRoute, ReadQuery, getRecord)],
   ['PUT', endpoint(recordRoute, PutQuery, putRecord)],
   ['DELETE', endpoint(recordRoute, DeleteQuery, deleteRecord)],
 ])
@@ -53,12 +56,10 @@ const postEndpoints = new Map(
     ] as const
   ).map(([path, schema, handle]): [string, Endpoint] => [
     path,
-    endpoint(path, schema, (context, _, query, body, reply) => handle(context, query, body, reply)),
+    endpoint(path, schema, (context, _, query, body, call) => call.succeeded(handle(context, query, body, call))),
   ]),
 )
 
-const keyStart = recordRoute.indexOf(':')
-const recordPath = recordRoute.slice(0, keyStart)
 const noKey = Buffer.alloc(0)
 const noQuery = { value: {} }
 
@@ -71,33 +72,75 @@ const commonTypes = new Map<string | undefined, BodyType>(
   ),
 )
 
+/** What `DirectRoute.match` has derived from a request's head, apart from its key and its user. */
+export interface Admission {
+  readonly endpoint: Endpoint
+  readonly query: unknown
+  /** The body's content type, or `undefined` if the request has no body. */
+  readonly bodyType: BodyType | undefined
+}
+
+/** A head like one that was admitted before. It has only the headers that handlers read, and no `url`. */
+export interface RepeatedHead extends RequestHead {
+  readonly admission: Admission
+  readonly key: Buffer
+  /** Where the input has the value of `Authorization`. Both are 0 without that header. */
+  readonly loginStart: number
+  readonly loginEnd: number
+}
+
+export interface Responder {
+  /** Sends the response. A long one may come from inside the cluster node, so its sending must start no request. */
+  respond(call: DirectCall): void
+}
+
 /**
  * A request that the Fastify-free fast path (`DirectRoute`) has accepted, together with the response being built for
  * it.
  */
-export class DirectCall implements Reply {
+export class DirectCall implements Responding, SingleRequest {
   readonly startMs = performance.now()
   readonly head: RequestHead
-  readonly request: Reply['request']
-  readonly endpoint: Endpoint
+  readonly request: Responding['request']
+  readonly admission: Admission
   readonly key: Buffer
-  readonly query: unknown
-  /** The body's content type, or `undefined` if the request has no body. */
-  readonly bodyType: BodyType | undefined
+  requestBody: Buffer | undefined = undefined
+  responder: Responder | undefined = undefined
   status = 200
   /** The response headers, as alternating names and values. */
   readonly headers: (string | number)[] = []
   body: ResponseBody = undefined
   /** Whether the response has `connection: close`. */
   closes = false
+  readonly #route: DirectRoute
 
-  constructor(head: RequestHead, caller: Caller, matched: Endpoint, key: Buffer, query: unknown, type?: BodyType) {
+  constructor(route: DirectRoute, head: RequestHead, caller: Caller, admission: Admission, key: Buffer) {
+    this.#route = route
     this.head = head
     this.request = { headers: head.headers, caller }
-    this.endpoint = matched
+    this.admission = admission
     this.key = key
-    this.query = query
-    this.bodyType = type
+  }
+
+  get isSingle(): boolean {
+    return this.admission.endpoint.route === recordRoute
+  }
+
+  get isRead(): boolean {
+    return this.head.method === 'GET'
+  }
+
+  start(arrival: Arrival | undefined): void {
+    this.#route.start(this, arrival)
+  }
+
+  succeeded(body: ResponseBody | Promise<ResponseBody>): void {
+    if (body instanceof Promise) settleWith(this, body)
+    else this.#route.succeed(this, body)
+  }
+
+  failed(error: unknown): void {
+    this.#route.fail(this, error)
   }
 
   code(status: number): void {
@@ -128,7 +171,10 @@ export class DirectRoute {
   readonly #logins: Logins
   readonly #bodies: BodyReader
   readonly #responseRules: ResponseRules
-  #turn: Promise<void> | undefined
+  /** The single requests that have arrived in this turn, and the calls whose short responses are ready. */
+  #arrived: DirectCall[] = []
+  #ready: DirectCall[] = []
+  #isTurnDue = false
 
   constructor(
     context: KvContext,
@@ -167,59 +213,112 @@ export class DirectRoute {
     try {
       this.#checks.checkAccess(head, url, matched.route)
       this.#checks.checkSupported(head, matched.route)
-      if (isRecordPath) key = percentDecode(path.slice(keyStart))
+      if (isRecordPath) key = percentDecode(path.slice(recordPath.length))
     } catch {
       return 'checks'
     }
     const caller = this.#logins.authenticateSync(head)
-    return caller === undefined ? 'checks' : new DirectCall(head, caller, matched, key, query.value, type)
+    return caller === undefined
+      ? 'checks'
+      : new DirectCall(this, head, caller, { endpoint: matched, query: query.value, bodyType: type }, key)
   }
 
   /**
-   * Runs the handler and stores the response in `call`. `bodySource` is the request body, or a promise for it. Never
-   * rejects.
+   * Like `match`, with only the checks whose results can change or depend on the request. Returns `undefined` if `match`
+   * must decide. `input` has the bytes of the request.
    */
-  async handle(call: DirectCall, bodySource: Buffer | Promise<Buffer> | undefined): Promise<void> {
-    const { head, bodyType, endpoint: matched } = call
-    let isRead = false
-    let body: ResponseBody
+  matchRepeated(head: RepeatedHead, bodyBytes: number, input: Buffer): DirectCall | undefined {
+    const { admission, loginStart, loginEnd } = head
+    if (!this.#checks.canServeRecords) return undefined
+    if (admission.bodyType !== undefined && bodyBytes > this.#bodies.bytesMax(admission.bodyType)) return undefined
+    const caller =
+      loginEnd === 0
+        ? this.#logins.authenticateSync(head)
+        : this.#logins.authenticateCached(head, input, loginStart, loginEnd)
+    return caller && new DirectCall(this, head, caller, admission, head.key)
+  }
+
+  /** Runs a request. One for a single key starts at the end of the event loop turn, together with the others. */
+  handle(call: DirectCall, body: Buffer | undefined, responder: Responder): void {
+    call.requestBody = body
+    call.responder = responder
+    if (call.isSingle) {
+      this.#arrived.push(call)
+      this.#scheduleTurn()
+    } else this.start(call, undefined)
+  }
+
+  start(call: DirectCall, arrival: Arrival | undefined): void {
+    const { head, requestBody } = call
+    const { endpoint: matched, query, bodyType } = call.admission
     try {
-      const bytes = bodySource instanceof Promise ? await bodySource : bodySource
-      if (bodyType !== undefined) this.#bodies.check(bytes!, head.headers, bodyType)
-      isRead = true
-      this.#checks.checkOpen(head.method!, matched.route)
-      body = await matched.handle(this.#context, call.key, call.query as never, bodyType && bytes, call)
-      this.#checks.checkOpen(head.method!, matched.route, true)
+      if (bodyType !== undefined) this.#bodies.check(requestBody!, head.headers, bodyType)
     } catch (error) {
-      // Close the connection if the body could not be read, as Fastify does.
-      if (!isRead) call.header('connection', 'close')
-      body = this.#responseRules.renderError(error, head, matched.route, call)
+      this.#failUnread(call, error)
+      return
     }
-    call.body = body
-    if (body !== undefined) call.header('content-length', Buffer.byteLength(body))
-    // Delay only small responses to the end of the event loop turn. Large ones would pile up in memory meanwhile,
-    // because they count against the memory budget only once they are being sent.
-    if (body === undefined || body.length < countedResponseBytesMin) await this.#endOfTurn()
+    try {
+      this.#checks.checkOpen(head.method!, matched.route)
+      matched.handle(this.#context, call.key, query as never, bodyType && requestBody, call, arrival)
+    } catch (error) {
+      this.fail(call, error)
+    }
   }
 
-  /**
-   * Resolves at the end of the event loop turn. Writing responses back to back is faster than interleaving them with
-   * request handling.
-   */
-  #endOfTurn(): Promise<void> {
-    this.#turn ??= new Promise((resolve) =>
-      setImmediate(() => {
-        this.#turn = undefined
-        resolve()
-      }),
-    )
-    return this.#turn
+  succeed(call: DirectCall, body: ResponseBody): void {
+    try {
+      this.#checks.checkOpen(call.head.method!, call.admission.endpoint.route, true)
+    } catch (error) {
+      this.fail(call, error)
+      return
+    }
+    this.#complete(call, body)
+  }
+
+  fail(call: DirectCall, error: unknown): void {
+    this.#complete(call, this.#responseRules.renderError(error, call.head, call.admission.endpoint.route, call))
+  }
+
+  /** Closes the connection if the body could not be read, as Fastify does. */
+  #failUnread(call: DirectCall, error: unknown): void {
+    call.header('connection', 'close')
+    this.fail(call, error)
+  }
+
+  #complete(call: DirectCall, body: ResponseBody): void {
+    call.body = body
+    if (body !== undefined)
+      call.header('content-length', typeof body === 'string' ? Buffer.byteLength(body) : body.length)
+    // Writing responses back to back is faster than interleaving them with request handling. Long ones would pile up in
+    // memory meanwhile, because they count against the memory budget only once they are being sent.
+    if (body !== undefined && body.length >= countedResponseBytesMin) call.responder!.respond(call)
+    else {
+      this.#ready.push(call)
+      this.#scheduleTurn()
+    }
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isTurnDue) return
+    this.#isTurnDue = true
+    setImmediate(this.#endTurn)
+  }
+
+  readonly #endTurn = (): void => {
+    const arrived = this.#arrived
+    this.#arrived = []
+    if (arrived.length > 0) runSingles(this.#context.router, arrived)
+    const ready = this.#ready
+    this.#ready = []
+    this.#isTurnDue = false
+    for (const call of ready) call.responder!.respond(call)
   }
 
   /** Records the metrics of a sent response, and returns the request's duration in milliseconds. */
   recordSent(call: DirectCall, status = call.status): number {
     const elapsedMs = performance.now() - call.startMs
-    this.#responseRules.recordSent(call.head.method!, call.endpoint.route, status, elapsedMs)
+    this.#responseRules.recordSent(call.head.method!, call.admission.endpoint.route, status, elapsedMs)
+    if (call.isSingle) this.#responseRules.logIfSlow(call.head, call.key, elapsedMs)
     return elapsedMs
   }
 
@@ -230,13 +329,22 @@ export class DirectRoute {
     const call = this.match(request)
     if (typeof call === 'string') return false
     response.on('finish', () => this.recordSent(call, response.statusCode))
-    const body = call.bodyType && this.#bodies.receive(request, response, call.bodyType)
-    void this.handle(call, body).then(() => {
-      // `Connections.fail` has already responded, because the body timed out or was malformed.
-      if (response.headersSent) return
-      this.#responseRules.beforeSend(request, response, call, call.body)
-      response.writeHead(call.status, call.headers as string[]).end(call.body)
-    })
+    const responder: Responder = {
+      respond: () => {
+        // `Connections.fail` has already responded, because the body timed out or was malformed.
+        if (response.headersSent) return
+        this.#responseRules.beforeSend(request, response, call, call.body)
+        response.writeHead(call.status, call.headers as string[]).end(call.body)
+      },
+    }
+    const { bodyType } = call.admission
+    call.responder = responder
+    if (bodyType === undefined) this.handle(call, undefined, responder)
+    else
+      this.#bodies.receive(request, response, bodyType).then(
+        (body) => this.handle(call, body, responder),
+        (error: unknown) => this.#failUnread(call, error),
+      )
     return true
   }
 }

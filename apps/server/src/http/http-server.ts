@@ -11,8 +11,9 @@ import type { Backups } from '../backup/backups.js'
 import type { HttpLimits } from '../config/http-limits.js'
 import { isLoopback } from '../config/loopback.js'
 import type { ConnectionBudget } from '../connections/connection-budget.js'
-import { encodePathKey } from '../keyspace/percent-bytes.js'
+import { decodePathKey, encodePathKey } from '../keyspace/percent-bytes.js'
 import { RequestError } from '../keyspace/request-error.js'
+import type { SlowLog } from '../redis/statistics/slow-log.js'
 import type { Users } from '../redis/users/users.js'
 import type { Router } from '../routing/router.js'
 import { bucketRoutes } from './admin/bucket-routes.js'
@@ -42,6 +43,7 @@ import { errorBody, errorResponse } from './http-error.js'
 import { BodyReader, bodyTypes } from './input/body-reader.js'
 import { schemaController } from './input/query-validator.js'
 import { type CheckOptions, RequestChecks } from './input/request-checks.js'
+import { recordRoute } from './input/request-headers.js'
 import { checkUnreadInput, forbidUndeclaredQuery } from './input/unread-input.js'
 import { jsonBytesMaxOf } from './input/write-decoder.js'
 import { jsonType } from './kv-context.js'
@@ -54,6 +56,7 @@ import { type OnFailure, ResponseRules } from './response-rules.js'
 export interface HttpServerOptions extends PageOptions, CheckOptions {
   router: Router
   users: Users
+  slowLog: SlowLog
   /** The password of the `default` user. */
   password: string | undefined
   /** Maximum value size, in bytes. */
@@ -99,7 +102,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   const checks = new RequestChecks(options, port)
   const logins = new Logins(options.users, options.password)
   const bodies = new BodyReader(options.valueBytesMax, port.bodyBudget)
-  const responseRules = new ResponseRules(port, options.router.traffic, options.onFailure)
+  const responseRules = new ResponseRules(port, options.router, options.slowLog, options.onFailure)
 
   const app = fastify({
     bodyLimit: jsonBytesMax,
@@ -197,9 +200,12 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     return payload
   })
 
-  app.addHook('onResponse', async (request, reply) =>
-    responseRules.recordSent(request.method, routeOf(request), reply.statusCode, reply.elapsedTime),
-  )
+  app.addHook('onResponse', async (request, reply) => {
+    responseRules.recordSent(request.method, routeOf(request), reply.statusCode, reply.elapsedTime)
+    // A refused login is slow on purpose.
+    if (routeOf(request) === recordRoute && request.caller !== null)
+      responseRules.logIfSlow(request.raw, decodePathKey((request.params as { key: string }).key), reply.elapsedTime)
+  })
 
   app.setErrorHandler((error, request, reply) =>
     reply.send(responseRules.renderError(error, request.raw, routeOf(request), reply)),

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { RecordOperation } from '../keyspace/operations.js'
 import { contextHeader } from '../routing/multi-master/context-text.js'
+import type { ResultSink } from '../routing/request/result-sink.js'
 import type { Requester } from '../routing/route.js'
 import type { Router } from '../routing/router.js'
 import type { Caller } from './auth/caller.js'
@@ -26,6 +27,11 @@ export interface Reply {
   /** Sets a response header, replacing any earlier value. `name` must be in lower case. */
   header(name: string, value: string | number): unknown
 }
+
+export type ResponseBody = string | Buffer | undefined
+
+/** A reply that also receives the outcome of its handler: the body, a promise for it, or an error. */
+export interface Responding extends Reply, ResultSink<ResponseBody | Promise<ResponseBody>> {}
 
 /**
  * Adapts an HTTP request to the router's `Requester`. It reads the session token and causal context from the request

@@ -1,8 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { entityTag } from '../keyspace/condition.js'
 import type { RequestErrorCode } from '../keyspace/request-error.js'
+import { type SlowLog, shortened } from '../redis/statistics/slow-log.js'
 import { kind } from '../routing/request/operation-kinds.js'
 import type { Traffic } from '../routing/request/traffic.js'
+import type { Router } from '../routing/router.js'
+import { originOf } from './auth/caller.js'
 import { eventsType, isEventSource, retryStream } from './event-source.js'
 import { errorBody, errorResponse } from './http-error.js'
 import type { RequestHead } from './input/request-head.js'
@@ -18,14 +21,18 @@ export type OnFailure = (error: unknown, code: RequestErrorCode, request: { meth
 
 /**
  * The handling that Fastify and `DirectRoute` share for every response: error formatting and logging, connection
- * closing, the response budget, and metrics.
+ * closing, the response budget, metrics and the slow log.
  */
 export class ResponseRules {
   readonly #port: HttpPort
   readonly #traffic: Traffic
   readonly #onFailure: OnFailure
+  readonly #slowLog: SlowLog
+  readonly #runtime: Router['runtime']
 
-  constructor(port: HttpPort, traffic: Traffic, onFailure: OnFailure) {
+  constructor(port: HttpPort, { traffic, runtime }: Router, slowLog: SlowLog, onFailure: OnFailure) {
+    this.#runtime = runtime
+    this.#slowLog = slowLog
     this.#port = port
     this.#traffic = traffic
     this.#onFailure = onFailure
@@ -61,6 +68,14 @@ export class ResponseRules {
       reply.header('connection', 'close')
     const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
     if (bytes >= countedResponseBytesMin) this.#port.openConnections.countResponse(response, bytes)
+  }
+
+  /** Adds a request for one key to the slow log of the Redis port, if it has taken long enough. */
+  logIfSlow(request: RequestHead, key: Buffer, elapsedMs: number): void {
+    const slowLog = this.#slowLog
+    if (!slowLog.isSlow(elapsedMs) || !slowLog.admitsWait(elapsedMs, this.#runtime.nowMs())) return
+    const args = ['HTTP', request.method!, shortened(key, 0, key.length)]
+    slowLog.add(() => args, elapsedMs, this.#runtime.wallMs(), originOf(request).address, '')
   }
 
   recordSent(method: string, route: string, status: number, elapsedMs: number): void {

@@ -289,6 +289,10 @@ export class RespServer {
     return this.#node.gate
   }
 
+  get slowLog(): SlowLog {
+    return this.#node.slowLog
+  }
+
   get sentinel(): Sentinel {
     return this.#node.sentinel
   }

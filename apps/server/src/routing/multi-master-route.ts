@@ -59,6 +59,7 @@ import { type CountedKeys, type KeySelection, type RangeWatcher, rangeInBucket }
 import { throwPartialClear } from './request/partition-error.js'
 import type { Deadline } from './request/request-timeouts.js'
 import { responseBytesMax, responseTooLarge } from './request/response-limits.js'
+import { ConvertingSink, type ResultSink, resultFrom, settleWith } from './request/result-sink.js'
 import type { Requester } from './route.js'
 
 /** The consistency level or explicit quorum sizes that a client has requested. */
@@ -189,23 +190,23 @@ export class MultiMasterRoute {
     return new FetchedKey(this.#deps.localMember.buckets!.multiMasterOf(key)!, key)
   }
 
-  async read(
+  read(
     bucket: MultiMasterBucket,
     key: Buffer,
     quorum: Quorum,
     requester: Requester,
-  ): Promise<BucketEntry | undefined> {
+    sink: ResultSink<BucketEntry | undefined>,
+    deadline: Deadline = this.#deps.localMember.timeouts.deadline(),
+  ): void {
     // A session token says nothing about multi-master keys. Without a context, only a quorum has the session's writes.
     const hasOnlyToken = quorum.consistency === 'session' && !requester.context && Boolean(requester.session)
     const context = quorum.consistency === 'session' ? joinedContexts(requester.context ?? '') : undefined
-    const result = await this.#deps.multiMaster.read(bucket, key, {
-      level: hasOnlyToken ? 'quorum' : levelOf(quorum, bucket),
-      r: quorum.r,
-      context,
-      isPlain: true,
+    const options = { level: hasOnlyToken ? 'quorum' : levelOf(quorum, bucket), r: quorum.r, context, isPlain: true }
+    this.#deps.multiMaster.submitRead(bucket, key, options, deadline.atMs, (result) => {
+      if (result.status === 'error') return sink.failed(errorOf(result))
+      if (result.context.length > 0) requester.setContext(contextText(result.context))
+      sink.succeeded(entryOf(key, result))
     })
-    if (result.context.length > 0) requester.setContext(contextText(result.context))
-    return entryOf(key, result)
   }
 
   /**
@@ -259,28 +260,36 @@ export class MultiMasterRoute {
     })
   }
 
-  async writeOne(
+  /** It may throw instead of calling `sink`. */
+  writeOne(
     bucket: MultiMasterBucket,
     operation: Operation,
     quorum: Quorum,
     requester: Requester,
-  ): Promise<WriteResult> {
+    sink: ResultSink<WriteResult>,
+    deadline?: Deadline,
+  ): void {
     const { key, conditions } = operation
-    let result: SuccessResult | undefined
     if (needsLeader(operation, this.#decidesAtLeader(bucket, quorum))) {
-      const outcome = await this.#writeAtLeader(this.#conditionalWrite(bucket, [operation], quorum))
-      for (const { version } of outcome.failed) checkConditions(conditions, version)
-      result = outcome.result
-      if (result === undefined) return { version: 0 }
-    } else {
-      result = await this.write(bucket, key, checkedWrites(operation, bucket, quorum)[0]!, onlyMustExist(operation))
-      if (result.status === 'notFound') checkConditions(conditions, 0)
+      const decided = this.#writeAtLeader(this.#conditionalWrite(bucket, [operation], quorum)).then((outcome) => {
+        for (const { version } of outcome.failed) checkConditions(conditions, version)
+        return outcome.result === undefined ? { version: 0 } : writeResultOf(key, outcome.result, requester)
+      })
+      settleWith(sink, decided)
+      return
     }
-    const { version, context } = result
-    requester.setContext(contextText(context))
-    const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
-    const timestamp = result.status === 'ok' ? result.timestampMs : undefined
-    return { version, timestamp, context, siblings }
+    const written = new ConvertingSink(sink, (result: SuccessResult) => {
+      if (result.status === 'notFound') checkConditions(conditions, 0)
+      return writeResultOf(key, result, requester)
+    })
+    this.#submitWrite(
+      bucket,
+      key,
+      checkedWrites(operation, bucket, quorum)[0]!,
+      onlyMustExist(operation),
+      written,
+      deadline,
+    )
   }
 
   #decidesAtLeader(bucket: MultiMasterBucket, quorum: Quorum): boolean {
@@ -433,6 +442,17 @@ export class MultiMasterRoute {
    * read.
    */
   write(bucket: MultiMasterBucket, key: Buffer, quorumWrite: QuorumWrite, mustExist = false): Promise<SuccessResult> {
+    return resultFrom((sink) => this.#submitWrite(bucket, key, quorumWrite, mustExist, sink))
+  }
+
+  #submitWrite(
+    bucket: MultiMasterBucket,
+    key: Buffer,
+    quorumWrite: QuorumWrite,
+    mustExist: boolean,
+    sink: ResultSink<SuccessResult>,
+    deadline: Deadline = this.#deps.localMember.timeouts.deadline(),
+  ): void {
     const { operation, context, level, w, readsFirst, restoredRecord, stamp } = quorumWrite
     const isPut = operation.type === 'put'
     // A deletion removes only the siblings that its causal context covers. If the client gave no context, read the key
@@ -441,25 +461,23 @@ export class MultiMasterRoute {
       mustExist || (!isPut && context === undefined && bucket.replication.resolution.rule !== 'lww')
     const operations = new OperationList([operation.key === key ? operation : { ...operation, key }])
     const observer = this.#deps.observer()
-    return new Promise((resolve, reject) => {
-      new QuorumRun(
-        this.#deps,
-        new FetchedKey(bucket, key),
-        {
-          access: readsBeforeDelete ? 'check' : 'overwrite',
-          read: readBefore(bucket, level, w),
-          write: { level, w, context, restoredRecord, stamp },
-          addsSibling: isPut && !readsFirst,
-          body(fetched: CommandStore, clock: () => number) {
-            observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
-            return true
-          },
-          succeeded: (fetched) => resolve(fetched.result!),
-          failed: reject,
+    new QuorumRun(
+      this.#deps,
+      new FetchedKey(bucket, key),
+      {
+        access: readsBeforeDelete ? 'check' : 'overwrite',
+        read: readBefore(bucket, level, w),
+        write: { level, w, context, restoredRecord, stamp },
+        addsSibling: isPut && !readsFirst,
+        body(fetched: CommandStore, clock: () => number) {
+          observer.observe(fetched, (view) => applyWrites(view, operations, clock(), readsBeforeDelete))
+          return true
         },
-        this.#deps.localMember.timeouts.deadline(),
-      ).startAfter(undefined)
-    })
+        succeeded: (fetched) => sink.succeeded(fetched.result!),
+        failed: (error) => sink.failed(error),
+      },
+      deadline,
+    ).startAfter(undefined)
   }
 
   async count(keys: CountedKeys, watcher: RangeWatcher): Promise<number> {
@@ -524,6 +542,15 @@ export class MultiMasterRoute {
     }
     return 'deleted'
   }
+}
+
+/** Converts the result of a key's write, and gives its causal context to the client. */
+function writeResultOf(key: Buffer, result: SuccessResult, requester: Requester): WriteResult {
+  const { version, context } = result
+  requester.setContext(contextText(context))
+  const siblings = result.status === 'ok' && result.values.length > 0 ? siblingsOf(key, result) : undefined
+  const timestamp = result.status === 'ok' ? result.timestampMs : undefined
+  return { version, timestamp, context, siblings }
 }
 
 /** Chooses the error of a batch with `keyCount` keys. An unknown outcome takes precedence over refusals. */

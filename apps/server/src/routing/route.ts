@@ -4,7 +4,8 @@ import type { OperationsOutcome, RecordOperation } from '../keyspace/operations.
 import type { EntryPage } from './multi-master/bucket-listing.js'
 import type { CountedKeys, KeySelection, RangeWatcher } from './request/key-selection.js'
 import type { OperationsRequest } from './request/request.js'
-import type { Deadline } from './request/request-timeouts.js'
+import type { Arrival, Deadline } from './request/request-timeouts.js'
+import type { ResultSink } from './request/result-sink.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 
 /**
@@ -66,8 +67,16 @@ export interface Route {
     requester: Requester,
     isAtomic: boolean,
   ): Promise<(Entry | undefined)[]>
+  /** Reads one record. Like `run`, it may throw instead of calling `sink`. */
+  readOne(
+    key: Buffer,
+    consistency: Consistency,
+    requester: Requester,
+    sink: ResultSink<Entry | undefined>,
+    arrival?: Arrival,
+  ): void
   /** Applies all operations, or none if a condition fails. */
-  run(request: OperationsRequest, requester: Requester): Promise<OperationsResult>
+  run(request: OperationsRequest, requester: Requester, sink: ResultSink<OperationsResult>, arrival?: Arrival): void
   /** Applies the operations whose indexes are in `selected`. They are atomic only within each partition. */
   runPerPartition(
     operations: readonly RecordOperation[],

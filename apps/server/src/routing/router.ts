@@ -37,8 +37,9 @@ import type { KeyObserver } from './request/key-observer.js'
 import type { CountedKeys, RangeWatcher } from './request/key-selection.js'
 import { atQuorum, OperationsRequest, type Request } from './request/request.js'
 import { bucketAt, refusalOf } from './request/request-refusal.js'
-import type { Deadline } from './request/request-timeouts.js'
+import type { Arrival, Deadline } from './request/request-timeouts.js'
 import { responseTooLarge } from './request/response-limits.js'
+import { ConvertingSink, type ResultSink, resultFrom } from './request/result-sink.js'
 import { Traffic } from './request/traffic.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import { StandaloneRoute } from './standalone-route.js'
@@ -75,7 +76,7 @@ const strongConsistencyByLevel: Record<Level | 'strong', Consistency> = {
  * (standalone), at partition leaders (strong), or at a quorum of replicas (multi-master). It owns the routes and the
  * node's database features: indexes, history, eviction and the collection garbage collector.
  *
- * HTTP handlers call the promise-based methods such as `read`, `write` and `transact`. Redis connections call `refusal`
+ * HTTP handlers call methods such as `submitRead`, `submitWrite` and `transact`. Redis connections call `refusal`
  * and `locate`, then use the route directly. Every request must pass `refusal` before it runs. See
  * docs/internals/server.md#the-path-of-a-request.
  */
@@ -123,7 +124,7 @@ export class Router {
     this.indexes = new NodeIndexes(this.env, clusterParts, (error) => onWarning?.('index-not-built', error))
     const jobs = this.env.cluster?.jobs
     if (jobs !== undefined) jobs.collect = (ownerKeys, round) => this.garbage.collect(ownerKeys, round)
-    this.strong = clusterParts && new StrongRoute(clusterParts, jobs!)
+    this.strong = clusterParts && new StrongRoute(clusterParts, jobs!, observer)
     this.multiMaster =
       clusterParts &&
       new MultiMasterRoute({
@@ -197,12 +198,25 @@ export class Router {
     if (traffic.isWatched) for (const { key } of request.operations) if (traffic.shouldSample()) traffic.sample(key)
   }
 
-  async read(key: Buffer, quorum: Quorum, requester: Requester): Promise<BucketEntry | undefined> {
+  /** Reads one record. It may throw instead of calling `sink`. */
+  submitRead(
+    key: Buffer,
+    quorum: Quorum,
+    requester: Requester,
+    sink: ResultSink<BucketEntry | undefined>,
+    arrival?: Arrival,
+  ): void {
     this.#admit(new OperationsRequest([withoutValue('get', key)]), requester)
     const bucket = this.multiMasterOf(key)
-    if (bucket === undefined) return (await this.#readStrong([key], quorum, requester, false))[0]
-    keepSession(requester)
-    return this.multiMaster!.read(bucket, key, quorum, requester)
+    if (bucket === undefined) this.route.readOne(key, this.#consistencyOf(quorum, [key]), requester, sink, arrival)
+    else {
+      keepSession(requester)
+      this.multiMaster!.read(bucket, key, quorum, requester, sink, arrival?.deadline)
+    }
+  }
+
+  read(key: Buffer, quorum: Quorum, requester: Requester): Promise<BucketEntry | undefined> {
+    return resultFrom((sink) => this.submitRead(key, quorum, requester, sink))
   }
 
   /**
@@ -263,18 +277,18 @@ export class Router {
     return found
   }
 
-  async #readStrong(
-    keys: readonly Buffer[],
-    { consistency = 'strong', r }: Quorum,
-    requester: Requester,
-    isAtomic: boolean,
-  ) {
-    if (r !== undefined) for (const key of keys) checkStrongQuorum(this.localMember, 'r', r, key)
-    // Only a linearizable read is sure to see all that `r` replicas have.
-    const level = r === undefined ? strongConsistencyByLevel[consistency] : 'strong'
-    const found = await this.route.read(keys, level, requester, isAtomic)
+  async #readStrong(keys: readonly Buffer[], quorum: Quorum, requester: Requester, isAtomic: boolean) {
+    const found = await this.route.read(keys, this.#consistencyOf(quorum, keys), requester, isAtomic)
     if (found.length !== keys.length) throw responseTooLarge()
     return found
+  }
+
+  /** Returns the consistency of a read of these strong keys. Throws if they have fewer replicas than `r`. */
+  #consistencyOf({ consistency = 'strong', r }: Quorum, keys: readonly Buffer[]): Consistency {
+    if (r === undefined) return strongConsistencyByLevel[consistency]
+    for (const key of keys) checkStrongQuorum(this.localMember, 'r', r, key)
+    // Only a linearizable read is sure to see all that `r` replicas have.
+    return 'strong'
   }
 
   /** Rejects the options that a write to a strong bucket cannot honour. Without `key`, it may reach all partitions. */
@@ -285,20 +299,33 @@ export class Router {
     if (siblings !== undefined) throw needsMultiMaster('a record with siblings')
   }
 
-  /** Applies one put or deletion. */
-  async write(input: Operation, quorum: Quorum, requester: Requester): Promise<WriteResult> {
+  /** Applies one put or deletion. It may throw instead of calling `sink`. */
+  submitWrite(
+    input: Operation,
+    quorum: Quorum,
+    requester: Requester,
+    sink: ResultSink<WriteResult>,
+    arrival?: Arrival,
+  ): void {
     const operation = requester.context === undefined ? input : { ...input, context: contextFrom(requester.context) }
     const request = new OperationsRequest([operation])
     this.#admit(request, requester)
     const bucket = this.multiMasterOf(operation.key)
     if (bucket !== undefined) {
       keepSession(requester)
-      return this.multiMaster!.writeOne(bucket, operation, quorum, requester)
+      this.multiMaster!.writeOne(bucket, operation, quorum, requester, sink, arrival?.deadline)
+      return
     }
     this.#checkStrong(operation, quorum, operation.key)
-    const { failed, version = 0 } = await this.route.run(request, requester)
-    for (const { version: found } of failed) checkConditions(operation.conditions, found)
-    return { version }
+    const checked = new ConvertingSink(sink, ({ failed, version = 0 }: OperationsResult) => {
+      for (const { version: found } of failed) checkConditions(operation.conditions, found)
+      return { version }
+    })
+    this.route.run(request, requester, checked, arrival)
+  }
+
+  write(operation: Operation, quorum: Quorum, requester: Requester): Promise<WriteResult> {
+    return resultFrom((sink) => this.submitWrite(operation, quorum, requester, sink))
   }
 
   /**
@@ -315,7 +342,7 @@ export class Router {
     const request = new OperationsRequest(operations, true, token)
     this.#admit(request, requester)
     for (const operation of operations) this.#checkStrong(operation, quorum, operation.key)
-    return throwIfConditionFailed(operations, await this.route.run(request, requester))
+    return throwIfConditionFailed(operations, await resultFrom((sink) => this.route.run(request, requester, sink)))
   }
 
   /**

@@ -36,6 +36,7 @@ import type { KeyObserver } from './request/key-observer.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, reportTo } from './request/key-selection.js'
 import { OperationsRequest } from './request/request.js'
 import { pageBytesMax, responseBytesMax } from './request/response-limits.js'
+import { type ResultSink, resultFrom, settleWith } from './request/result-sink.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import type { ListedRange } from './strong/cluster-scans.js'
 
@@ -92,20 +93,36 @@ export class StandaloneRoute implements Route {
     return readRecords(this.#store, keys, keys.length === 1 ? undefined : responseBytesMax)
   }
 
-  run(request: OperationsRequest, requester: Requester): Promise<OperationsResult> {
-    const loading = loadOperations(this.#store.loader, request)
-    return loading === undefined ? this.#run(request) : loading.then(() => this.#route().run(request, requester))
+  readOne(key: Buffer, consistency: Consistency, requester: Requester, sink: ResultSink<Entry | undefined>): void {
+    const keys = [key]
+    const loading = loadKeys(this.#store.loader, keys)
+    if (loading === undefined) sink.succeeded(readRecords(this.#store, keys)[0])
+    else
+      loading.then(() => this.#route().readOne(key, consistency, requester, sink)).catch((error) => sink.failed(error))
   }
 
-  async #run({ operations, token }: OperationsRequest): Promise<OperationsResult> {
+  run(request: OperationsRequest, requester: Requester, sink: ResultSink<OperationsResult>): void {
+    const loading = loadOperations(this.#store.loader, request)
+    if (loading === undefined) this.#runLoaded(request, sink)
+    else loading.then(() => this.#route().run(request, requester, sink)).catch((error) => sink.failed(error))
+  }
+
+  #runLoaded({ operations, token }: OperationsRequest, sink: ResultSink<OperationsResult>): void {
     const store = this.#store
     const outcome = this.#observer().observe(store, (view) =>
       token === undefined
         ? runOperations(view, operations, store.clock.now())
         : this.#runOnce(view, operations, this.#tokenKey(token)),
     )
-    if (outcome.version !== 0) await waitUntilDurable(store)
-    return outcome
+    // A write waits until it is as durable as the `durability` setting promises, and until any backpressure has ended.
+    const wait =
+      outcome.version === 0 ? undefined : (store.durable()?.then(() => store.backpressure()) ?? store.backpressure())
+    if (wait === undefined) sink.succeeded(outcome)
+    else
+      settleWith(
+        sink,
+        wait.then(() => outcome),
+      )
   }
 
   /** Runs operations with an idempotency token, storing the reply under the token as a cluster's transaction does. */
@@ -132,7 +149,7 @@ export class StandaloneRoute implements Route {
     const request = new OperationsRequest(operations)
     const loading = loadOperations(this.#store.loader, request)
     return loading === undefined
-      ? this.#run(request)
+      ? resultFrom((sink) => this.#runLoaded(request, sink))
       : loading.then(() => this.#route().runPerPartition(operations, selected, requester))
   }
 
@@ -161,7 +178,7 @@ export class StandaloneRoute implements Route {
       const request = new OperationsRequest(entries.map(({ key }) => withoutValue('delete', Buffer.from(key))))
       await loadOperations(this.#store.loader, request)
       if (this.#route() !== this) return
-      await this.#run(request)
+      await resultFrom((sink) => this.#runLoaded(request, sink))
       reportTo(watcher, entries.length)
     }
     for (let after: Uint8Array | undefined; ; await this.#runtime.nextTurn()) {
@@ -261,15 +278,4 @@ function deleteRanges(store: Store, database: number): void {
       store.deleteRangeSync({ lt: databaseKeys.gte })
       store.deleteRangeSync({ gte: databaseKeys.lt })
     })
-}
-
-/**
- * Waits until the latest write is as durable as the `durability` setting promises, and until any backpressure has
- * ended.
- */
-async function waitUntilDurable(store: Store): Promise<void> {
-  const durable = store.durable()
-  if (durable !== undefined) await durable
-  const backpressure = store.backpressure()
-  if (backpressure !== undefined) await backpressure
 }

@@ -18,17 +18,19 @@ import type { RangeJobs } from './database/ranges/range-jobs.js'
 import type { LocalMember } from './member/local-member.js'
 import { relayedBytesMax } from './member/published-message-format.js'
 import type { BucketListing, EntryPage } from './multi-master/bucket-listing.js'
+import type { KeyObserver } from './request/key-observer.js'
 import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './request/key-selection.js'
 import { throwPartialClear } from './request/partition-error.js'
 import { type OperationsRequest, type Request, severalPartitions } from './request/request.js'
-import type { Deadline } from './request/request-timeouts.js'
-import { responseBytesMax } from './request/response-limits.js'
+import { Arrival, type Deadline } from './request/request-timeouts.js'
+import { responseBytesMax, responseTooLarge } from './request/response-limits.js'
+import type { ResultSink } from './request/result-sink.js'
 import type { Consistency, OperationsResult, Requester, Route } from './route.js'
 import type { ClusterScans, ListedRange } from './strong/cluster-scans.js'
 import { ConfirmedReads, confirmedKeysMin } from './strong/confirmed-reads.js'
-import type { Partitions } from './strong/partitions.js'
-import { type LeaderResponse, responseTo } from './strong/partitions.js'
+import type { LeaderResponse, Partitions } from './strong/partitions.js'
 import { SessionToken } from './strong/session-token.js'
+import { SinkAsker } from './strong/sink-asker.js'
 
 /**
  * Maximum total size of the values that a batch read fetches with its initial requests, one per partition. The limit is
@@ -63,10 +65,16 @@ function addEntries(read: ScatterRead, indexes: readonly number[], entries: read
   for (let i = entries.length; i < indexes.length; i++) read.missing.push(indexes[i]!)
 }
 
+/** The result of a read on this node, and the partition's version that the client has thereby seen. */
+interface LocalRead<T> {
+  readonly result: T
+  readonly version: number
+}
+
 interface StrongRouteDeps {
   readonly localMember: Pick<
     LocalMember,
-    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged' | 'peers'
+    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged' | 'peers' | 'timeouts'
   >
   readonly partitions: Partitions
   readonly scans: Pick<ClusterScans, 'list'>
@@ -97,9 +105,11 @@ export class StrongRoute implements Route {
   readonly #deps: StrongRouteDeps
   readonly #localMember: StrongRouteDeps['localMember']
   readonly #jobs: RangeJobs
+  readonly #observer: () => KeyObserver
   #markKey: ReturnType<typeof markKeys> | undefined
 
-  constructor(deps: StrongRouteDeps, jobs: RangeJobs) {
+  constructor(deps: StrongRouteDeps, jobs: RangeJobs, observer: () => KeyObserver) {
+    this.#observer = observer
     this.#jobs = jobs
     this.clientClears = new LeasedWork(deps.localMember.runtime)
     this.confirmedReads = new ConfirmedReads(deps.localMember)
@@ -194,16 +204,15 @@ export class StrongRoute implements Route {
    * Runs `read` on the local replica, if the replica has reached version `since`. Returns the result and the version
    * that the client has thereby seen, or `undefined` if the leader must answer instead.
    */
-  readLocalReplica<T>(
-    partition: number,
-    since: number,
-    read: (records: RecordView) => T,
-  ): { result: T; version: number } | undefined {
-    const localMember = this.#localMember
-    const { strong, now } = localMember.node
+  readLocalReplica<T>(partition: number, since: number, read: (records: RecordView) => T): LocalRead<T> | undefined {
+    const { strong, now } = this.#localMember.node
     const records = strong?.readHere(partition, since, now)
-    if (records === undefined) return undefined
-    const version = strong!.status(partition)!.appliedTime
+    return records && this.#readLocally(partition, records, read)
+  }
+
+  #readLocally<T>(partition: number, records: RecordView, read: (records: RecordView) => T): LocalRead<T> | undefined {
+    const localMember = this.#localMember
+    const version = localMember.node.strong!.status(partition)!.appliedTime
     const result = localMember.unlessDamaged(() => read(records))
     return this.isHealing ? undefined : { result: result!, version }
   }
@@ -224,6 +233,54 @@ export class StrongRoute implements Route {
     found ??= await this.#readAtomically(keys, session, indexesByPartition.keys())
     requester.setSession(session.toString())
     return found
+  }
+
+  readOne(
+    key: Buffer,
+    consistency: Consistency,
+    requester: Requester,
+    sink: ResultSink<Entry | undefined>,
+    { now, deadline }: Arrival = new Arrival(this.#localMember),
+  ): void {
+    const keys = [key]
+    const partition = this.#partitionOfKey(key)
+    const session = new SessionToken(requester.session)
+    const found = (entries: readonly (Entry | undefined)[], version: number): Entry | undefined => {
+      session.observe(partition, version)
+      requester.setSession(session.toString())
+      if (entries.length === 0) throw responseTooLarge()
+      return entries[0]
+    }
+    const local =
+      consistency === 'strong'
+        ? this.#readAtLeader(partition, key, now)
+        : this.#readReplica(partition, keys, consistency, session)
+    if (local !== undefined) {
+      sink.succeeded(found(local.result, local.version))
+      return
+    }
+    const asker = new SinkAsker(sink, undefined, (reply, version) => found(decodeEntries(reply), version))
+    this.#deps.partitions.submit(asker, 0, partition, encodeReads(keys, responseBytesMax), false, deadline)
+  }
+
+  /** Reads a key under this node's lease. Keyspace events are published only for submitted commands. */
+  #readAtLeader(partition: number, key: Buffer, now: Now): LocalRead<(Entry | undefined)[]> | undefined {
+    if (this.#observer().isOn) return undefined
+    const records = this.#localMember.node.strong?.readNow(partition, key, 0, key.length, now)
+    return records && this.#readLocally(partition, records, () => readRecords(records, [key]))
+  }
+
+  #readReplica(
+    partition: number,
+    keys: readonly Buffer[],
+    consistency: Consistency,
+    session: SessionToken,
+    bytesMax?: number,
+  ): LocalRead<(Entry | undefined)[]> | undefined {
+    if (consistency === 'strong' || loadKeys(this.#localMember.node.records.loader, keys) !== undefined)
+      return undefined
+    const since = consistency === 'session' ? session.of(partition) : 0
+    return this.readLocalReplica(partition, since, (records) => readRecords(records, keys, bytesMax))
   }
 
   /** Reads each partition on its own. Returns no entries if the values exceed `responseBytesMax`. */
@@ -255,11 +312,7 @@ export class StrongRoute implements Route {
     const commands = new Map<number, Uint8Array>()
     for (const [partition, indexes] of indexesByPartition) {
       const partitionKeys = indexes.map((index) => keys[index]!)
-      const since = consistency === 'session' ? session.of(partition) : 0
-      const local =
-        consistency === 'strong' || loadKeys(this.#localMember.node.records.loader, partitionKeys) !== undefined
-          ? undefined
-          : this.readLocalReplica(partition, since, (records) => readRecords(records, partitionKeys, bytesMax))
+      const local = this.#readReplica(partition, partitionKeys, consistency, session, bytesMax)
       if (local === undefined) commands.set(partition, encodeReads(partitionKeys, bytesMax))
       else {
         session.observe(partition, local.version)
@@ -318,20 +371,20 @@ export class StrongRoute implements Route {
     return { failed: failed.sort((a, b) => a.operation - b.operation), version: undefined, records: [] }
   }
 
-  async run(request: OperationsRequest, requester: Requester): Promise<OperationsResult> {
+  run(request: OperationsRequest, requester: Requester, sink: ResultSink<OperationsResult>, arrival?: Arrival): void {
     const session = new SessionToken(requester.session)
     const { operations, token } = request
     const destination = this.locate(request)
     const command = encodeOperations(operations, token !== undefined)
-    const { reply, version } = await responseTo((asker) => this.submit(request, destination, command, asker, 0))
-    const pause = request.writes ? this.#localMember.node.records.backpressure() : undefined
-    if (pause !== undefined) await pause
-    if (destination !== severalPartitions) session.observe(destination, version)
-    else for (const { key } of operations) session.observe(this.#partitionOfKey(key), version)
-    const outcome = decodeOutcome(reply, command)
-    requester.setSession(session.toString())
-    const home = token === undefined ? destination : this.#partitionOfKey(token)
-    return destination !== severalPartitions && home === destination ? outcome : { ...outcome, version: undefined }
+    const asker = new SinkAsker(sink, request.writes ? this.#localMember.node.records : undefined, (reply, version) => {
+      if (destination !== severalPartitions) session.observe(destination, version)
+      else for (const { key } of operations) session.observe(this.#partitionOfKey(key), version)
+      const outcome = decodeOutcome(reply, command)
+      requester.setSession(session.toString())
+      const home = token === undefined ? destination : this.#partitionOfKey(token)
+      return destination !== severalPartitions && home === destination ? outcome : { ...outcome, version: undefined }
+    })
+    this.submit(request, destination, command, asker, 0, arrival?.deadline)
   }
 
   /**

@@ -6,10 +6,12 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { onTestFinished, vi } from 'vitest'
 import type { HttpLimits } from '../config/http-limits.js'
-import { DirectCall, type DirectRoute } from '../http/direct-route.js'
+import { type Admission, DirectCall, type DirectRoute } from '../http/direct-route.js'
 import type { RequestHead } from '../http/input/request-head.js'
 import { HttpPort } from '../http/port/http-port.js'
 import { RawHttpClient } from './raw-http-client.js'
+
+const admission = { endpoint: { route: '/direct' } } as Admission
 
 /** Waits for a condition that the event loop reaches without timers. */
 export async function until(condition: () => unknown): Promise<void> {
@@ -63,7 +65,7 @@ export class ScriptedHttpPort {
     subscribe('net.server.socket', onSocket)
     const direct: Pick<DirectRoute, 'match' | 'handle' | 'recordSent' | 'tryServe'> = {
       match: (head) => this.#match(head),
-      handle: (call, body) => this.#handle(call, body as Buffer),
+      handle: (call, body, responder) => void this.#handle(call, body!).then(() => responder.respond(call)),
       recordSent: ({ head }) => this.sent.push(head.url!) && this.elapsedMs,
       tryServe: () => false,
     }
@@ -88,11 +90,14 @@ export class ScriptedHttpPort {
 
   #match(head: RequestHead): DirectCall | 'route' {
     this.matched.push(head.url!)
-    return head.url!.startsWith('/direct') ? new DirectCall(head, undefined!, undefined!, undefined!, {}) : 'route'
+    return head.url!.startsWith('/direct')
+      ? new DirectCall(undefined!, head, undefined!, admission, undefined!)
+      : 'route'
   }
 
   async #handle(call: DirectCall, body: Buffer): Promise<void> {
     const url = call.head.url!
+    call.requestBody = body
     const answer = await this.#answer('socket', url, body.toString())
     call.body = url.includes('binary') ? Buffer.from(answer) : answer
     call.header('content-length', Buffer.byteLength(answer))

@@ -31,6 +31,8 @@ export class HttpCounters {
   clientErrors = 0
   /** Requests that were parsed and served straight from the socket, bypassing node:http. */
   directRequests = 0
+  /** Those of `directRequests` that repeated a known head, and so bypassed llhttp too. */
+  repeatedHeads = 0
   readonly delegations: Record<DelegationReason, number> = {
     route: 0,
     checks: 0,

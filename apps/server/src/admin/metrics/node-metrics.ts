@@ -361,6 +361,11 @@ export function createMetrics(sources: MetricSources): Metrics {
     'HTTP requests served straight from the socket.',
     () => sources.http.counters.directRequests,
   )
+  counter(
+    'caskade_http_repeated_heads_total',
+    'HTTP requests that needed no full parsing, because their headers were like those of an earlier request.',
+    () => sources.http.counters.repeatedHeads,
+  )
   new Counter({
     name: 'caskade_http_handovers_total',
     help: 'HTTP requests that were left to node:http, which takes more CPU time, by reason.',

@@ -1,10 +1,11 @@
 const headersMax = 8
 /** Headers longer than this are not cached. */
 const lengthMax = 256
+const scratch = Buffer.alloc(lengthMax)
 
 interface CachedHeader<T> {
-  /** The header's character codes, padded with zeros. */
-  readonly codes: Uint16Array
+  /** The header's bytes, padded with zeros. */
+  readonly codes: Buffer
   readonly length: number
   readonly login: T
 }
@@ -21,10 +22,16 @@ export class AuthHeaderCache<T> {
    * contents or lengths of the cached headers.
    */
   find(header: string): T | undefined {
-    if (header.length > lengthMax) return undefined
+    return header.length > lengthMax ? undefined : this.findBytes(scratch, 0, scratch.write(header, 'latin1'))
+  }
+
+  /** Like `find`, for the header in `bytes[start, end)`. */
+  findBytes(bytes: Uint8Array, start: number, end: number): T | undefined {
+    const count = end - start
+    if (count > lengthMax) return undefined
     for (const { codes, length, login } of this.#entries) {
-      let difference = header.length ^ length
-      for (let i = 0; i < header.length; i++) difference |= header.charCodeAt(i) ^ codes[i]!
+      let difference = count ^ length
+      for (let i = 0; i < count; i++) difference |= bytes[start + i]! ^ codes[i]!
       if (difference === 0) return login
     }
     return undefined
@@ -33,9 +40,8 @@ export class AuthHeaderCache<T> {
   add(header: string, login: T): void {
     if (header.length > lengthMax) return
     const entries = this.#entries
-    const codes = entries.length === headersMax ? entries.pop()!.codes.fill(0) : new Uint16Array(lengthMax)
-    for (let i = 0; i < header.length; i++) codes[i] = header.charCodeAt(i)
-    entries.unshift({ codes, length: header.length, login })
+    const codes = entries.length === headersMax ? entries.pop()!.codes.fill(0) : Buffer.alloc(lengthMax)
+    entries.unshift({ codes, length: codes.write(header, 'latin1'), login })
   }
 
   clear(): void {

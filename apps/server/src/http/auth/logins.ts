@@ -56,6 +56,12 @@ export class Logins {
     return user && new Caller(this.#users, user, request)
   }
 
+  /** Like `authenticateSync`, but accepts only a cached header, whose value is `bytes[start, end)`. */
+  authenticateCached(request: RequestHead, bytes: Uint8Array, start: number, end: number): Caller | undefined {
+    const user = this.#headerCache.findBytes(bytes, start, end)
+    return user && new Caller(this.#users, user, request)
+  }
+
   /** Returns the request's user if the credentials can be accepted without running scrypt. */
   #authenticateWithoutHashing(request: RequestHead): User | undefined {
     const users = this.#users

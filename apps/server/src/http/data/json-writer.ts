@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer'
-import { copyBytes } from '@caskade/engine'
+import { copyBytes, ownedCopy } from '@caskade/engine'
 
 const chunkBytes = 256 << 10
 /**
@@ -7,8 +7,6 @@ const chunkBytes = 256 << 10
  * becomes a six-byte escape.
  */
 const sliceBytes = 24 << 10
-/** Responses up to this size are returned as strings, because a string is sent in a single write with the headers. */
-const textBytesMax = 4096
 const quote = 0x22
 const lineFeed = 0x0a
 const carriageReturn = 0x0d
@@ -36,7 +34,7 @@ export function escapedLength(text: Uint8Array): number {
   return length
 }
 
-/** Writes JSON into one reused chunk, without an allocation for each value. Use it through `jsonBytes` or `jsonResponse`. */
+/** Writes JSON into one reused chunk, without an allocation for each value. Use it through `jsonBytes`. */
 class JsonWriter {
   readonly #chunk = Buffer.allocUnsafeSlow(chunkBytes)
   readonly #view = new DataView(this.#chunk.buffer)
@@ -134,16 +132,8 @@ class JsonWriter {
 
   /** Returns a copy of the output. */
   toBuffer(): Buffer {
+    if (this.#flushedBytes === 0) return ownedCopy(this.#chunk, 0, this.#at) as Buffer
     return Buffer.concat([...this.#flushed, this.#chunk.subarray(0, this.#at)], this.length)
-  }
-
-  /** Returns the output as a string if it is short, and otherwise as a copied buffer. */
-  toResponseBody(): string | Buffer {
-    if (this.length > textBytesMax) return this.toBuffer()
-    const text = this.#chunk.toString('utf8', 0, this.#at)
-    // An application that embeds the engine can store invalid UTF-8 as JSON. Decoding would replace those bytes, so
-    // return a buffer in that case.
-    return text.includes('\ufffd') ? this.toBuffer() : text
   }
 
   clear(): void {
@@ -216,16 +206,6 @@ export function jsonBytes(write: (json: JsonWriter) => void): Buffer {
   try {
     write(shared)
     return shared.toBuffer()
-  } finally {
-    shared.clear()
-  }
-}
-
-/** Like `jsonBytes`, but returns short output as a string. */
-export function jsonResponse(write: (json: JsonWriter) => void): string | Buffer {
-  try {
-    write(shared)
-    return shared.toResponseBody()
   } finally {
     shared.clear()
   }

@@ -6,17 +6,32 @@ import { type Operation, withoutValue } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { keyPermission } from '../../redis/acl-checks.js'
 import { contextFrom, contextHeader } from '../../routing/multi-master/context-text.js'
+import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import type { Quorum, WriteResult } from '../../routing/multi-master-route.js'
+import type { Arrival } from '../../routing/request/request-timeouts.js'
+import { ConvertingSink } from '../../routing/request/result-sink.js'
+import type { Router } from '../../routing/router.js'
 import { storedKeyCheck } from '../auth/caller.js'
 import { typeChooser } from '../input/accept.js'
 import { isEmptyBody } from '../input/json-body.js'
 import { checkDeadline, hasBody } from '../input/request-headers.js'
 import { checkKey, checkValueLength, readDeletion, readOperation, ttlMsOf } from '../input/write-decoder.js'
-import { bytesType, jsonType, type KvContext, type Reply, requesterOf } from '../kv-context.js'
+import {
+  bytesType,
+  jsonType,
+  type KvContext,
+  type Reply,
+  type Responding,
+  type ResponseBody,
+  requesterOf,
+} from '../kv-context.js'
 import { bufferOf } from './json-writer.js'
 import { recordJson, writtenJson } from './record-json.js'
 
-/* Handlers for single-record requests. Each sets the response status and headers, and returns the response body. */
+/*
+ * Handlers for single-record requests. Each sets the status and headers of its reply, and passes it the body. It may
+ * throw instead.
+ */
 
 const readTypeFor = typeChooser(['application/json', bytesType])
 /** This error is created once, because capturing a stack trace takes longer than reading a key. */
@@ -27,17 +42,37 @@ const batchNeedsPost = new RequestError(
   'there is no record with the key "batch". For a batch read, use POST /api/v1/kv/batch',
 )
 
-export async function getRecord(
+export function getRecord(
   { router }: KvContext,
   key: Buffer,
   quorum: Quorum,
-  reply: Reply,
-): Promise<string | Buffer | undefined> {
+  _body: unknown,
+  reply: Responding,
+  arrival?: Arrival,
+): void {
   checkKey(key)
-  const { accept, 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = reply.request.headers
-  const type = readTypeFor(accept)
-  let entry = await router.read(key, quorum, requesterOf(reply))
-  if (entry !== undefined && type !== bytesType && isOfCollection(entry.tag)) entry = await router.readMembers(key)
+  const type = readTypeFor(reply.request.headers.accept)
+  const sink = new ConvertingSink(reply, (entry: BucketEntry | undefined) => {
+    addEpoch(router, reply)
+    const needsMembers = entry !== undefined && type !== bytesType && isOfCollection(entry.tag)
+    return needsMembers ? respondWithMembers(router, key, type, reply) : respondWith(entry, key, type, reply)
+  })
+  router.submitRead(key, quorum, requesterOf(reply), sink, arrival)
+}
+
+/** In a cluster, tells the client whether its slot map is current. */
+function addEpoch({ route: { epoch } }: Router, reply: Reply): void {
+  if (epoch) reply.header('caskade-epoch', epoch)
+}
+
+async function respondWithMembers(router: Router, key: Buffer, type: string, reply: Reply): Promise<ResponseBody> {
+  // A sink must not submit a request before it has returned.
+  await undefined
+  return respondWith(await router.readMembers(key), key, type, reply)
+}
+
+function respondWith(entry: BucketEntry | undefined, key: Buffer, type: string, reply: Reply): ResponseBody {
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = reply.request.headers
   if (entry === undefined) throw hasBody(reply.request.headers) && key.equals(batchKey) ? batchNeedsPost : notFound
   if (ifMatch !== undefined) checkConditions(headerConditions({ 'if-match': ifMatch }), entry.version)
   const isRaw = type === bytesType && entry.siblings === undefined
@@ -68,37 +103,45 @@ export async function getRecord(
   return recordJson(entry)
 }
 
-export async function putRecord(
+export function putRecord(
   { router, valueBytesMax }: KvContext,
   key: Buffer,
   query: Quorum & { readonly ttlSeconds?: number },
   body: Buffer | undefined,
-  reply: Reply,
-): Promise<string | Buffer> {
+  reply: Responding,
+  arrival?: Arrival,
+): void {
   checkKey(key)
   const { headers } = reply.request
   const write = withHeaders(readPut(headers, key, body, query.ttlSeconds, valueBytesMax), headers)
   checkDeadline(headers, router)
-  const written = await router.write(write, query, requesterOf(reply))
-  reply.header('content-type', jsonType)
-  reply.header('etag', entityTag(written.version))
-  return writtenJson(withVisibleSiblings(reply, key, written))
+  const sink = new ConvertingSink(reply, (written: WriteResult) => {
+    addEpoch(router, reply)
+    reply.header('content-type', jsonType)
+    reply.header('etag', entityTag(written.version))
+    return writtenJson(withVisibleSiblings(reply, key, written))
+  })
+  router.submitWrite(write, query, requesterOf(reply), sink, arrival)
 }
 
-export async function deleteRecord(
+export function deleteRecord(
   { router }: KvContext,
   key: Buffer,
   query: Quorum,
   body: Buffer | undefined,
-  reply: Reply,
-): Promise<string | Buffer> {
+  reply: Responding,
+  arrival?: Arrival,
+): void {
   checkKey(key)
   const { headers } = reply.request
   const write = withHeaders(readDelete(headers, key, body), headers)
   checkDeadline(headers, router)
-  const written = await router.write(write, query, requesterOf(reply))
-  reply.header('content-type', jsonType)
-  return written.context === undefined ? '{"success":true}' : writtenJson(withVisibleSiblings(reply, key, written))
+  const sink = new ConvertingSink(reply, (written: WriteResult) => {
+    addEpoch(router, reply)
+    reply.header('content-type', jsonType)
+    return written.context === undefined ? '{"success":true}' : writtenJson(withVisibleSiblings(reply, key, written))
+  })
+  router.submitWrite(write, query, requesterOf(reply), sink, arrival)
 }
 
 function readPut(

@@ -4,7 +4,7 @@ import { contextText } from '../../routing/multi-master/context-text.js'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import type { WriteResult } from '../../routing/multi-master-route.js'
 import { responseBytesMax, responseTooLarge } from '../../routing/request/response-limits.js'
-import { escapedLength, type JsonWriter, jsonBytes, jsonResponse } from './json-writer.js'
+import { escapedLength, type JsonWriter, jsonBytes } from './json-writer.js'
 
 /* Serialises records as JSON. See docs/reference/http.md#values. */
 
@@ -27,7 +27,7 @@ export function writeKey(json: JsonWriter, key: Uint8Array): void {
   }
 }
 
-export const keyJson = (key: Uint8Array): string => jsonResponse((json) => writeKey(json, key)).toString()
+export const keyJson = (key: Uint8Array): string => jsonBytes((json) => writeKey(json, key)).toString()
 
 type Encoding = 'base64' | 'base64-text' | undefined
 
@@ -133,15 +133,15 @@ function writeRecord(json: JsonWriter, entry: BucketEntry, detail: Detail): void
 }
 
 /** Returns the response body for a single-key read. */
-export const recordJson = (entry: BucketEntry): string | Buffer =>
-  jsonResponse((json) => {
+export const recordJson = (entry: BucketEntry): Buffer =>
+  jsonBytes((json) => {
     json.ascii('{')
     writeRecord(json, entry, 'members')
   })
 
 /** Returns the response body for a single-key write. */
-export const writtenJson = ({ version, timestamp, context, siblings }: WriteResult): string | Buffer =>
-  jsonResponse((json) => {
+export const writtenJson = ({ version, timestamp, context, siblings }: WriteResult): Buffer =>
+  jsonBytes((json) => {
     writeNumber(json, '{"success":true,"version":', version)
     if (timestamp !== undefined) writeNumber(json, ',"timestamp":', timestamp)
     writeSiblings(json, context, siblings)
@@ -164,8 +164,8 @@ export const itemsJson = (
   keys: readonly Uint8Array[],
   entries: readonly (BucketEntry | undefined)[],
   rest?: object,
-): string | Buffer =>
-  jsonResponse((json) => {
+): Buffer =>
+  jsonBytes((json) => {
     json.ascii(start)
     json.ascii('"items":[')
     let recordsBytes = 0

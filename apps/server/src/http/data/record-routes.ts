@@ -1,7 +1,10 @@
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyReply, FastifyRequest } from 'fastify'
 import { decodePathKey } from '../../keyspace/percent-bytes.js'
+import type { Quorum } from '../../routing/multi-master-route.js'
+import { resultFrom } from '../../routing/request/result-sink.js'
 import { recordRoute } from '../input/request-headers.js'
-import { bytesType, type KvContext } from '../kv-context.js'
+import { bytesType, type KvContext, type ResponseBody } from '../kv-context.js'
 import {
   ConditionHeaders,
   DeleteBody,
@@ -18,7 +21,7 @@ import {
 import { jsonBody, jsonResult, RawBytes, type RouteResponse } from '../open-api/route-schema.js'
 import { deleteRecord, getRecord, putRecord } from './record-handlers.js'
 
-const responseHeaders = ['caskade-session', 'caskade-context'] as const
+const responseHeaders = ['caskade-session', 'caskade-context', 'caskade-epoch'] as const
 const conditionFailed: RouteResponse = {
   ...jsonResult('A condition failed. `version` is the current version.', ErrorBody),
   headers: ['ETag'],
@@ -30,6 +33,21 @@ const writeErrors = {
 
 /** Registers `GET`, `PUT` and `DELETE` for `/api/v1/kv/{key}`. */
 export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
+  const served =
+    (handler: typeof putRecord) =>
+    async ({ params, query, body }: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> => {
+      const key = decodePathKey((params as { key: string }).key)
+      const outcome = resultFrom<ResponseBody | Promise<ResponseBody>>((sink) =>
+        handler(context, key, query as Quorum, body as Buffer | undefined, {
+          ...sink,
+          request: reply.request,
+          code: (status) => reply.code(status),
+          header: (name, value) => reply.header(name, value),
+        }),
+      )
+      return reply.send(await outcome)
+    }
+
   return async (app) => {
     app.get(
       recordRoute,
@@ -63,7 +81,7 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           },
         },
       },
-      async ({ params, query }, reply) => reply.send(await getRecord(context, decodePathKey(params.key), query, reply)),
+      served(getRecord),
     )
 
     app.put(
@@ -86,8 +104,7 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           },
         },
       },
-      async ({ params, query, body }, reply) =>
-        reply.send(await putRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)),
+      served(putRecord),
     )
 
     app.delete(
@@ -107,8 +124,7 @@ export function recordRoutes(context: KvContext): FastifyPluginAsyncTypebox {
           responses: { 200: jsonResult('The record was deleted, or did not exist.', DeleteResponse), ...writeErrors },
         },
       },
-      async ({ params, query, body }, reply) =>
-        reply.send(await deleteRecord(context, decodePathKey(params.key), query, body as Buffer | undefined, reply)),
+      served(deleteRecord),
     )
   }
 }

@@ -66,6 +66,11 @@ export class RequestChecks {
     if (method !== 'GET' && method !== 'HEAD') checkWriteHeaders(headers, rawHeaders, route)
   }
 
+  /** Whether `checkSupported` would still accept a request for records that it has accepted before. */
+  get canServeRecords(): boolean {
+    return this.#options.probes.refusal() === undefined
+  }
+
   /**
    * Rejects the request if the node is closed to it, as during a restore. Call it after the body has arrived, and again
    * with `hasRun` after the handler, during which the node may have been closed.

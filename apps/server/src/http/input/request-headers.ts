@@ -5,7 +5,8 @@ import { parse as parseContentType } from 'content-type'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Router } from '../../routing/router.js'
 
-export const recordRoute = '/api/v1/kv/:key'
+export const recordPath = '/api/v1/kv/'
+export const recordRoute = `${recordPath}:key` as const
 /** Read-only routes that use POST because their keys are in the body. */
 const readOnlyRoutes = new Set(['/api/v1/kv/batch', '/api/v1/collections/members'])
 

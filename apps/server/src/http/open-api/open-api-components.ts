@@ -23,6 +23,9 @@ export const responseHeaders = {
   'caskade-context': text(
     'The causal context of a multi-master key. A write that includes it replaces the values that it covers.',
   ),
+  'caskade-epoch': integer(
+    "The `epoch` of the node's slot map. If it exceeds that of the client's map, leaders may have changed. Only in a cluster.",
+  ),
   'caskade-timestamp': integer('The time of the last write, in Unix milliseconds. Only for a raw value.'),
   'caskade-expires-at': integer('When the record expires, in Unix milliseconds. Only for a raw value.'),
   'caskade-cursor': text('The `cursor` for the next page of an NDJSON response. Absent on the last page.'),

@@ -6,8 +6,8 @@ import { installedAsset } from '../../installed-files.js'
 import type { RequestHead } from '../input/request-head.js'
 
 /** Size limits for requests that bypass node:http: one for the request line with headers, and one for the body. */
-const headBytesMax = 8 * 1024
-const bodyBytesMax = 64 * 1024
+export const headBytesMax = 8 * 1024
+export const bodyBytesMax = 64 * 1024
 const inputBytes = 80 * 1024
 const headersMax = 64
 

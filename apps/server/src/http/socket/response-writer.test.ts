@@ -10,7 +10,7 @@ const keepAlive = 'Connection: keep-alive\r\nKeep-Alive: timeout=60\r\n\r\n'
 const okHead = `HTTP/1.1 200 OK\r\n${date}${keepAlive}`
 
 function reply(body: DirectCall['body'], status = 200, headers: Record<string, string | number> = {}) {
-  const call = new DirectCall({ headers: {} } as never, undefined!, undefined!, undefined!, {})
+  const call = new DirectCall(undefined!, { headers: {} } as never, undefined!, undefined!, undefined!)
   for (const [name, value] of Object.entries(headers)) call.header(name, value)
   return Object.assign(call, { body, status })
 }

@@ -2,12 +2,19 @@ import { Buffer } from 'node:buffer'
 import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
 import { sendNow } from '@caskade/cluster/internal'
+import { copyBytes } from '@caskade/engine'
 import type { DirectCall } from '../direct-route.js'
 
 /** Scratch buffer in which small responses are assembled, so that each is sent with one system call. */
 const outgoing = Buffer.allocUnsafeSlow(64 * 1024)
 /** Maximum number of UTF-8 bytes per UTF-16 code unit. */
 const bytesPerUnitMax = 3
+
+/** For short text, this loop is faster than joining strings and a native call. */
+function writeAscii(text: string, at: number): number {
+  for (let i = 0; i < text.length; i++) outgoing[at + i] = text.charCodeAt(i)
+  return at + text.length
+}
 
 /**
  * Writes responses straight to the socket for requests that bypass node:http, with the same headers as node:http would
@@ -17,25 +24,32 @@ export class ResponseWriter {
   readonly #keepAlive: string
   #dateSecond = 0
   #dateLine = ''
+  /** The end of the usual head, from `#dateLine` on. */
+  #usualEnd = Buffer.alloc(0)
 
   constructor(idleTimeoutMs: number) {
     this.#keepAlive = `Connection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleTimeoutMs / 1000)}\r\n\r\n`
   }
 
   /**
-   * Formats the status line and headers. Values need no escaping: they are ASCII without line breaks, because handlers
-   * never put client text in them.
+   * Writes the status line and headers to `outgoing`, and returns their length. Values need no escaping: they are ASCII
+   * without line breaks, because handlers never put client text in them.
    */
-  #head({ status, headers, closes }: DirectCall, keepsAlive: boolean): string {
+  #writeHead({ status, headers, closes }: DirectCall, keepsAlive: boolean): number {
     const second = Math.floor(Date.now() / 1000)
     if (second !== this.#dateSecond) {
       this.#dateSecond = second
       this.#dateLine = `Date: ${new Date(second * 1000).toUTCString()}\r\n`
+      this.#usualEnd = Buffer.from(this.#dateLine + this.#keepAlive)
     }
-    let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`
-    for (let i = 0; i < headers.length; i += 2) head += `${headers[i]}: ${headers[i + 1]}\r\n`
-    const end = closes ? '\r\n' : keepsAlive ? this.#keepAlive : 'Connection: close\r\n\r\n'
-    return head + this.#dateLine + end
+    let at = writeAscii(status === 200 ? 'HTTP/1.1 200 OK\r\n' : `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`, 0)
+    for (let i = 0; i < headers.length; i += 2) {
+      at = writeAscii(': ', writeAscii(headers[i] as string, at))
+      at = writeAscii('\r\n', writeAscii(`${headers[i + 1]}`, at))
+    }
+    if (closes || !keepsAlive) return writeAscii(this.#dateLine + (closes ? '\r\n' : 'Connection: close\r\n\r\n'), at)
+    outgoing.set(this.#usualEnd, at)
+    return at + this.#usualEnd.length
   }
 
   /**
@@ -43,12 +57,12 @@ export class ResponseWriter {
    * if everything was sent. `keepsAlive` is false if the client asked to close the connection.
    */
   send(socket: Socket, reply: DirectCall, keepsAlive: boolean): (string | Buffer)[] | undefined {
-    const head = this.#head(reply, keepsAlive)
+    let length = this.#writeHead(reply, keepsAlive)
     const { body = '' } = reply
     const isText = typeof body === 'string'
-    if (head.length + (isText ? bytesPerUnitMax : 1) * body.length > outgoing.length) return [head, body]
-    let length = outgoing.write(isText ? head + body : head)
-    if (!isText) length += body.copy(outgoing, length)
+    if (length + (isText ? bytesPerUnitMax : 1) * body.length > outgoing.length)
+      return [Buffer.from(outgoing.subarray(0, length)), body]
+    length = isText ? length + outgoing.write(body, length) : copyBytes(body, 0, body.length, outgoing, length)
     const sent = sendNow(socket, outgoing, 0, length)
     return sent === length ? undefined : [Buffer.from(outgoing.subarray(sent, length))]
   }

@@ -5,11 +5,12 @@ import { receiveInto } from '@caskade/cluster/internal'
 import { ownedBuffer } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
 import type { DelegationReason } from '../../admin/metrics/http-counters.js'
-import type { DirectCall, DirectRoute } from '../direct-route.js'
+import type { DirectCall, DirectRoute, Responder } from '../direct-route.js'
 import type { Reservation } from '../port/byte-budget.js'
 import { closeLingering } from '../port/lingering-close.js'
 import { countedResponseBytesMin } from '../response-rules.js'
 import { isBatchGet, paddedPost } from './batch-get.js'
+import { OwnHeads } from './known-heads.js'
 import type { ParsedRequest, Unparsed } from './llhttp.js'
 import { SocketBridge } from './socket-bridge.js'
 import type { SocketPath } from './socket-path.js'
@@ -30,7 +31,7 @@ const keepAliveMarginMs = 1000
  * itself. Any other request is delegated to node:http from its first byte, through a stand-in stream (`SocketBridge`).
  * This class takes over again once node:http has no request in progress.
  */
-export class SocketConnection {
+export class SocketConnection implements Responder {
   readonly #path: SocketPath
   readonly #socket: Socket
   /** The stream that stands in for the socket. Set only while node:http serves the connection. */
@@ -43,6 +44,7 @@ export class SocketConnection {
   /** Received bytes that have not been served yet. They always start at the first byte of a request. */
   #pending: Buffer | undefined
   #reads = 0
+  readonly #heads = new OwnHeads()
   /**
    * The pending request, once its headers have passed the checks. As in node:http, the checks are not repeated when the
    * body arrives.
@@ -133,7 +135,15 @@ export class SocketConnection {
    * delegates to node:http.
    */
   #serve(length: number): void {
-    const { parser, port } = this.#path
+    const { parser, heads, port } = this.#path
+    const { direct } = port
+    const repeated = this.#admitted === undefined ? heads.parse(this.#heads, length, this.#socket) : undefined
+    const repeatedCall = repeated && direct!.matchRepeated(repeated, repeated.body.length, parser.input)
+    if (repeatedCall !== undefined) {
+      port.counters.repeatedHeads++
+      this.#run(direct!, repeated!, repeatedCall)
+      return
+    }
     let request = parser.parse(length, this.#socket)
     if (request === 'syntax' || request === 'fallback') request = this.#parseBatchGet(length) ?? request
     if (request === 'blank') {
@@ -141,9 +151,10 @@ export class SocketConnection {
       this.#continue()
       return
     }
-    const { direct } = port
     const call = typeof request === 'string' ? request : (this.#admitted ?? direct?.match(request) ?? 'starting')
     if (typeof call !== 'string' && (request as ParsedRequest).body !== undefined) {
+      if (call.isSingle && this.#admitted === undefined)
+        heads.learn(this.#heads, length, request as ParsedRequest, call.admission)
       this.#run(direct!, request as ParsedRequest, call)
       return
     }
@@ -190,14 +201,15 @@ export class SocketConnection {
     const { port } = this.#path
     port.counters.directRequests++
     if (body.length > 0) port.bodyBudget.reserve(this.#received, body.length)
-    void direct.handle(call, body).then(() => {
-      if (body.length > 0) port.bodyBudget.release(this.#received, body.length)
-      this.#send(direct, request, call)
-    })
+    direct.handle(call, body, this)
   }
 
-  #send(direct: DirectRoute, request: ParsedRequest, reply: DirectCall): void {
+  respond(reply: DirectCall): void {
     const { port, responses } = this.#path
+    const direct = port.direct!
+    const request = reply.head as ParsedRequest
+    const { length } = reply.requestBody!
+    if (length > 0) port.bodyBudget.release(this.#received, length)
     if (!this.#socket.writable) {
       this.destroy()
       return

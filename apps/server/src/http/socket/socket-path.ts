@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks'
 import type { Duplex } from 'node:stream'
 import type { HttpLimits } from '../../config/http-limits.js'
 import type { HttpPort } from '../port/http-port.js'
+import { KnownHeads } from './known-heads.js'
 import { requestParser } from './llhttp.js'
 import { ResponseWriter } from './response-writer.js'
 import { SocketConnection } from './socket-connection.js'
@@ -19,6 +20,7 @@ export class SocketPath {
   readonly port: HttpPort
   readonly limits: HttpLimits
   readonly parser = requestParser()
+  readonly heads = new KnownHeads(this.parser.input)
   readonly responses: ResponseWriter
   /** Passes a connection to node:http. */
   readonly accept: (socket: Duplex) => void

@@ -67,15 +67,12 @@ export function shownArguments({ isSecret }: Command, args: CommandArguments): s
   const texts: string[] = []
   for (let i = 0; i < Math.min(args.count, argumentsMax); i++) {
     if (i === argumentsMax - 1 && args.count > argumentsMax) texts.push(`... (${args.count - i} more arguments)`)
-    else texts.push(isSecret?.(i, args) === true ? '(redacted)' : shortened(args, i))
+    else texts.push(isSecret?.(i, args) === true ? '(redacted)' : shortened(args.bytes, args.start(i), args.end(i)))
   }
   return texts
 }
 
-function shortened(args: CommandArguments, index: number): string {
-  const length = args.length(index)
-  if (length <= argumentBytesMax) return args.text(index)
-  const start = args.start(index)
-  const shown = args.bytes.toString('latin1', start, start + argumentBytesMax)
-  return `${shown}... (${length - argumentBytesMax} more bytes)`
+export function shortened(bytes: Buffer, start: number, end: number): string {
+  const shown = bytes.toString('latin1', start, Math.min(end, start + argumentBytesMax))
+  return end - start <= argumentBytesMax ? shown : `${shown}... (${end - start - argumentBytesMax} more bytes)`
 }

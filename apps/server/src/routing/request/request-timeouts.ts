@@ -1,4 +1,5 @@
 import type { RunningNode } from '@caskade/cluster'
+import type { Now } from '@caskade/cluster/internal'
 import type { Runtime } from '@caskade/engine/internal'
 
 interface Member {
@@ -49,6 +50,17 @@ export class Deadline {
   /** Whether waiting for this partition is probably futile. */
   #isDown(partition: number): boolean {
     return this.#hasTimedOutAgain || this.#member.node.strong?.works(partition) !== true
+  }
+}
+
+/** One reading of the clocks, for requests that had all arrived by then and are submitted in the same turn. */
+export class Arrival {
+  readonly now: Now
+  readonly deadline: Deadline
+
+  constructor({ node, timeouts }: { readonly node: RunningNode; readonly timeouts: RequestTimeouts }) {
+    this.now = node.now
+    this.deadline = timeouts.deadline()
   }
 }
 
