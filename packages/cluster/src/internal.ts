@@ -28,6 +28,7 @@ export { decodeContext, joinContexts } from './multi-master/record/context-forma
 export { expiresAtMax } from './multi-master/record/record-format.js'
 export { lowestMint } from './multi-master/record/rewrite.js'
 export { BucketRecords, type KeyPage } from './multi-master/replication/bucket-records.js'
+export { keyIndexNumber } from './multi-master/replication/key-index-format.js'
 export {
   canReplaceAll,
   conditionalQuorum,

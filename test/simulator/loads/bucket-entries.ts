@@ -11,6 +11,9 @@ interface Claim {
   readonly sweptMs: number
 }
 
+const readKeyEntry = (key: Buffer) =>
+  key[0] === 0x6b ? { number: -1 - key.readUInt16BE(1), values: [], record: textOf(key.subarray(3)) } : undefined
+
 /**
  * Compares a node's entries with a full scan of its records, by the format in
  * docs/internals/cluster/multi-master-formats.md. It returns a missing entry, or with `isFinal` also an extra one.
@@ -23,20 +26,21 @@ export function wrongBucketEntry(
 ): string | undefined {
   const stored = new Map<string, number>()
   for (const { key, record } of store.peekAll(entriesPartition)) {
-    const entry = readEntryKey(textOf(key))
+    const entry = readKeyEntry(Buffer.from(key)) ?? readEntryKey(textOf(key))
     const expiresAt = record.length === 0 ? Number.POSITIVE_INFINITY : Buffer.from(record).readUIntBE(0, 6)
     if (entry !== undefined) stored.set(JSON.stringify([entry.number, entry.values, entry.record]), expiresAt)
   }
   const wanted = new Map<string, number>()
   const lasting = new Set<string>()
   for (const { number, bucket, unbuilt, sweptMs } of claims) {
-    const index = indexes.find((each) => each.number === number)!
+    // A key index has no definition.
+    const index = indexes.find((each) => each.number === number)
     for (const partition of store.partitions().filter((each) => each < entriesPartition && !unbuilt.has(each)))
       for (const { key, record } of store.peekAll(partition)) {
         const name = textOf(key.subarray(4))
-        if (Buffer.from(key).readUInt16BE() !== bucket || !name.startsWith(index.prefix)) continue
-        for (const { value, expiresAt } of decodeRecord(record).siblings)
-          for (const values of valuesOf(index, textOf(value.subarray(1)))) {
+        if (Buffer.from(key).readUInt16BE() !== bucket || !name.startsWith(index?.prefix ?? '')) continue
+        for (const { value, expiresAt, tombstone } of decodeRecord(record).siblings)
+          for (const values of tombstone ? [] : index ? valuesOf(index, textOf(value.subarray(1))) : [[]]) {
             const entry = JSON.stringify([number, values, name])
             wanted.set(entry, Math.max(wanted.get(entry) ?? 0, expiresAt || Number.POSITIVE_INFINITY))
             if (wanted.get(entry)! > sweptMs) lasting.add(entry)

@@ -1,7 +1,13 @@
 import { expect, test } from 'vitest'
+import { statesKey } from '../multi-master/replication/index-entry-format.js'
 import { defaultNodeConfig } from '../port/node-config.js'
 import { lww } from '../port/resolution.js'
 import { CoordinatedCluster } from '../testing/coordinated-cluster.js'
+import type { ModelReplicaStore } from '../testing/model-replica-store.js'
+
+/** The records and index entries of a store. */
+const contentsOf = (store: ModelReplicaStore): unknown[] =>
+  store.partitions().flatMap((each) => store.peekAll(each).filter(({ key }) => Buffer.compare(key, statesKey) !== 0))
 
 const nodeConfig = { ...defaultNodeConfig, repairIntervalMs: 400, tombstoneGraceMs: 100, generationIntervalMs: 300 }
 const hourMs = 3_600_000
@@ -203,7 +209,7 @@ test.each([
     if (restarts) restart(cluster, former)
     isolate(cluster)
     cluster.run(3000)
-    expect([cluster.get(other, '{b}', { level: 'all' }), cluster.store(former).partitions()]).toEqual([['kept'], []])
+    expect([cluster.get(other, '{b}', { level: 'all' }), contentsOf(cluster.store(former))]).toEqual([['kept'], []])
   },
 )
 
@@ -229,7 +235,7 @@ function purgeAfterSnapshot(cluster: CoordinatedCluster): () => void {
   cluster.run(1500)
   cluster.send(1, { type: 'delete', key: Buffer.from('k'), context })
   cluster.run(3000)
-  expect(cluster.store(2).partitions()).toEqual([])
+  expect(contentsOf(cluster.store(2))).toEqual([])
   return restore
 }
 

@@ -46,6 +46,8 @@ export const gates = {
   oneOrder: { protocol: 12, text: 'Plain and conditional writes to a multi-master key have one order.' },
   /** A read may ask replicas for records with short values. */
   headReads: { protocol: 12, text: 'Multi-master reads that need no values, such as EXISTS, fetch none.' },
+  /** Each multi-master bucket has a key index, and listings have cursors that name their order. */
+  keyOrder: { protocol: 12, text: 'Multi-master keys are listed in key order, and a range costs only what it finds.' },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

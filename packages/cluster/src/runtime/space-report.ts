@@ -1,5 +1,6 @@
 import type { Store } from '@caskade/engine'
 import { bytesOf, indexPrefix } from '@caskade/engine/internal'
+import { keyEntryPrefix } from '../multi-master/replication/key-index-format.js'
 import { bucketHolders, type DiskSpace, headroomFor } from '../placement/space-policy.js'
 import { storesOfIndex } from '../port/bucket-prefixes.js'
 import type { MemberNumber } from '../port/identity.js'
@@ -40,11 +41,11 @@ export function bucketBytesOf(
       state.approximateSize({ prefix: Uint8Array.of(partition >>> 8, partition, bucket.number >>> 8, bucket.number) }),
     )
     if (sizes.length === 0) continue
-    let entryBytes = 0
-    for (const { prefix, number } of topology.catalog?.value.indexes ?? []) {
-      const entries = Uint8Array.of(entriesPartition >>> 8, entriesPartition, ...bytesOf(indexPrefix(number)))
-      if (storesOfIndex(topology, prefix)[0] === bucket.name) entryBytes += state.approximateSize({ prefix: entries })
-    }
+    const bytesUnder = (prefix: string): number =>
+      state.approximateSize({ prefix: Uint8Array.of(entriesPartition >>> 8, entriesPartition, ...bytesOf(prefix)) })
+    let entryBytes = bytesUnder(keyEntryPrefix(bucket.number))
+    for (const { prefix, number } of topology.catalog?.value.indexes ?? [])
+      if (storesOfIndex(topology, prefix)[0] === bucket.name) entryBytes += bytesUnder(indexPrefix(number))
     averages[bucket.number] = sizes.reduce((a, b) => a + b) / sizes.length + entryBytes / held.length
   }
   return averages

@@ -113,6 +113,8 @@ export class ReplicaRig {
     const clock = new HybridClock(config.clockSkewMaxMs)
     this.epoch = new MintingEpoch(store, self, () => 0)
     const indexes = new ReplicaIndexes(store, sink, routes.topology)
+    // The states of the key indexes are durable, as after the first turn of a node.
+    store.sync()
     const local = new LocalReplica(store, this.epoch, clock, new RepairWatermarks(store, claim.length), indexes, sink)
     const header = { clusterLow: 0, clusterHigh: 0, member: self, incarnation: 1, epoch: 1 }
     const outbox = new Outbox(header, config.peerBytesMax)

@@ -15,6 +15,7 @@ const replacesAllFlag = 1
 const leafFlag = 2
 const rewriteFlag = 4
 const headOnlyFlag = 8
+const keepsKeyEntryFlag = 16
 const noBytes = new Uint8Array(0)
 
 /** The fields of an entry, except for its record. A sender reuses one object for all entries. */
@@ -28,6 +29,8 @@ export class EntryHead {
   isRewrite = false
   /** Whether a read compares and returns records with short values. */
   isHeadOnly = false
+  /** Whether the sender's record had the same key entry before the write. A replica with its leaf then writes none. */
+  keepsKeyEntry = false
   hasLeaf = false
   /** The sender's hash of the key's hash tree leaf, before and after the entry's write, in two signed halves each. */
   readonly leaf: Int32Array = new Int32Array(4)
@@ -43,7 +46,8 @@ export function writeEntry(writer: ByteWriter, head: EntryHead, record: Uint8Arr
     (head.replacesAll ? replacesAllFlag : 0) |
       (hasLeaf ? leafFlag : 0) |
       (head.isRewrite ? rewriteFlag : 0) |
-      (head.isHeadOnly ? headOnlyFlag : 0),
+      (head.isHeadOnly ? headOnlyFlag : 0) |
+      (head.keepsKeyEntry ? keepsKeyEntryFlag : 0),
   )
   if (hasLeaf) for (let i = 0; i < 4; i++) writer.u32(leaf[i]!)
   writer.u32(bytes)
@@ -103,6 +107,10 @@ export class BlockEntries {
 
   replacesAll(i: number): boolean {
     return (this.#flags[i]! & replacesAllFlag) !== 0
+  }
+
+  keepsKeyEntry(i: number): boolean {
+    return (this.#flags[i]! & keepsKeyEntryFlag) !== 0
   }
 
   hasRecord(i: number): boolean {

@@ -202,14 +202,9 @@ describe('a former replica', () => {
     rig.put({ [a]: both, [b]: x, [c]: both }).put({ [a]: both, [b]: x }, defaultBucket)
     rig.watermarks.repairedMs[0] = 10
     for (const member of dead) rig.verdicts.set(member, 'dead')
-    expect([wake(), rig.events.length, wake(), rig.events.length, wake(), rig.stored()]).toEqual([
-      0,
-      0,
-      0,
-      1,
-      never,
-      {},
-    ])
+    // For each bucket, one turn hands a page over, and one purges a page.
+    const turns = Array.from({ length: 5 }, () => [wake(), rig.events.length])
+    expect([turns.flat(), rig.stored()]).toEqual([[0, 0, 0, 0, 0, 1, 0, 1, never, 2], {}])
     expect(rig.storedHints()).toEqual([a, a, c].map((name) => `${target} ${name} ${both}`))
   })
 

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { entriesPartition } from '../../store/replica-store.js'
 import { defaultBucket, SmallCluster, type SmallClusterOptions, text, valuesOf } from '../../testing/small-cluster.js'
 import { storedKey } from '../replication/stored-key.js'
 
@@ -172,12 +173,17 @@ test('a refetch reads a bounded number of records in each turn', () => {
   damage(of, 2, 'key7')
   const store = of.stores[2]!
   const discard = vi.spyOn(store, 'discardDamaged')
+  const visit = vi.spyOn(store, 'visit')
   of.nodes[2]!.repair.findDamage()
   for (let ms = 0; ms < 1000; ms++) {
     store.scanned = 0
     discard.mockClear()
+    visit.mockClear()
     of.run(1)
-    expect(discard.mock.calls.reduce((sum, [, , limit]) => sum + limit, store.scanned)).toBeLessThan(600)
+    // A step that verifies index entries reads no record.
+    const entries = 1024 * visit.mock.calls.filter(([partition]) => partition === entriesPartition).length
+    expect(discard.mock.calls.reduce((sum, [, , limit]) => sum + limit, store.scanned - entries)).toBeLessThan(600)
+    expect(entries).toBeLessThanOrEqual(1024)
   }
   expect([refetches(of, 2), of.stored(2, 'key7')]).toEqual([1, of.stored(1, 'key7')])
 })

@@ -1,3 +1,4 @@
+import { prefixSuccessor } from '@caskade/engine'
 import { bytesOf } from '@caskade/engine/internal'
 import { entriesPartition, newSkipBudget, type RecordVisitor, type VisitedRange } from '../../store/replica-store.js'
 import { decodeExpiry } from '../replication/index-entry-format.js'
@@ -69,7 +70,8 @@ export class ExpirySweep {
       const { number, shape } = index
       if (!isDue(index, earliestMs) || this.#sweeps.some((each) => each.isPass && each.number === number)) continue
       index.firstExpiryMs = Number.POSITIVE_INFINITY
-      const range = { gte: bytesOf(shape.entryPrefix), lt: bytesOf(`${shape.entryPrefix}\xff`), reverse: false }
+      const gte = bytesOf(shape.entryPrefix)
+      const range = { gte, lt: prefixSuccessor(gte)!, reverse: false }
       this.#sweeps.push({ number, isPass: true, range, kept: 0 })
     }
   }

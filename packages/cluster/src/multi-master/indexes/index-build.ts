@@ -1,11 +1,15 @@
-import { invariant } from '@caskade/engine/internal'
+import { bufferOf, bytesOf, invariant } from '@caskade/engine/internal'
 import { entriesPartition, newSkipBudget, type RecordVisitor } from '../../store/replica-store.js'
 import { StoreError } from '../../store/store-error.js'
 import { treatmentOf } from '../../store/store-error-policy.js'
 import { encodeExpiry, entriesOf } from '../replication/index-entry-format.js'
+import { isKeyIndex } from '../replication/key-index-format.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { coversKey, type LocalIndex } from '../replication/replica-indexes.js'
-import { clientKeyOf, keyPrefix } from '../replication/stored-key.js'
+import { clientKeyOf, keyPrefix, partitionOf, storedKey } from '../replication/stored-key.js'
+import { nextEntries } from './replica-entries.js'
+
+type NewEntries = [key: Uint8Array, expiresAt: number][]
 
 /** Limits of one step, which runs in a single event loop turn. The bytes are those of records and entries. */
 const stepRecordsMax = 256
@@ -22,6 +26,8 @@ export class IndexBuild {
   /** By the number of an index, the error of its last step, if that failed. */
   readonly errors = new Map<number, Error>()
   readonly #deps: MultiMasterDeps
+  /** The numbers of the indexes whose builds have met a corrupt record. Only a scan by partition can pass it. */
+  readonly #damaged = new Set<number>()
   #unsavedSteps = 0
 
   constructor(deps: MultiMasterDeps) {
@@ -54,13 +60,16 @@ export class IndexBuild {
     try {
       if (index !== undefined) {
         this.errors.delete(index.number)
-        count = this.#scan(index)
+        const keyIndex = this.#keyIndexFor(index)
+        count = keyIndex === undefined ? this.#scan(index) : this.#follow(index, keyIndex)
       }
     } catch (error) {
       this.errors.set(index!.number, error as Error)
       if (working.every((each) => each === index) || treatmentOf(error) === 'stop') throw error
     }
-    if (index?.unbuilt.size === 0) sink.event('index-built', { index: index.shape.name, records: index.scanned })
+    // Every new bucket builds its key index, which is not worth an event.
+    if (index?.unbuilt.size === 0 && (index.scanned > 0 || !isKeyIndex(index)))
+      sink.event('index-built', { index: index.shape.name, records: index.scanned })
     if (index?.unbuilt.size && this.#unsavedSteps < stepsPerSave) return count
     // The store keeps writes in order, so a state that survives a crash has its entries.
     if (indexes.all.length > 0) indexes.saveStates()
@@ -68,37 +77,84 @@ export class IndexBuild {
     return count
   }
 
+  /** Returns the key index through which an index of a part of its bucket finds its records. */
+  #keyIndexFor({ number, bucket, shape }: LocalIndex): LocalIndex | undefined {
+    const { routes, local } = this.#deps
+    const { name } = routes.bucketByNumber(bucket)!
+    const prefix = routes.topology.prefixes?.find(({ multiMaster }) => multiMaster === name)?.prefix ?? ''
+    const isPart = shape.keys.gte.length > Buffer.byteLength(prefix)
+    return isPart && !this.#damaged.has(number) ? local.indexes.builtKeyIndex(bucket) : undefined
+  }
+
+  /** Indexes the next records under the index's prefix, in key order. */
+  #follow(index: LocalIndex, keyIndex: LocalIndex): number {
+    const { store, routes } = this.#deps
+    const { shape } = index
+    const textOf = (key: Uint8Array): string => bufferOf(key).toString('latin1')
+    const range = { gte: textOf(shape.keys.gte), lt: shape.keys.lt && textOf(shape.keys.lt), after: index.afterKey }
+    const page = nextEntries(this.#deps, keyIndex, { ...range, reverse: false, limit: stepRecordsMax, wallMs: 0 })
+    const found = page.entries.toSorted().map((text) => {
+      const key = storedKey(index.bucket, bytesOf(text))
+      const partition = partitionOf(key, routes.topology.partitions)
+      return { text, key, partition, isLoading: store.load(partition, key) !== undefined }
+    })
+    const entries: NewEntries = []
+    let [count, bytes] = [0, 0]
+    for (const { key, partition, isLoading } of found) {
+      // The first read may block, so that each step makes progress.
+      if (count > 0 && (isLoading || bytes >= stepBytesMax)) break
+      try {
+        const record = readRecords(this.#deps, partition, () => store.borrow(partition, key))
+        if (record !== undefined && coversKey(index, key))
+          bytes += record.length + addEntries(entries, index, key, record)
+      } catch (error) {
+        if (treatmentOf(error) !== 'heal') throw error
+        this.#damaged.add(index.number)
+        return 0
+      }
+      count++
+    }
+    this.#write(index, entries)
+    index.scanned += count
+    index.sweptMs = Math.max(index.sweptMs, keyIndex.sweptMs)
+    index.afterKey = count < found.length ? found[count - 1]!.text : page.last
+    if (index.afterKey === undefined) index.unbuilt.clear()
+    return count
+  }
+
+  #write(index: LocalIndex, entries: NewEntries): void {
+    const { store, local } = this.#deps
+    if (entries.length > 0 && store.refusesValues)
+      throw new StoreError(
+        'CASKADE_DISK_FULL',
+        `the disk is too full for index entries: free space${isKeyIndex(index) ? '' : ', or drop the index'}`,
+      )
+    invariant(local.indexes.isSettled, 'an entry must not be written before the state of its index')
+    for (const [key, expiresAt] of entries) store.put(entriesPartition, key, encodeExpiry(expiresAt))
+  }
+
   #scan(index: LocalIndex): number {
     const { store, config } = this.#deps
-    const { shape, unbuilt, scanned } = index
+    const { unbuilt, scanned } = index
     const skips = newSkipBudget()
     let recordsLeft = Math.min(stepRecordsMax, config.pageRecordsMax)
     let bytesLeft = stepBytesMax
     for (let left = stepPartitionsMax; left > 0 && unbuilt.size > 0; left--) {
       const partition = unbuilt.values().next().value!
-      const entries: [key: Uint8Array, expiresAt: number][] = []
+      const entries: NewEntries = []
       let count = 0
       const visitor: RecordVisitor = (key, record) => {
         bytesLeft -= record.length
         if (coversKey(index, key)) {
           count++
-          for (const [values, expiresAt] of entriesOf(shape, key, record)) {
-            entries.push([Buffer.from(shape.entryKey(values, clientKeyOf(key))), expiresAt])
-            bytesLeft -= values.length + key.length
-          }
+          bytesLeft -= addEntries(entries, index, key, record)
         }
         return --recordsLeft > 0 && bytesLeft > 0
       }
       const last = this.#orSkip(index, partition, () =>
         store.visit(partition, index.after, keyPrefix(index.bucket), visitor, skips),
       )
-      if (entries.length > 0 && store.refusesValues)
-        throw new StoreError(
-          'CASKADE_DISK_FULL',
-          'the disk is too full for index entries: free space, or drop the index',
-        )
-      invariant(this.#deps.local.indexes.isSettled, 'an entry must not be written before the state of its index')
-      for (const [key, expiresAt] of entries) store.put(entriesPartition, key, encodeExpiry(expiresAt))
+      this.#write(index, entries)
       index.scanned += count
       index.after = last
       if (last !== undefined) break
@@ -124,6 +180,16 @@ export class IndexBuild {
       throw error
     }
   }
+}
+
+/** Appends the entries of a record, and returns their size. */
+function addEntries(entries: NewEntries, { shape }: LocalIndex, key: Uint8Array, record: Uint8Array): number {
+  let bytes = 0
+  for (const [values, expiresAt] of entriesOf(shape, key, record)) {
+    entries.push([Buffer.from(shape.entryKey(values, clientKeyOf(key))), expiresAt])
+    bytes += values.length + key.length
+  }
+  return bytes
 }
 
 /** Runs a read of a partition's records, and reports them for repair if they are corrupt. */

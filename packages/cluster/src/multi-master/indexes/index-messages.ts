@@ -15,9 +15,12 @@ interface AboutIndex {
 export interface EntriesRequest extends AboutIndex {
   readonly about: 'index-entries'
   readonly gte: string
-  readonly lt: string
+  /** Only a key index allows a range without an end. */
+  readonly lt: string | undefined
   readonly after?: string | undefined
   readonly reverse: boolean
+  /** Restricts the entries of a key index to these partitions. */
+  readonly partitions?: readonly number[] | undefined
   /** With 0, the response says only how far the node can answer. */
   readonly limit: number
 }

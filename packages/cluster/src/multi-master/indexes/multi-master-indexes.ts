@@ -34,8 +34,13 @@ export class MultiMasterIndexes {
     this.sweep = new ExpirySweep(deps)
   }
 
-  quorum(bucket: number, isFirstBuild: boolean): IndexQuorum {
-    return new IndexQuorum(this.#deps, this.#deps.routes.bucketByNumber(bucket)!, isFirstBuild)
+  quorum(bucket: number, isFirstBuild: boolean, partitions?: readonly number[]): IndexQuorum {
+    return new IndexQuorum(this.#deps, this.#deps.routes.bucketByNumber(bucket)!, isFirstBuild, partitions)
+  }
+
+  /** Whether this node has built the bucket's key index. */
+  hasKeyIndex(bucket: number): boolean {
+    return this.#deps.local.indexes.builtKeyIndex(bucket) !== undefined
   }
 
   /** Returns `undefined` if this node has another topology, has removed entries that the request needs, or cannot read its store. */

@@ -1,7 +1,7 @@
 import { type CatalogIndex, recordKeyOf } from '@caskade/engine'
 import { IndexShape, skipMarker } from '@caskade/engine/internal'
 import { describe, expect, test, vi } from 'vitest'
-import { highestProtocol } from '../../port/protocol.js'
+import { gates } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
 import { entriesPartition } from '../../store/replica-store.js'
 import { StoreError } from '../../store/store-error.js'
@@ -34,11 +34,17 @@ function documents(text: string): Uint8Array {
   return encodeRecord({ ...state, siblings })
 }
 
+/** Its indexes are alone in the store, so that their steps can be counted. key-index.test.ts has them beside a key index. */
 class IndexRig extends ReplicaRig {
   readonly indexes = new MultiMasterIndexes(this.deps)
 
   constructor(options: RigOptions = {}) {
-    super({ protocol: highestProtocol, prefixes: [inBucket(siblingsBucket)], ...withIndexes(byV), ...options })
+    super({
+      protocol: gates.keyOrder.protocol - 1,
+      prefixes: [inBucket(siblingsBucket)],
+      ...withIndexes(byV),
+      ...options,
+    })
   }
 
   get local(): ReplicaIndexes {

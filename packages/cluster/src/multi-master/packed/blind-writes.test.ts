@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import type { ClientRequest } from '../../port/client-request.js'
 import { highestProtocol } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
+import { entriesPartition } from '../../store/replica-store.js'
 import { StoreError } from '../../store/store-error.js'
 import { SmallCluster, text, valuesOf } from '../../testing/small-cluster.js'
 import { wrongTrees } from '../../testing/tree-audit.js'
@@ -53,6 +54,30 @@ class Rig {
 }
 
 const uncertain = 'CASKADE_UNCERTAIN'
+
+test('a blind write stores or removes its key entry in its batch, unless the minter has kept its own', () => {
+  const rig = new Rig()
+  const { store } = rig
+  const entries = (): string[] =>
+    store
+      .scan(entriesPartition, undefined, 9, text('k'))
+      .map(({ key, record }) => `${Buffer.from(key.subarray(3))}${record.length}`)
+  const writesOf = (writes: string[], more?: object): number => {
+    const { ticket } = store
+    expect(rig.write(writes, more)()).toEqual(writes.map(() => 'ok'))
+    return store.ticket - ticket
+  }
+  expect([writesOf(['a=1', 'b=1', 'c=1']), entries()]).toEqual([6, ['a0', 'b0', 'c0', 'first0']])
+  expect([writesOf(['a=2', 'b=2']), writesOf(['a=3', 'b', 'c=2']), entries()]).toEqual([2, 4, ['a0', 'c0', 'first0']])
+  expect([writesOf(['a=4'], { expiresAt: 2e12 }), entries()]).toEqual([2, ['a6', 'c0', 'first0']])
+  expect(rig.batches).toEqual([3, 2, 3, 1])
+
+  vi.spyOn(store, 'putReserved').mockImplementationOnce(() => {
+    throw new StoreError('CASKADE_IO', 'failed')
+  })
+  rig.write(['d=1'])
+  expect([rig.replicated(['d']), entries()]).toEqual([[], ['a6', 'c0', 'first0']])
+})
 
 test('a replica stores the writes of a block in batches of up to 64', () => {
   const rig = new Rig()

@@ -26,6 +26,7 @@ export class BlindWrites implements RecordBatch {
   readonly keyStarts: Int32Array = new Int32Array(batchMax)
   readonly keyEnds: Int32Array = new Int32Array(batchMax)
   readonly records: Uint8Array[] = []
+  readonly #keepsKeyEntry = new Uint8Array(batchMax)
   readonly #leaves: Leaves[] = []
   readonly #deps: MultiMasterDeps
   readonly #replica: Replica
@@ -60,6 +61,7 @@ export class BlindWrites implements RecordBatch {
     this.keyStarts[at] = entries.keyStarts[i]!
     this.keyEnds[at] = entries.keyEnds[i]!
     this.records[at] = record
+    this.#keepsKeyEntry[at] = entries.keepsKeyEntry(i) ? 1 : 0
     this.#leaves[at] = leaves
     this.#toggleLeaf(at)
     return true
@@ -83,7 +85,7 @@ export class BlindWrites implements RecordBatch {
 
   /** Stores all writes of the batch or none, and empties it. */
   commit(): ReplyStatus {
-    const status = this.#deps.local.putBlindly(this)
+    const status = this.#deps.local.putBlindly(this, this.#keepsKeyEntry)
     if (status !== replyStatus.ok) for (let at = 0; at < this.count; at++) this.#toggleLeaf(at)
     for (; this.count > 0; this.count--) this.records.pop()
     return status

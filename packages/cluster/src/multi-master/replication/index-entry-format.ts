@@ -11,6 +11,9 @@ import { keyHeadBytes } from './stored-key.js'
 
 // The records in the store's `entriesPartition`: docs/internals/cluster/multi-master-formats.md#index-entry-format.
 
+/** What a replica must know to derive the entries of an index. */
+export type EntryShape = Pick<IndexShape, 'name' | 'entryPrefix' | 'keys' | 'covers' | 'entriesOf' | 'entryKey'>
+
 /** A record's entries in one index: their encoded values, each with its expiry time, or Infinity. */
 export type RecordEntries = ReadonlyMap<string, number>
 
@@ -24,7 +27,7 @@ const noEntries: RecordEntries = new Map()
  * Returns the entries of all siblings, because any of them may become the latest. An entry lasts as long as any sibling
  * that has it. Beyond the limit, the older siblings get only a marker.
  */
-export function entriesOf(shape: IndexShape, key: Uint8Array, record: Uint8Array | undefined): RecordEntries {
+export function entriesOf(shape: EntryShape, key: Uint8Array, record: Uint8Array | undefined): RecordEntries {
   if (record === undefined) return noEntries
   const entries = new Map<string, number>()
   let bytes = 0
@@ -65,6 +68,8 @@ export interface BuildState {
   readonly unbuilt: Set<number>
   /** The stored key up to which the first of them has been scanned. */
   after: Uint8Array | undefined
+  /** In a build that follows the key index: the client key (Latin-1) up to which all partitions have their entries. */
+  afterKey?: string | undefined
   scanned: number
   /** Entries that expire up to this time may have been removed. */
   sweptMs: number
@@ -81,11 +86,12 @@ interface StoredState extends Omit<BuildState, 'unbuilt' | 'after' | 'sweptMs'> 
 
 export function encodeStates(states: readonly BuildState[]): Uint8Array {
   const stored = states.map(
-    ({ number, bucket, unbuilt, after, scanned, sweptMs }): StoredState => ({
+    ({ number, bucket, unbuilt, after, afterKey, scanned, sweptMs }): StoredState => ({
       number,
       bucket,
       unbuilt: [...unbuilt],
       after: after && bufferOf(after).toString('base64'),
+      afterKey,
       scanned,
       sweptMs: sweptMs || undefined,
     }),

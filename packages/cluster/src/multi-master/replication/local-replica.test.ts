@@ -75,12 +75,13 @@ test('the observer hears of each change, and of the undoing of one that the stor
   )
   expect([statuses, local.lsnOf(0, key), local.lsnOf(1, key), local.lsnOf(0, keyOf('other'))]).toEqual([
     ['diskFull', 'ok'],
-    2,
+    // Both records have changed their key entries.
+    4,
     0,
     0,
   ])
   local.purge(0, key, recordOf(deleted))
-  expect([local.lsnOf(0, key), rig.stored()]).toEqual([3, {}])
+  expect([local.lsnOf(0, key), rig.stored()]).toEqual([5, {}])
   expect(changes).toEqual([
     [old, both],
     [both, old],

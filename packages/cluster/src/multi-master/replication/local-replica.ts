@@ -19,6 +19,7 @@ import { recordVersion, withShortValues } from '../record/read-record.js'
 import { RecordError } from '../record/record-error.js'
 import { eventualFlag, flagsAt, siblingCountOf } from '../record/record-format.js'
 import { checkMinted } from '../record/record-invariants.js'
+import { keyEntryExpiry } from './key-index-format.js'
 import type { MintingEpoch } from './minting-epoch.js'
 import type { RepairWatermarks } from './repair-watermarks.js'
 import type { EntryChange, ReplicaIndexes } from './replica-indexes.js'
@@ -76,6 +77,8 @@ export class LocalReplica {
   record: Uint8Array | undefined
   /** After `mint`: the record with the new write. It differs from `record` if a later write has overtaken it. */
   minted: Uint8Array | undefined
+  /** After `mint`: whether the write is known to have left the record's key entry as it was. */
+  keptKeyEntry = false
   /** How far the timestamp of a revision may lie before its time. */
   revisionLagMs = 0
   /** By partition, the monotonic time at which a write of another minter has last arrived, except eventual ones. */
@@ -167,14 +170,14 @@ export class LocalReplica {
 
   /**
    * Stores records in one batch without reading the old ones. The caller has changed their leaves, and reverts that
-   * unless the result is `ok`. No index may concern their keys.
+   * unless the result is `ok`. No index may concern their keys. See `ReplicaIndexes.writeBlindly`.
    */
-  putBlindly(batch: RecordBatch): ReplyStatus {
+  putBlindly(batch: RecordBatch, keepsKeyEntry: Uint8Array): ReplyStatus {
     const { source, count, partitions, keyStarts, keyEnds, records } = batch
     try {
       for (let i = 0; this.marks !== undefined && i < count; i++)
         this.marks.beforeWrite(partitions[i]!, source.subarray(keyStarts[i], keyEnds[i]), records[i]!, false)
-      this.#store.putAll(batch)
+      this.indexes.writeBlindly(batch, keepsKeyEntry)
     } catch (error) {
       return statusOf(error)
     }
@@ -284,6 +287,7 @@ export class LocalReplica {
     other?: Uint8Array,
   ): ReplyStatus {
     const { restoredRecord, conditional } = write
+    this.keptKeyEntry = false
     const chosen = this.chosenStampOf(write)
     // A guess gives the write its timestamp, but neither advances the node's clock nor drops siblings as expired.
     const clock = guessMs === undefined || chosen !== undefined ? this.#clock : this.#clock.raisedCopy(guessMs)
@@ -370,7 +374,10 @@ export class LocalReplica {
     // Notify the observer before writing, because `before` points into a store buffer that the write may overwrite. If
     // the write fails, a second notification reverts the first.
     this.observer?.changed(partition, key, before, record)
-    const entries = this.indexes.concerns(key) ? this.indexes.changesOf(key, before, record) : undefined
+    const { indexes } = this
+    const changesKeyEntry = indexes.hasKeyIndexes && keyEntryExpiry(before) !== keyEntryExpiry(record)
+    this.keptKeyEntry = indexes.hasKeyIndexes && !changesKeyEntry
+    const entries = changesKeyEntry || indexes.concerns(key) ? indexes.changesOf(key, before, record) : undefined
     try {
       this.#write(partition, key, record, entries)
     } catch (error) {

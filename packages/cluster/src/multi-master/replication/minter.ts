@@ -268,6 +268,7 @@ export class Minter {
     head.key = key
     head.replacesAll = write.replacesAll === true
     head.isRewrite = isRewrite
+    head.keepsKeyEntry = local.keptKeyEntry
     head.hasLeaf = leaves !== undefined && leaves === this.#leavesFor(route, bucket)
     if (head.hasLeaf) copyLeaf(leaves!, at, head.leaf, 2)
     const minted = local.minted!

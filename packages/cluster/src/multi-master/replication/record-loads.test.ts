@@ -97,7 +97,8 @@ test('a throttled replica lets 8 MiB of writes wait, and gets the others as hint
   for (const key of keys) of.put(1, key, 'x'.repeat(600 << 10))
   endPause()
   of.run(2)
-  expect(of.stores[3]!.ticket - ticket).toBe(14)
+  // Each write stores a record and its key entry.
+  expect(of.stores[3]!.ticket - ticket).toBe(2 * 14)
   of.run(5000)
   for (const key of keys) expect(valuesOf(of.get(3, key, { level: 'one' }))).toHaveLength(1)
 })

@@ -1,23 +1,26 @@
-import { bytesOf, IndexShape, indexPrefix } from '@caskade/engine/internal'
+import { bufferOf, bytesOf, IndexShape, indexPrefix } from '@caskade/engine/internal'
 import { storesOfIndex } from '../../port/bucket-prefixes.js'
 import type { NodeSink } from '../../port/node-sink.js'
+import { gates, protocolOf } from '../../port/protocol.js'
 import type { Topology } from '../../port/topology.js'
-import { entriesPartition, newSkipBudget, type ReplicaStore } from '../../store/replica-store.js'
+import { entriesPartition, newSkipBudget, type RecordBatch, type ReplicaStore } from '../../store/replica-store.js'
 import { storeErrorOf } from '../../store/store-error.js'
 import { treatmentOf } from '../../store/store-error-policy.js'
 import {
   type BuildState,
   decodeStates,
+  type EntryShape,
   encodeExpiry,
   encodeStates,
   entriesOf,
   statesKey,
 } from './index-entry-format.js'
-import { bucketOfKey, clientKeyOf, keyHeadBytes } from './stored-key.js'
+import { isKeyIndex, keyEntryExpiry, keyEntryPrefix, keyIndexNumber, keyIndexShape } from './key-index-format.js'
+import { bucketOfKey, bucketOfKeyAt, clientKeyOf, keyHeadBytes } from './stored-key.js'
 
 /** An index of a multi-master bucket, as one node has it. */
 export interface LocalIndex extends BuildState {
-  readonly shape: IndexShape
+  readonly shape: EntryShape
   /** No entry expires earlier, except for those that a running pass of `ExpirySweep` has not reached. */
   firstExpiryMs: number
   /** The time before which no pass of `ExpirySweep` begins. */
@@ -26,9 +29,16 @@ export interface LocalIndex extends BuildState {
 
 /** An entry to write, or with an expiry of 0 to delete. */
 export interface EntryChange {
-  readonly shape: IndexShape
+  readonly index: LocalIndex
   readonly values: string
   readonly expiresAt: number
+}
+
+/** A deleted key entry. `key` is the client's, as Latin-1 text. */
+interface RemovedKey {
+  readonly bucket: number
+  readonly key: string
+  readonly lsn: number
 }
 
 const allKeys = new Uint8Array()
@@ -47,7 +57,6 @@ export const coversKey = ({ bucket, shape }: LocalIndex, key: Uint8Array): boole
  * for any copy of the disk.
  */
 export class ReplicaIndexes {
-  all: readonly LocalIndex[] = []
   /** Set while the store is discarding writes, which would undo parts of a build. */
   isLosingWrites = false
   readonly #store: ReplicaStore
@@ -61,6 +70,12 @@ export class ReplicaIndexes {
   #mayHaveEntries = false
   /** The key after which the search for corrupt entries continues, while one is running. */
   #verifiedUpTo: Uint8Array | undefined
+  #all: readonly LocalIndex[] = []
+  /** The indexes of users. */
+  #defined: readonly LocalIndex[] = []
+  /** By bucket number. */
+  #keyIndexes = new Map<number, LocalIndex>()
+  #removedKeys: RemovedKey[] = []
 
   constructor(store: ReplicaStore, sink: NodeSink, topology: Topology) {
     this.#store = store
@@ -74,19 +89,44 @@ export class ReplicaIndexes {
     this.adopt(topology, stored && decodeStates(stored))
   }
 
+  /** The indexes of users, and the key index of each bucket. */
+  get all(): readonly LocalIndex[] {
+    return this.#all
+  }
+
+  #setAll(all: readonly LocalIndex[]): void {
+    this.#all = all
+    this.#defined = all.filter((index) => !isKeyIndex(index))
+    this.#keyIndexes = new Map(all.filter(isKeyIndex).map((index) => [index.bucket, index]))
+  }
+
+  /** Returns the bucket's key index if it has the keys of all partitions. */
+  builtKeyIndex(bucket: number): LocalIndex | undefined {
+    const index = this.#keyIndexes.get(bucket)
+    return index?.unbuilt.size === 0 ? index : undefined
+  }
+
   /** Starts to maintain the topology's indexes of multi-master buckets, and deletes the entries of all others. */
   adopt(topology: Topology, before: readonly BuildState[] = this.all): void {
-    this.#mayHaveEntries = topology.catalog?.value.indexCount !== undefined
-    this.all = (topology.catalog?.value.indexes ?? []).flatMap((index) => {
+    const ordered = protocolOf(topology) >= gates.keyOrder.protocol ? topology.buckets : []
+    this.#mayHaveEntries = ordered.length > 0 || topology.catalog?.value.indexCount !== undefined
+    const local = (number: number, bucket: number, shape: EntryShape): LocalIndex => {
+      const known = before.find((each) => each.number === number && each.bucket === bucket)
+      return { ...unswept, ...(known ?? this.#unbuilt(number, bucket)), shape }
+    }
+    const defined = (topology.catalog?.value.indexes ?? []).flatMap((index) => {
       const [name, other] = storesOfIndex(topology, index.prefix)
       const bucket = topology.buckets.find((each) => each.name === name)?.number
       if (bucket === undefined || other !== undefined) return []
-      const known = before.find((each) => each.number === index.number && each.bucket === bucket)
-      return { shape: IndexShape.of(index), ...unswept, ...(known ?? this.#unbuilt(index.number, bucket)) }
+      return local(index.number, bucket, IndexShape.of(index))
     })
+    const keyIndexes = ordered.map((each) => local(keyIndexNumber(each.number), each.number, keyIndexShape(each)))
+    this.#setAll([...defined, ...keyIndexes])
     for (const { number, bucket } of before)
-      if (!this.all.some((each) => each.number === number && each.bucket === bucket))
-        this.#discard(this.all.length === 0 ? allKeys : bytesOf(indexPrefix(number)))
+      if (!this.all.some((each) => each.number === number && each.bucket === bucket)) {
+        const prefix = isKeyIndex({ number }) ? bytesOf(keyEntryPrefix(bucket)) : bytesOf(indexPrefix(number))
+        this.#discard(this.all.length === 0 ? allKeys : prefix)
+      }
     storeErrorOf(() => this.settle())
   }
 
@@ -94,7 +134,7 @@ export class ReplicaIndexes {
   rebuild(): void {
     for (const { shape, unbuilt } of this.all)
       if (unbuilt.size === 0) this.#sink.event('index-rebuilding', { index: shape.name })
-    this.all = this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), ...unswept, shape }))
+    this.#setAll(this.all.map(({ number, bucket, shape }) => ({ ...this.#unbuilt(number, bucket), ...unswept, shape })))
     if (this.#mayHaveEntries) this.#discard(allKeys)
     this.#verifiedUpTo = undefined
     storeErrorOf(() => this.settle())
@@ -175,29 +215,35 @@ export class ReplicaIndexes {
 
   /** Whether `concerns` can be true for any key. */
   get mayConcern(): boolean {
-    return this.all.length > 0 || !this.#isSettled
+    return this.#defined.length > 0 || !this.#isSettled
   }
 
-  /** Whether a write of this stored key must go through `changesOf` and `write`. */
+  /** Whether every write of this stored key must go through `changesOf` and `write`, even if it keeps its key entry. */
   concerns(key: Uint8Array): boolean {
-    const { all } = this
-    for (let i = 0; i < all.length; i++) if (coversKey(all[i]!, key)) return true
+    const defined = this.#defined
+    for (let i = 0; i < defined.length; i++) if (coversKey(defined[i]!, key)) return true
     return !this.#isSettled
+  }
+
+  get hasKeyIndexes(): boolean {
+    return this.#keyIndexes.size > 0
   }
 
   /** Returns how the entries change if `after` replaces `before`. It does not use the store, so both may be borrowed. */
   changesOf(key: Uint8Array, before: Uint8Array | undefined, after: Uint8Array | undefined): EntryChange[] {
     const changes: EntryChange[] = []
-    for (const index of this.all) {
+    const keyIndex = this.#keyIndexes.get(bucketOfKey(key))
+    const keyExpiry = keyEntryExpiry(after)
+    if (keyIndex !== undefined && keyExpiry !== keyEntryExpiry(before))
+      changes.push({ index: keyIndex, values: '', expiresAt: keyExpiry })
+    for (const index of this.#defined) {
       if (!coversKey(index, key)) continue
       const { shape } = index
       const old = entriesOf(shape, key, before)
       const next = entriesOf(shape, key, after)
-      for (const values of old.keys()) if (!next.has(values)) changes.push({ shape, values, expiresAt: 0 })
-      for (const [values, expiresAt] of next) {
-        if (old.get(values) !== expiresAt) changes.push({ shape, values, expiresAt })
-        if (expiresAt < index.firstExpiryMs) index.firstExpiryMs = expiresAt
-      }
+      for (const values of old.keys()) if (!next.has(values)) changes.push({ index, values, expiresAt: 0 })
+      for (const [values, expiresAt] of next)
+        if (old.get(values) !== expiresAt) changes.push({ index, values, expiresAt })
     }
     return changes
   }
@@ -216,9 +262,56 @@ export class ReplicaIndexes {
       store.atomic(() => {
         writeRecord()
         const clientKey = clientKeyOf(key)
-        for (const { shape, values, expiresAt } of changes)
-          if (expiresAt === 0) store.removeBlindly(entriesPartition, shape.entryKey(values, clientKey))
-          else store.putReserved(entriesPartition, shape.entryKey(values, clientKey), encodeExpiry(expiresAt))
+        for (const { index, values, expiresAt } of changes) this.#writeEntry(index, values, clientKey, expiresAt)
       })
+  }
+
+  /**
+   * Stores records that no index `concerns`, without reading the old ones. Each that is not flagged in `keepsKeyEntry`
+   * gets its key entry in the same atomic batch.
+   *
+   * @throws the store's errors, in which case nothing is written
+   */
+  writeBlindly(batch: RecordBatch, keepsKeyEntry: Uint8Array): void {
+    const store = this.#store
+    const { source, count, keyStarts, keyEnds, records } = batch
+    let first = 0
+    while (first < count && keepsKeyEntry[first] === 1) first++
+    if (first === count || !this.hasKeyIndexes) store.putAll(batch)
+    else
+      store.atomic(() => {
+        store.putAll(batch)
+        for (let i = first; i < count; i++) {
+          if (keepsKeyEntry[i] === 1) continue
+          const index = this.#keyIndexes.get(bucketOfKeyAt(source, keyStarts[i]!))!
+          const clientKey = source.subarray(keyStarts[i]! + keyHeadBytes, keyEnds[i])
+          this.#writeEntry(index, '', clientKey, keyEntryExpiry(records[i]))
+        }
+      })
+  }
+
+  #writeEntry(index: LocalIndex, values: string, clientKey: Uint8Array, expiresAt: number): void {
+    const store = this.#store
+    const entryKey = index.shape.entryKey(values, clientKey)
+    if (expiresAt !== 0) {
+      if (expiresAt < index.firstExpiryMs) index.firstExpiryMs = expiresAt
+      return void store.putReserved(entriesPartition, entryKey, encodeExpiry(expiresAt))
+    }
+    store.removeBlindly(entriesPartition, entryKey)
+    if (!isKeyIndex(index)) return
+    const removed = { bucket: index.bucket, key: bufferOf(clientKey).toString('latin1'), lsn: store.ticket }
+    this.#unsyncedRemovals().push(removed)
+  }
+
+  /** Returns the keys of the bucket whose entries a crash could still bring back, as Latin-1 text. */
+  unsyncedRemovalsIn(bucket: number): string[] {
+    return this.#unsyncedRemovals().flatMap((each) => (each.bucket === bucket ? each.key : []))
+  }
+
+  #unsyncedRemovals(): RemovedKey[] {
+    const { durableTicket } = this.#store
+    if (this.#removedKeys.length > 0 && this.#removedKeys[0]!.lsn <= durableTicket)
+      this.#removedKeys = this.#removedKeys.filter(({ lsn }) => lsn > durableTicket)
+    return this.#removedKeys
   }
 }

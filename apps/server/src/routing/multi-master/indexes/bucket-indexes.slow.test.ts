@@ -18,9 +18,9 @@ const cities = ['Bern', 'Oslo', 'Riga']
 const users = (count: number) =>
   Array.from({ length: count }, (_, i) => ({ key: `user:${i}`, value: { city: cities[i % 3] } }))
 const memberOf = (server: Node) => server.partitions!.node
-/** The index entries and the states record of a node. */
-const storedAt = ({ server }: { server: Node }): number =>
-  memberOf(server).replicaStore!.scan(entriesPartition, undefined, Number.MAX_SAFE_INTEGER).length
+/** The entries of a node under a prefix: a zero byte for the indexes of users, and `k` for key indexes. */
+const storedAt = ({ server }: { server: Node }, prefix: string): number =>
+  memberOf(server).replicaStore!.scan(entriesPartition, undefined, Number.MAX_SAFE_INTEGER, Buffer.from(prefix)).length
 
 async function indexed(count: number, { config, ...options }: TestClusterOptions = {}, settings = {}) {
   const all = { nodes: 3, partitions: 8, ...options, config: { requestTimeoutMs: 60_000, ...config } }
@@ -30,9 +30,11 @@ async function indexed(count: number, { config, ...options }: TestClusterOptions
   expect((await clients.http.create('user:', settings)).status).toBe(200)
   await clients.run('import -', linesOf(users(count)))
   await clients.run('index put by-city city --prefix user:')
-  const stored = () => cluster.nodes.filter(({ isRunning }) => isRunning).map(storedAt)
+  const stored = (prefix = '\0') =>
+    cluster.nodes.filter(({ isRunning }) => isRunning).map((each) => storedAt(each, prefix))
+  const totalOf = (prefix: string) => stored(prefix).reduce((sum, each) => sum + each, 0)
   const untilStored = (total: number) =>
-    expect.poll(() => stored().reduce((sum, each) => sum + Math.max(0, each - 1), 0), pollOptions).toBe(total)
+    expect.poll(() => ['\0', 'k'].map(totalOf), pollOptions).toEqual([total, total])
   return { cluster, ...clients, stored, untilStored }
 }
 
@@ -107,12 +109,12 @@ test('moves, changes of N, expiry, FLUSHALL and drops leave no entries', async (
   await untilStored(0)
   await http.set('user:1', { city: 'Oslo' })
   await run('index del by-city')
-  await expect.poll(stored, pollOptions).toEqual([0, 0, 0, 0])
+  await expect.poll(() => stored(), pollOptions).toEqual([0, 0, 0, 0])
 
   await run('index put by-city city --prefix user:')
   await redis.last('PEXPIRE user:1 1')
   await vi.waitFor(async () => expect((await http.drop('user:')).status).toBe(200), pollOptions)
-  await expect.poll(stored, pollOptions).toEqual([0, 0, 0, 0])
+  await expect.poll(() => stored(), pollOptions).toEqual([0, 0, 0, 0])
 })
 
 test('the list shows the builds of nodes, and fails only on a problem that blocks the index', async () => {
@@ -225,7 +227,7 @@ test('backups bring the index back, with history and encryption on', async () =>
   await backup(await clientOf(from), target, { encryption: false, once: true, jobs: 1 })
   const to = await emptyCluster({ nodes: 3 })
   await restore(target, await clientOf(to))
-  expect([await keysIn(to, 'Oslo'), storedAt(to) > 0]).toEqual([expected, true])
+  expect([await keysIn(to, 'Oslo'), storedAt(to, '\0') > 0]).toEqual([expected, true])
 
   const { path } = JSON.parse(await from.run('backup -o json'))
   const dataDir = join(await temporaryDirectory(), 'restored')
@@ -268,3 +270,18 @@ test.each([false, true])(
     })
   },
 )
+
+// The first format of key entries: a cluster of one with `user:0` to `user:8` in its default bucket, of which user:1
+// expires in 2100 and user:2 is deleted. The archive never changes.
+test('the stored key index of the fixture is used without a build', async () => {
+  const dataDir = await temporaryDirectory()
+  execFileSync('tar', ['-xzf', join(archive, '../key-index-v1.tar.gz')], { cwd: dataDir })
+  const member = memberOf((await nodeOn(dataDir)).server)
+  const { epoch, buckets } = member.topology!
+  const range = { gte: '', lt: undefined, reverse: false, limit: 9, wallMs: 4_102_444_800_000 }
+  const request = { about: 'index-entries', epoch, number: -1 - buckets[0]!.number, ...range } as const
+  await expect
+    .poll(() => member.indexes!.handleRequest(request, member.now), pollOptions)
+    .toMatchObject({ entries: [0, 3, 4, 5, 6, 7, 8].map((i) => `user:${i}`), unbuilt: [] })
+  expect(member.indexes!.handleRequest({ ...request, limit: 0 }, member.now)).toMatchObject({ scanned: 0 })
+})

@@ -54,7 +54,7 @@ export class BucketIndexes {
     const all = (): CatalogIndex[] => env.catalog?.indexes?.filter((index) => this.of(index) !== undefined) ?? []
     const builds = env.tasks.add({
       name: 'replica-indexes',
-      isWanted: () => all().length > 0 || localMember.node.indexes?.build.hasWork === true,
+      isWanted: () => (localMember.node.topology?.buckets.length ?? 0) > 0,
       run: async (round) => {
         await this.#build(round)
         await this.#sweep(round)
