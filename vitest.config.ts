@@ -24,7 +24,7 @@ const leftOut = process.env.CASKADE_TEST_CI === '1' ? Object.keys(beyondCi).map(
 
 /** These measure or change their process, so each gets a new one. */
 const apart = [
-  '{resp-bounds,held-disks,lsm-scan,soak,dedicated}.slow',
+  '{resp-bounds,held-disks,lsm-scan,soak,dedicated,job-priority}.slow',
   '{test-cluster,surroundings,node-storage,open,worker-pool,mmap,descriptors,refusals,collections-differential}.process',
 ].flatMap((name) => directories.map((directory) => `${directory}/**/${name}.test.js`))
 

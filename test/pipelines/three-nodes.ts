@@ -75,7 +75,9 @@ export class ThreeNodes implements AsyncDisposable {
   problems(): string[] {
     return this.#all.flatMap(({ server: { exit, output }, isKilled }) => [
       ...(exit !== undefined && !isKilled ? [`a node has ended with ${exit}: ${output.slice(-3000)}`] : []),
-      ...output.split('\n').filter((line) => /"level":"(error|fatal)"|broken invariant/.test(line) && !timedOut.test(line)),
+      ...output
+        .split('\n')
+        .filter((line) => /"level":"(error|fatal)"|broken invariant/.test(line) && !timedOut.test(line)),
     ])
   }
 

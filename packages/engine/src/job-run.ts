@@ -7,8 +7,8 @@ import type { KeyRing } from './interface/key-ring.js'
 import { openNodeStorage } from './io/node-storage.js'
 import type { Storage } from './io/storage.js'
 import { packError } from './jobs/job-error.js'
-import { throwIfStopping } from './jobs/job-runner.js'
-import type { JobResponse, PostedJob } from './jobs/worker-pool.js'
+import { type Job, throwIfStopping } from './jobs/job-runner.js'
+import type { JobQueue, JobResponse, PostedJob } from './jobs/worker-pool.js'
 import { runAllocate, runCreate, type SegmentJob } from './log/segment-jobs.js'
 import { runSample } from './lsm/garbage/sample-run.js'
 import { build, compact, flush } from './lsm/kernel/kernel-jobs.js'
@@ -19,8 +19,31 @@ import { runVerify } from './lsm/verify-run.js'
 import { runWarmup } from './lsm/warmup-run.js'
 import { type CopyJob, runCopy } from './manifest/copy-run.js'
 import { type RemoveJob, runRemove } from './manifest/live-files.js'
+import { type GatherJob, runGather } from './records/gather-run.js'
 
-export type StoreJob = SegmentJob | CopyJob | RemoveJob | LsmJob | BitcaskJob
+export type StoreJob = SegmentJob | CopyJob | RemoveJob | GatherJob | LsmJob | BitcaskJob
+
+/** The queue of each type of job, which sets its priority. Only online repair runs them elsewhere. */
+export const queueByJobType: Record<StoreJob['type'], JobQueue> = {
+  create: 'writers',
+  allocate: 'writers',
+  remove: 'writers',
+  flush: 'writers',
+  finalize: 'writers',
+  compact: 'background',
+  merge: 'background',
+  build: 'background',
+  copy: 'background',
+  gather: 'background',
+  salvage: 'background',
+  sample: 'background',
+  verify: 'background',
+  'verify-data': 'background',
+  'hash-index': 'optional',
+  warmup: 'warmup',
+}
+
+export const queueOf = ({ type }: Job): JobQueue => queueByJobType[type as StoreJob['type']]
 
 /**
  * Runs one background job. `stopping` is a flag in shared memory: once it is nonzero, long jobs abort with an error. If
@@ -37,6 +60,8 @@ function dispatch(storage: Storage, job: StoreJob, stopping: Int32Array | undefi
       return runAllocate(storage, job)
     case 'copy':
       return runCopy(storage, job)
+    case 'gather':
+      return runGather(storage, job, stopping)
     case 'remove':
       return runRemove(storage, job)
     case 'flush':

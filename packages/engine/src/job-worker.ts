@@ -5,7 +5,7 @@ import { sizeForMemory } from './io/memory-limit.js'
 import { runPostedJob } from './job-run.js'
 import { enableCpuYield } from './jobs/cpu-yield.js'
 import { ThreadGarbage } from './jobs/thread-garbage.js'
-import type { PostedJob, ThreadStart } from './jobs/worker-pool.js'
+import { jobQueues, type PostedJob, type ThreadStart } from './jobs/worker-pool.js'
 import { dropKernel } from './kernel/kernel.js'
 import type { HashIndexData } from './lsm/table/hash-index.js'
 
@@ -19,16 +19,13 @@ const garbageBytesMax = 64 << 20
 const { port, done, queue, dedicatedBytes, idleMs } = workerData as ThreadStart
 const isDedicated = dedicatedBytes !== undefined
 
-// Lower the priority of a server's background threads, so that reads and writes on the main thread go first on a busy machine.
-// Write throttling keeps these threads from starving. Two kinds of thread keep their priority: online repair, because
-// reads and writes may be waiting for it, and the cache warm-up, because unthrottled reads of a cold store would starve
-// it. A library's threads keep their priority too, because its writers wait for them once garbage builds up. Only Linux
-// has per-thread priorities: elsewhere the call would affect the entire process.
-const isBackground = isDedicated && queue !== 'healing' && queue !== 'warmup' && process.platform === 'linux'
-if (isBackground) enableCpuYield()
+// A library's threads keep their priority, because its writers wait for them once garbage builds up. Only Linux has
+// per-thread priorities: elsewhere the call would affect the entire process.
+const givesWay = isDedicated && process.platform === 'linux'
+if (givesWay) enableCpuYield()
 try {
   // Only ever raise the nice value. Lowering it needs a privilege, and a higher inherited value is deliberate.
-  if (isBackground && os.getPriority() < niceness) os.setPriority(niceness)
+  if (givesWay && jobQueues[queue].isLowPriority && os.getPriority() < niceness) os.setPriority(niceness)
 } catch {
   // A sandbox may forbid the call. The lower priority is optional, so ignore the error.
 }

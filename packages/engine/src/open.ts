@@ -15,7 +15,7 @@ import { memoryLimitBytes, sizeForMemory } from './io/memory-limit.js'
 import { openNodeStorage } from './io/node-storage.js'
 import { checkNodeVersion } from './io/node-version.js'
 import type { Storage } from './io/storage.js'
-import { runPostedJob } from './job-run.js'
+import { queueOf, runPostedJob } from './job-run.js'
 import { WorkerPool } from './jobs/worker-pool.js'
 import type { StoreRunners } from './log/log-store.js'
 import { segmentGarbageMinFor } from './log/sizing-policy.js'
@@ -40,14 +40,14 @@ const newSalt = () => randomBytes(4).readUInt32LE()
 const isServer = ({ blocksWriters }: OpenOptions): boolean => blocksWriters === false || isProcessDedicated()
 
 const newRunners = (pool: WorkerPool, mmap: 'auto' | 'off', keys: KeyRing | undefined): StoreRunners => ({
-  flusher: pool.runner('writers', mmap, keys),
-  compactor: pool.runner('background', mmap, keys),
-  allocator: pool.runner('writers', mmap, keys),
-  remover: pool.runner('writers', mmap, keys),
+  flusher: pool.runner(queueOf, mmap, keys),
+  compactor: pool.runner(queueOf, mmap, keys),
+  allocator: pool.runner(queueOf, mmap, keys),
+  remover: pool.runner(queueOf, mmap, keys),
   healer: pool.runner('healing', mmap, keys),
-  warmer: pool.runner('warmup', mmap, keys),
-  onDemand: pool.runner('background', mmap, keys),
-  builder: pool.runner('background', mmap, keys),
+  warmer: pool.runner(queueOf, mmap, keys),
+  onDemand: pool.runner(queueOf, mmap, keys),
+  builder: pool.runner(queueOf, mmap, keys),
 })
 
 /**
@@ -212,7 +212,11 @@ function openRecordLogNow(directory: string, options: RecordLogOptions): Promise
   const { segmentBytes = sizeForMemory(64 << 20), onEvent = () => {}, onDamage } = options
   const resolvedOptions = { segmentBytes, onEvent, onDamage, salt: newSalt, later: inNextTurn }
   const keys = keyRingOf(options.encryption)
-  const runners = { allocator: pool.runner('writers', mmap, keys), remover: pool.runner('writers', mmap, keys) }
+  const runners = {
+    allocator: pool.runner(queueOf, mmap, keys),
+    remover: pool.runner(queueOf, mmap, keys),
+    builder: pool.runner(queueOf, mmap, keys),
+  }
   const storage = storageFor(directory, mmap, keys)
   const refusal = options.isMember === true ? undefined : memberRefusal(storage, directory)
   if (refusal !== undefined) throw refusal

@@ -30,6 +30,8 @@ export class FormatGate {
   state: Raisable | undefined
   journal: Raisable | undefined
   records: Raisable | undefined
+  /** The protocol of the latest topology, or 0 before the first. */
+  protocol = 0
   readonly #runtime: Runtime
   readonly #onFailure: (reason: string) => void
   /** The latest upgrade of the stores' on-disk format, either in progress or finished. */
@@ -49,6 +51,7 @@ export class FormatGate {
    */
   onTopology(topology: Pick<Topology, 'protocol'>): void {
     const protocol = protocolOf(topology)
+    this.protocol = Math.max(this.protocol, protocol)
     if ((this.#raising?.version ?? 1) >= formatFor(protocol) || this.#isClosed) return
     this.#cancelRetry?.()
     this.raise(protocol).catch((error: unknown) => {

@@ -1,11 +1,20 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { openRecordLog, type RecordLog, type RecordLogOptions } from '@caskade/engine'
-import { InvariantError, type Runtime } from '@caskade/engine/internal'
+import { openRecordLog, type RecordLogOptions } from '@caskade/engine'
+import { type GatheringLog, InvariantError, type PieceList, type Runtime } from '@caskade/engine/internal'
 import { StoreError, storeErrorCode } from '../store/store-error.js'
-import { type BacklogChunk, readChunk, readChunkHeader, writeChunk } from '../strong/journal/backlog-format.js'
-import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
+import {
+  type BacklogChunk,
+  type BacklogChunkHeader,
+  headerIn,
+  readChunk,
+  readChunkHeader,
+  writeChunk,
+  writeChunkPrefix,
+} from '../strong/journal/backlog-format.js'
+import { type BacklogStorage, chunksOf, type StoredChunk } from '../strong/journal/backlog-storage.js'
+import type { JournalSpan } from '../strong/journal/partition-journal.js'
 import { ByteReader } from '../wire/byte-reader.js'
 import { ByteWriter } from '../wire/byte-writer.js'
 import { diskUseOf } from './disk-use.js'
@@ -24,13 +33,20 @@ const segmentBytes = 16 << 20
 const reserveBytes = 2 ** 30
 /** Number of stored chunks (runs of log entries) to load per event loop turn at startup. */
 const chunksPerTurn = 32
+/** Maximum time for which chunks are encoded without a pause. */
+const sliceMsMax = 20
+const noPlaces = new Float64Array(0)
 
 export interface LogBacklogOptions {
   readonly directory: string
   readonly bytesMax: number
   readonly encryption: RecordLogOptions['encryption']
   readonly runtime: Runtime
-  /** Called when a background open, load, fsync or removal has finished. */
+  /** The log of the node's journal. */
+  readonly journal: GatheringLog
+  /** Whether chunks may have version 2, which needs no work on this thread. */
+  readonly copiesRecords: () => boolean
+  /** Called when a background load, copy or removal has finished. */
   readonly wake: () => void
   /**
    * Called if the log entries that an earlier process kept for absent replicas are unreadable. They are then removed.
@@ -42,7 +58,7 @@ export interface LogBacklogOptions {
  * The `BacklogStorage` on top of an engine `RecordLog`: stores the entries that `Backlog` keeps for absent replicas.
  * Its directory exists only while a replica needs it.
  *
- * The methods never wait. Opening, loading, fsyncing and removing run as serialized background tasks, and the caller
+ * The methods never wait. Loading, copying and removing run as serialized background tasks, and the caller
  * retries after `wake`.
  */
 export class LogBacklog implements BacklogStorage {
@@ -50,9 +66,10 @@ export class LogBacklog implements BacklogStorage {
   readonly #openLog: typeof openRecordLog
   readonly #writer = new ByteWriter()
   readonly #reader = new ByteReader()
-  #log: RecordLog | undefined
+  #log: GatheringLog | undefined
+  #copied: StoredChunk[] | undefined
   #stored: StoredChunk[] | undefined = []
-  /** Tail of the task queue, which serializes opening, loading, fsyncing and removing. */
+  /** Tail of the task queue, which serializes loading, copying and removing. */
   #tasks: Promise<void> = Promise.resolve()
   #openTasks = 0
   /** Number of calls of `clear` that have not taken effect yet. */
@@ -95,7 +112,7 @@ export class LogBacklog implements BacklogStorage {
     // Disable mmap, because mapped segments would count as process memory. Skip corrupt records: each merely leaves a
     // gap in the entries that are kept for its partition.
     const options = { mmap: 'off', segmentBytes, encryption, isMember: true, onDamage: () => {} } as const
-    this.#log = await this.#openLog(directory, options)
+    this.#log = (await this.#openLog(directory, options)) as GatheringLog
   }
 
   async #load(): Promise<StoredChunk[]> {
@@ -115,33 +132,69 @@ export class LogBacklog implements BacklogStorage {
     return this.#stored?.splice(0)
   }
 
-  open(): boolean {
-    if (this.#openTasks > 0) return false
-    if (this.#failure !== undefined) throw this.#failure
-    if (this.#log === undefined) this.#run(() => this.#open())
-    return this.#log !== undefined
+  copy(spans: readonly JournalSpan[], chunkBytes: number): void {
+    this.#copied = undefined
+    this.#run(async () => {
+      if (this.#log === undefined) await this.#open()
+      if (this.#isClosed) return
+      this.#copied = await (this.#options.copiesRecords()
+        ? this.#gather(spans, chunkBytes)
+        : this.#encode(spans, chunkBytes))
+    })
   }
 
-  append(chunk: BacklogChunk): number {
+  /** Has a background thread copy the journal's records. */
+  async #gather(spans: readonly JournalSpan[], chunkBytes: number): Promise<StoredChunk[]> {
+    const lists = spans.map((span) => ({ prefix: this.#encoded(writeChunkPrefix, span), places: span.offsets }))
+    const records = await this.#log!.gather(this.#options.journal, lists, chunkBytes)
+    return records.map(({ list, first, count, place }) => ({ ...headerIn(spans[list]!, first, count), offset: place }))
+  }
+
+  /** Encodes chunks of version 1, in up to a third of this thread's time. */
+  async #encode(spans: readonly JournalSpan[], chunkBytes: number): Promise<StoredChunk[]> {
+    const { runtime, journal } = this.#options
+    const stored: StoredChunk[] = []
+    const batch = { headers: [] as BacklogChunkHeader[], lists: [] as PieceList[], bytes: 0 }
+    const write = async (): Promise<void> => {
+      for (const { list, place } of await this.#log!.gather(journal, batch.lists, chunkBytes))
+        stored.push({ ...batch.headers[list]!, offset: place })
+      Object.assign(batch, { headers: [], lists: [], bytes: 0 })
+    }
+    let pausesAtMs = 0
+    for (const span of spans)
+      for (const chunk of chunksOf(span, chunkBytes)) {
+        const prefix = this.#encoded(writeChunk, chunk)
+        batch.headers.push({ partition: chunk.partition, before: chunk.before, last: chunk.last })
+        batch.lists.push({ prefix, places: noPlaces })
+        batch.bytes += prefix.length
+        if (batch.bytes >= segmentBytes / 2) await write()
+        const pausedMs = runtime.nowMs()
+        if (pausedMs < pausesAtMs) continue
+        await runtime.nextTurn()
+        if (this.#isClosed) return []
+        pausesAtMs = runtime.nowMs() + Math.min((runtime.nowMs() - pausedMs) / 2, sliceMsMax)
+      }
+    if (batch.bytes > 0) await write()
+    return stored
+  }
+
+  #encoded<T>(write: (writer: ByteWriter, value: T) => void, value: T): Uint8Array {
     const writer = this.#writer
     writer.clear()
-    writeChunk(writer, chunk)
-    const offset = this.#log!.append(writer.buffer, 0, writer.length)
-    this.#log!.commit()
-    return offset
+    write(writer, value)
+    return new Uint8Array(writer.buffer.subarray(0, writer.length))
+  }
+
+  copied(): readonly StoredChunk[] | undefined {
+    if (this.#openTasks > 0) return undefined
+    if (this.#failure !== undefined) throw this.#failure
+    return this.#copied
   }
 
   read(offset: number): BacklogChunk {
     const { bytes, start, end } = this.#log!.read(offset)
     this.#reader.reset(Uint8Array.prototype.slice.call(bytes, start, end))
     return readChunk(this.#reader)
-  }
-
-  sync(): boolean {
-    const log = this.#log
-    if (log === undefined || this.#clears > 0 || log.syncedEnd >= log.end) return true
-    if (this.open()) this.#run(() => log.sync())
-    return false
   }
 
   dropBefore(offset: number): void {
@@ -168,18 +221,19 @@ export class LogBacklog implements BacklogStorage {
 
   /**
    * Whether this log of entries for offline replicas may grow. Its size must be below both `bytesMax` and the free disk
-   * space minus `reserveBytes`.
+   * space minus `reserveBytes` and `addedBytes`.
    */
-  hasFreeSpace(): boolean {
+  hasFreeSpace(addedBytes: number): boolean {
     const { directory, bytesMax } = this.#options
     const { totalBytes, usedBytes } = diskUseOf(dirname(directory), [])
-    const freeBytes = totalBytes - usedBytes - Math.min(reserveBytes, totalBytes / 4)
+    const freeBytes = totalBytes - usedBytes - addedBytes - Math.min(reserveBytes, totalBytes / 4)
     return this.bytes < Math.min(bytesMax, totalBytes === 0 ? bytesMax : freeBytes)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#tasks
+    // Closing the log aborts a copy, which may be queued behind long jobs.
+    await Promise.all([this.#log?.close(), this.#tasks])
     await this.#log?.close()
   }
 }

@@ -2,12 +2,13 @@ import { statfsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openRecordLog, openStore, type Store, type StoreEvent } from '@caskade/engine'
-import type { Runtime } from '@caskade/engine/internal'
+import type { GatheringLog, Runtime } from '@caskade/engine/internal'
 import { lazyImport, openWitnesses } from '@caskade/engine/internal'
 import { crashesName } from '../health/health-format.js'
 import type { CoordinatedNode } from '../node/coordinated-node.js'
 import { generationsName } from '../node/generation-format.js'
 import { storedIdentity } from '../node/identity-store.js'
+import { gates } from '../port/protocol.js'
 import { EngineReplicaStore, replicaEngineOptions } from '../store/engine-replica-store.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { journalSizesFor } from '../strong/journal/strong-deps.js'
@@ -211,6 +212,8 @@ export class NodeStores {
     return new LogBacklog({
       directory,
       bytesMax,
+      journal: this.#node.formats.journal as GatheringLog,
+      copiesRecords: () => this.#node.formats.protocol >= gates.manifestV8.protocol,
       runtime: this.#node.runtime,
       encryption: stateOptions?.encryption,
       wake: this.#node.wake,

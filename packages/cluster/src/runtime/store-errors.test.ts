@@ -97,9 +97,17 @@ function reactionTo(store: StrongDeps['store'], operation: () => void): string {
 }
 
 function backlogThatFails(error: unknown): LogBacklog {
-  const options = { bytesMax: 1, encryption: undefined, runtime: realRuntime, wake() {}, onUnreadable() {} }
+  const options = {
+    bytesMax: 1,
+    encryption: undefined,
+    runtime: realRuntime,
+    wake() {},
+    onUnreadable() {},
+    journal: undefined!,
+    copiesRecords: () => true,
+  }
   const backlog = new LogBacklog({ ...options, directory: '/nonexistent/backlog' }, () => Promise.reject(error))
-  backlog.open()
+  backlog.copy([], 1)
   return backlog
 }
 
@@ -185,7 +193,7 @@ describe.each(Object.entries(expected) as [ErrorCode, Treatment][])('%s', (code,
   test("in the backlog's background work does not stop the member", async () => {
     const backlog = backlogThatFails(error)
     await backlog.close()
-    expect(storeErrorOf(() => backlog.open())).toBe(treatment === 'stop' ? 'CASKADE_IO' : code)
+    expect(storeErrorOf(() => backlog.copied())).toBe(treatment === 'stop' ? 'CASKADE_IO' : code)
   })
 })
 
@@ -200,7 +208,7 @@ test('a broken invariant of the backlog is not relabelled as a failure of the di
   const error = new InvariantError('a rule must hold')
   const backlog = backlogThatFails(error)
   await backlog.close()
-  expect(() => storeErrorOf(() => backlog.open())).toThrow(error)
+  expect(() => storeErrorOf(() => backlog.copied())).toThrow(error)
 })
 
 test.each(['CASKADE_EXHAUSTED', 'CASKADE_IO'] as const)(

@@ -1,19 +1,22 @@
 import { StoreError } from '../store/store-error.js'
 import type { BacklogChunk } from '../strong/journal/backlog-format.js'
-import type { BacklogStorage, StoredChunk } from '../strong/journal/backlog-storage.js'
+import { type BacklogStorage, chunksOf, type StoredChunk } from '../strong/journal/backlog-storage.js'
+import type { JournalSpan } from '../strong/journal/partition-journal.js'
 
 /**
  * An in-memory test double of `BacklogStorage`, the store for log entries that absent replicas have missed. For size
- * limits, each entry counts as one byte. `sync` reports new entries as durable only on its second call.
+ * limits, each entry counts as one byte. Each call of `copied` writes half of the remaining chunks, and
+ * the next one after the last fsyncs them.
  */
 export class ModelBacklog implements BacklogStorage {
   bytesMax: number = Number.POSITIVE_INFINITY
-  /** If true, `open` and `read` throw an I/O error. */
+  /** If true, `copied` and `read` throw an I/O error. */
   isFailing = false
   /** Number of chunks that were read for replicas. */
   reads = 0
   readonly #chunks = new Map<number, BacklogChunk>()
   readonly #damagedOffsets = new Set<number>()
+  #copying: { readonly chunks: BacklogChunk[]; readonly written: StoredChunk[] } | undefined
   #end = 0
   #syncedEnd = 0
 
@@ -23,9 +26,24 @@ export class ModelBacklog implements BacklogStorage {
     )
   }
 
-  open(): boolean {
+  copy(spans: readonly JournalSpan[], chunkBytes: number): void {
+    this.#copying = { chunks: spans.flatMap((span) => [...chunksOf(span, chunkBytes)]), written: [] }
+  }
+
+  copied(): StoredChunk[] | undefined {
+    this.#throwIfFailing()
+    const { chunks, written } = this.#copying!
+    if (chunks.length > 0) {
+      for (const chunk of chunks.splice(0, Math.ceil(chunks.length / 2)))
+        written.push({ ...chunk, offset: this.append(chunk) })
+      return undefined
+    }
+    this.#syncedEnd = this.#end
+    return written
+  }
+
+  #throwIfFailing(): void {
     if (this.isFailing) throw new StoreError('CASKADE_IO', 'the backlog fails')
-    return true
   }
 
   append(chunk: BacklogChunk): number {
@@ -34,7 +52,7 @@ export class ModelBacklog implements BacklogStorage {
   }
 
   read(offset: number): BacklogChunk {
-    this.open()
+    this.#throwIfFailing()
     if (this.#damagedOffsets.has(offset))
       throw new StoreError('CASKADE_CORRUPTION', `the chunk at ${offset} is damaged`)
     this.reads++
@@ -48,12 +66,6 @@ export class ModelBacklog implements BacklogStorage {
   damage(at: number): void {
     const offset = [...this.#chunks.keys()][Math.floor(at * this.#chunks.size)]
     if (offset !== undefined) this.#damagedOffsets.add(offset)
-  }
-
-  sync(): boolean {
-    const isSynced = this.#syncedEnd === this.#end
-    this.#syncedEnd = this.#end
-    return isSynced
   }
 
   /** Simulates a power loss, which drops the unsynced chunks. */

@@ -2,6 +2,7 @@ import { viewOf } from '../bytes/bytes.js'
 import { hashKey } from '../bytes/key-hash.js'
 import { slotCount, slotOfKey } from '../bytes/key-slot.js'
 import { CorruptionError } from '../errors/errors.js'
+import { yieldCpuAt } from '../jobs/cpu-yield.js'
 import {
   align8,
   flagDelete,
@@ -81,6 +82,7 @@ export class HintBuilder {
     const entryWords = new Uint32Array(this.#entries.buffer)
     const wordsPerEntry = hintEntryBytes / 4
     for (let i = 0; i < this.#count; i++) {
+      yieldCpuAt(i)
       const from = i * wordsPerEntry
       const to = starts[entryWords[from + 2]! >>> 16]!++ * wordsPerEntry
       for (let word = 0; word < wordsPerEntry; word++) words[to + word] = entryWords[from + word]!

@@ -7,6 +7,7 @@ import { invariant } from '../errors/invariant.js'
 import { readWhole } from '../io/read-whole.js'
 import type { Storage } from '../io/storage.js'
 import { checkReadable } from '../io/unreadable.js'
+import { yieldCpu, yieldCpuAt } from '../jobs/cpu-yield.js'
 import { kindDelete, kindPut, RecordView } from '../log/record.js'
 import { walkFrames } from '../log/segment-frames.js'
 import { readRecord, type SegmentBytes } from '../log/segment-record.js'
@@ -178,6 +179,7 @@ class MergePlan {
       if (smallestSequence === 0 || smallestSequence > newest) continue
       const hint = readHint(storage, path, data, this.#job.secret, this.unusableHints)
       for (let i = 0; i < hint.count; i++) {
+        yieldCpuAt(i)
         for (const tombstone of bySlot.get(hint.slot(i)) ?? []) {
           if (hint.hash(i) !== tombstone.hash || hint.identityLow(i) !== tombstone.identityLow) continue
           if (hint.identityHigh(i) !== tombstone.identityHigh || hint.sequence(i) >= tombstone.sequence) continue
@@ -233,6 +235,7 @@ class MergePlan {
     for (let i = 0; i < count; i++) order[starts[slots[i]!]!++] = i
     const target = allocateMoves(count)
     for (const name of Object.keys(target) as (keyof MovedRecords)[]) {
+      yieldCpu()
       const from = this.#moves[name]
       const to = target[name]
       for (let i = 0; i < count; i++) to[i] = from[order[i]!]!

@@ -34,3 +34,8 @@ export function yieldCpu(): void {
   sliceMs = nextSliceMs(sliceMs, resumedMs - nowMs)
   pausesAtMs = resumedMs + sliceMs
 }
+
+/** Like `yieldCpu`, for step `index` of a loop whose steps are too short to read the clock in each. */
+export function yieldCpuAt(index: number): void {
+  if ((index & 1023) === 1023) yieldCpu()
+}

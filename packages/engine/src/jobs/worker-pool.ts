@@ -48,13 +48,25 @@ export interface JobResponse {
 export type RunInPlace = (posted: PostedJob) => JobResponse
 
 /**
- * The job queues. Each has its own threads, so it never waits for another queue's jobs.
- * - `writers`: short jobs that can stall writes.
- * - `background`: long jobs.
- * - `healing`: online repair, for which a cluster may be waiting.
- * - `warmup`: jobs that do not keep the process alive.
+ * The job queues. Each has its own threads, so it never waits for another queue's jobs. In a server, those of a queue with
+ * `isLowPriority` let the main thread go first.
  */
-export type JobQueue = 'writers' | 'background' | 'healing' | 'warmup'
+export const jobQueues = {
+  /** Short jobs that can stall writes. Write throttling keeps them from starving, like those of `background`. */
+  writers: { isLowPriority: true, keepsProcessAlive: true },
+  /** Long jobs. */
+  background: { isLowPriority: true, keepsProcessAlive: true },
+  /** Jobs that only speed up reads. */
+  optional: { isLowPriority: true, keepsProcessAlive: false },
+  /** Online repair, for which reads and writes may be waiting. */
+  healing: { isLowPriority: false, keepsProcessAlive: true },
+  /** The warm-up of a cold store, whose unthrottled reads would starve it at a low priority. */
+  warmup: { isLowPriority: false, keepsProcessAlive: false },
+} as const
+
+export type JobQueue = keyof typeof jobQueues
+/** A queue for all jobs, or the function that returns each job's. */
+type QueueChoice = JobQueue | ((job: Job) => JobQueue)
 
 /**
  * Idle time after which a thread exits and releases its memory. Starting a new thread takes about 50 ms, and
@@ -93,7 +105,13 @@ export class WorkerPool {
   readonly #idleMs: number
   readonly #threadsMax: Record<JobQueue, number>
   readonly #threads: Thread[] = []
-  readonly #waiting: Record<JobQueue, PooledRunner[]> = { writers: [], background: [], healing: [], warmup: [] }
+  readonly #waiting: Record<JobQueue, PooledRunner[]> = {
+    writers: [],
+    background: [],
+    optional: [],
+    healing: [],
+    warmup: [],
+  }
   readonly #done = new Int32Array(new SharedArrayBuffer(4))
 
   /** `script` is the worker's program, as a file URL or as source text. */
@@ -109,11 +127,11 @@ export class WorkerPool {
     this.#script = script
     this.runInPlace = runInPlace
     this.#idleMs = idleMs
-    this.#threadsMax = { ...threadsMax, healing: 2, warmup: 1 }
+    this.#threadsMax = { ...threadsMax, optional: 1, healing: 2, warmup: 1 }
   }
 
-  /** Creates a runner, whose jobs run one at a time on any thread of `queue`. */
-  runner(queue: JobQueue, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
+  /** Creates a runner, whose jobs run one at a time on any thread of their queue. */
+  runner(queue: QueueChoice, mmap: 'auto' | 'off', keys?: unknown): JobRunner {
     return new PooledRunner(this, queue, mmap, keys)
   }
 
@@ -162,7 +180,7 @@ export class WorkerPool {
       thread.runner = runner
       // Ref the worker rather than its port. If the thread dies, the process then stays alive long enough to handle the
       // worker's `error` or `exit` event.
-      if (queue !== 'warmup') thread.worker.ref()
+      if (jobQueues[queue].keepsProcessAlive) thread.worker.ref()
       thread.port.postMessage(runner.posted())
     }
   }
@@ -285,7 +303,7 @@ interface QueuedJob {
 
 /** A `JobRunner` that queues its jobs and submits them to a `WorkerPool` one at a time. */
 class PooledRunner implements JobRunner {
-  readonly queue: JobQueue
+  readonly #queue: QueueChoice
   readonly #pool: WorkerPool
   readonly #mmap: 'auto' | 'off'
   readonly #keys: unknown
@@ -297,11 +315,16 @@ class PooledRunner implements JobRunner {
   #isInPlace = false
   #onStopped: (() => void) | undefined
 
-  constructor(pool: WorkerPool, queue: JobQueue, mmap: 'auto' | 'off', keys: unknown) {
+  constructor(pool: WorkerPool, queue: QueueChoice, mmap: 'auto' | 'off', keys: unknown) {
     this.#pool = pool
-    this.queue = queue
+    this.#queue = queue
     this.#mmap = mmap
     this.#keys = keys
+  }
+
+  /** The queue of the first job. */
+  get queue(): JobQueue {
+    return typeof this.#queue === 'string' ? this.#queue : this.#queue(this.#jobs[0]!.job)
   }
 
   get busy(): boolean {

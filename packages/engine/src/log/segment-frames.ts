@@ -1,4 +1,5 @@
 import { CorruptionError } from '../errors/errors.js'
+import { yieldCpuAt } from '../jobs/cpu-yield.js'
 import { type Kernel, withKernel } from '../kernel/kernel.js'
 import { FrameWindows } from './frame-windows.js'
 import { align8, frameEnd, frameHeaderBytes, framesStart, recordHeaderBytes } from './segment-format.js'
@@ -33,7 +34,10 @@ export function walkFrames(
   limit: number,
   onRecord: (offset: number) => void,
   onHashed = (records: Uint32Array): void => {
-    for (let i = 0; i < records.length; i += 2) onRecord(records[i]!)
+    for (let i = 0; i < records.length; i += 2) {
+      yieldCpuAt(i + 1)
+      onRecord(records[i]!)
+    }
   },
 ): FrameWalk {
   const { bytes, view } = segment
@@ -41,6 +45,7 @@ export function walkFrames(
   /** Walks frame by frame in JavaScript up to `until`. Returns whether more frames may follow. */
   const walkTo = (until: number): boolean => {
     while (walk.end < Math.min(until, limit) && !walk.sealed) {
+      yieldCpuAt(walk.frames)
       const end = frameEnd(view, bytes, salt, walk.end)
       if (end === 0) return false
       for (let record = walk.end + frameHeaderBytes; record < end;) {

@@ -1,4 +1,5 @@
 import type { Storage } from '../io/storage.js'
+import { yieldCpu } from '../jobs/cpu-yield.js'
 import { throwIfStopping } from '../jobs/job-runner.js'
 import { KernelBuffer, withKernel } from '../kernel/kernel.js'
 import { checkInKernel } from './kernel/table-run.js'
@@ -32,6 +33,7 @@ function load(
   const loadTo = (end: number): void => {
     for (;;) {
       throwIfStopping(stopping)
+      yieldCpu()
       if (loader === undefined || loadedTo >= Math.min(end, pages!.length)) return
       loadedTo = loader.loadNext()
     }

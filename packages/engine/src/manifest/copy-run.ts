@@ -1,6 +1,7 @@
 import { tagBytes } from '../io/aes-gcm.js'
 import { bytesInUse } from '../io/bytes-in-use.js'
 import type { Storage } from '../io/storage.js'
+import { yieldCpu } from '../jobs/cpu-yield.js'
 import type { Job } from '../jobs/job-runner.js'
 
 /** Copies the first `bytes` of a file. */
@@ -29,6 +30,7 @@ export function copyBytes(storage: Storage, from: string, targetStorage: Storage
   try {
     const chunk = new Uint8Array(Math.min(chunkBytes, bytes))
     for (let at = 0; at < bytes; at += chunk.length) {
+      yieldCpu()
       const length = Math.min(chunk.length, bytes - at)
       source.read(chunk, 0, length, at)
       target.append(chunk.subarray(0, length))

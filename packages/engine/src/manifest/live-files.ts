@@ -3,6 +3,7 @@ import { InvariantError, invariant } from '../errors/invariant.js'
 import { InvariantGuard } from '../errors/invariant-guard.js'
 import type { VerifyReport } from '../interface/store.js'
 import type { Storage } from '../io/storage.js'
+import { yieldCpu } from '../jobs/cpu-yield.js'
 import { guardedRunner } from '../jobs/guarded-runner.js'
 import type { Job, JobRunner } from '../jobs/job-runner.js'
 import { manifestVersion } from './manifest-format.js'
@@ -18,7 +19,10 @@ export interface RemoveJob extends Job<void> {
 
 export function runRemove(storage: Storage, { manifest, files }: RemoveJob): void {
   storage.syncFile(manifest)
-  for (const file of files) storage.remove(file)
+  for (const file of files) {
+    yieldCpu()
+    storage.remove(file)
+  }
 }
 
 /** Maximum number of files that one deletion job may have and still run without a worker thread. */

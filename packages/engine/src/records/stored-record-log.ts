@@ -2,7 +2,7 @@ import { viewOf } from '../bytes/bytes.js'
 import { noBytes } from '../bytes/copy-bytes.js'
 import { closedError } from '../errors/closed-error.js'
 import { CaskadeError, CorruptionError, FilesLostError } from '../errors/errors.js'
-import { InvariantError } from '../errors/invariant.js'
+import { InvariantError, invariant } from '../errors/invariant.js'
 import { checkValueLength } from '../interface/arguments.js'
 import type { BorrowedBytes, PlacedRecord, RecordLog } from '../interface/record-log.js'
 import type { StoreEvent, VerifyReport } from '../interface/store.js'
@@ -10,12 +10,13 @@ import { readWhole } from '../io/read-whole.js'
 import type { Storage, StorageLock, Witness } from '../io/storage.js'
 import { forSalvage } from '../io/unreadable.js'
 import { guardedRunner } from '../jobs/guarded-runner.js'
-import type { JobRunner } from '../jobs/job-runner.js'
+import { type JobRunner, resultOf } from '../jobs/job-runner.js'
 import { allocationBytesMin } from '../log/allocation-policy.js'
 import { blankSegment } from '../log/blank-segment.js'
 import { DiskSpace, fileBytesFor } from '../log/disk-space.js'
 import { GroupSync, syncSegments } from '../log/group-sync.js'
 import { openLocked, uncertainError } from '../log/log-store.js'
+import { openSynced } from '../log/replay.js'
 import {
   align8,
   frameBytes,
@@ -30,11 +31,13 @@ import { SegmentPreallocator } from '../log/segment-preallocator.js'
 import { ReadWindow, truncateAfter } from '../log/segment-reader.js'
 import { recordEnd, type SegmentBytes } from '../log/segment-record.js'
 import { nextFrame } from '../log/segment-salvage.js'
+import { segmentPath } from '../manifest/file-names.js'
 import { LiveFiles } from '../manifest/live-files.js'
 import type { ManifestEdit } from '../manifest/manifest-state.js'
 import { FrameCache } from './frame-cache.js'
+import type { GatheredRecord, GatherJob, PieceList, SourceSegment } from './gather-run.js'
 import { RecordChain } from './record-chain.js'
-import { firstPosition, type RecordFile, segmentNumberEnd } from './record-file.js'
+import { firstPosition, RecordFile, segmentNumberEnd } from './record-file.js'
 import { RecordSegment } from './record-segment.js'
 import { type RecoveredLog, recover } from './recovery.js'
 
@@ -60,7 +63,12 @@ export interface RecordLogRunners {
   allocator: JobRunner
   /** Runs the jobs that delete files. */
   remover: JobRunner
+  /** Runs the jobs of `gather`. */
+  builder: JobRunner
 }
+
+/** What the logs of `openRecordLog` offer Caskade's own packages. */
+export type GatheringLog = RecordLog & Pick<StoredRecordLog, 'gather' | 'lendSegments'>
 
 /** A commit checks whether to preallocate disk space only if this many bytes were written since the last check. */
 const prepareEveryBytes = 64 << 10
@@ -81,6 +89,7 @@ export class StoredRecordLog implements RecordLog {
   readonly #options: StoredRecordLogOptions
   readonly #lock: StorageLock
   readonly #allocator: JobRunner
+  readonly #builder: JobRunner
   readonly #window: ReadWindow
   readonly #frames: FrameCache
   readonly #live: LiveFiles
@@ -91,7 +100,7 @@ export class StoredRecordLog implements RecordLog {
   /** The readable segments, oldest first. */
   readonly #files: RecordFile[]
   /** The log's end position (`end`) from when it is opened until this process appends its first record. */
-  readonly #openedEnd: number
+  #openedEnd: number
   readonly #borrowed: BorrowedBytes = { bytes: noBytes, start: 0, end: 0 }
   /** The error that writes throw once the log has failed or been closed. */
   #refusal: CaskadeError | undefined
@@ -115,7 +124,7 @@ export class StoredRecordLog implements RecordLog {
     lock: StorageLock,
     window: ReadWindow,
     { manifest, files, lostUnsynced }: RecoveredLog,
-    { allocator, remover }: RecordLogRunners,
+    { allocator, remover, builder }: RecordLogRunners,
   ) {
     this.directory = directory
     this.lostUnsynced = lostUnsynced
@@ -128,6 +137,7 @@ export class StoredRecordLog implements RecordLog {
     this.#openedEnd = firstPosition(manifest.state.nextFile)
     this.#live = new LiveFiles(manifest, remover, (error) => this.#fail(error))
     this.#allocator = guardedRunner(allocator, this.#live.guard)
+    this.#builder = guardedRunner(builder, this.#live.guard)
     this.#preallocator = new SegmentPreallocator(storage, directory, options.segmentBytes, this.#allocator, {
       manifest,
       onFailure: (error) => this.#fail(error),
@@ -256,6 +266,62 @@ export class StoredRecordLog implements RecordLog {
     } catch (error) {
       this.#warn('loss-still-noted', error)
     }
+  }
+
+  /**
+   * Copies pieces of `source` into new segments of this log in a background thread, and resolves once those are durable.
+   * This process must not `append` to the log, nor run two calls at once. Pieces in corrupt frames are left out, and
+   * reported to the `onDamage` of `source`.
+   *
+   * After a crash or a failure, the next open may find some of the records.
+   */
+  async gather(source: GatheringLog, lists: readonly PieceList[], recordBytes: number): Promise<GatheredRecord[]> {
+    if (this.#refusal !== undefined) throw this.#refusal
+    invariant(this.#chain.active.number === 0, 'a record log that gathers must have no active segment')
+    const { manifest } = this.#live
+    manifest.beginIfDue()
+    const { segmentBytes, salt } = this.#options
+    const number = manifest.allocateFile()
+    using lent = source.lendSegments()
+    const { directory } = this
+    const { sources } = lent
+    const job: GatherJob = {
+      type: 'gather',
+      sources,
+      lists,
+      recordBytes,
+      directory,
+      segmentBytes,
+      number,
+      salt: salt(),
+    }
+    const { segments, records, unreadable } = await resultOf(this.#builder, job)
+    if (unreadable !== undefined)
+      lent.onDamage?.(new CorruptionError(unreadable.path, unreadable.offset, 'a frame does not match its checksum'))
+    if (this.#refusal !== undefined) throw this.#refusal
+    manifest.state.nextFile = Math.max(manifest.state.nextFile, number + segments.length)
+    this.#openedEnd = firstPosition(manifest.state.nextFile)
+    // The manifest accepts the end only of a segment that it lists. A crash between the edits leaves them to be replayed.
+    this.#live.apply({ addSegments: segments.map(({ end: _, ...segment }) => segment) })
+    this.#live.apply({ addSegments: segments })
+    for (const segment of segments) {
+      const { source: file } = openSynced(this.#storage, segmentPath(directory, segment.number), segment)
+      this.#files.push(new RecordFile(segment, file, this.#window, segment))
+    }
+    await this.#live.sync()
+    return records
+  }
+
+  /** Describes the committed records for a background job. No file is deleted until the result is disposed. */
+  lendSegments(): Disposable & Pick<StoredRecordLogOptions, 'onDamage'> & { sources: SourceSegment[] } {
+    if (this.#closing !== undefined) throw closedError()
+    const sources = this.#files.map((file) => ({
+      path: file.path,
+      salt: file.salt,
+      end: this.#committedOffset(file),
+      base: file.positionOf(0),
+    }))
+    return { sources, onDamage: this.#options.onDamage, [Symbol.dispose]: this.#live.pin() }
   }
 
   // Reading and verifying records
@@ -617,7 +683,7 @@ export class StoredRecordLog implements RecordLog {
       this.#warn('closed-unsynced', error)
     }
     this.#refusal ??= closedError()
-    await this.#allocator.stop()
+    await Promise.all([this.#allocator.stop(), this.#builder.stop()])
     this.#preallocator.close()
     await this.#groupSync.idle()
     for (const { file, unpin } of this.#dropped.splice(0)) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
-import { readChunk, writeChunk } from './backlog-format.js'
+import { readChunk, writeChunk, writeChunkPrefix } from './backlog-format.js'
 
 const entries = [
   { term: 2, time: 70, writes: Buffer.of(1, 1, 0, 97) },
@@ -25,5 +25,20 @@ test('a chunk has the bytes of format version 1, and a newer one is refused', ()
   expect({ ...found, entries: found.entries.map((each) => ({ ...each, writes: Buffer.from(each.writes) })) }).toEqual(
     chunk,
   )
-  expect(() => read(`02${fixture.slice(2)}`)).toThrow('format version 2')
+  expect(() => read(`03${fixture.slice(2)}`)).toThrow('format version 3')
+})
+
+test('a chunk of format version 2 has the same entries, as journal records of either type', () => {
+  const prefix = '0207a8020201ad0203'
+  const pieces = [
+    '0c000000' + '0107ab0202000246' + '01010061',
+    '1a000000' + '0800ffff070003000000' + '2d01000000000000' + '4b00000000000000',
+  ]
+  const writer = new ByteWriter()
+  writeChunkPrefix(writer, { partition: 7, before: { number: 296, term: 2 }, terms: [{ number: 301, term: 3 }] })
+  expect(Buffer.from(writer.copy()).toString('hex')).toBe(prefix)
+  const found = read(`${prefix}0300000002000000${pieces.join('')}`)
+  expect({ ...found, entries: found.entries.map((each) => ({ ...each, writes: Buffer.from(each.writes) })) }).toEqual(
+    chunk,
+  )
 })

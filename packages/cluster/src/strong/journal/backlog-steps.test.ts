@@ -16,13 +16,13 @@ function setUp(storage = new ModelBacklog()) {
   const lines: string[] = []
   const dead = new Set<number>()
   const now = { monotonicMs: 1000, wallMs: 0 }
-  const journalStorage = { written: 0, lsn: 0 }
+  const journalStorage = { lsn: 0, bytesBefore: (offset: number) => 100 * offset }
   const store = { fullError: (): Error | undefined => undefined }
   const deps = {
     now,
     store,
     storage: journalStorage,
-    config: { ...defaultStrongConfig, leaseMs: 100, chunkRetryMs: 200, messageBytes: 32 * 86, checkpointBytes: 150 },
+    config: { ...defaultStrongConfig, leaseMs: 100, chunkRetryMs: 200, messageBytes: 32 * 86 },
     membership: { isDead: (member: number) => dead.has(member), awaitedIn: () => [2, 3] },
     sendToNode: (to: number, { kind }: { kind: string }) => lines.push(`to ${to}: ${kind}`),
     sink: { backlogDropped: (reason: string) => lines.push(reason) },
@@ -34,7 +34,7 @@ function setUp(storage = new ModelBacklog()) {
     backlog.positions.receive(member, { kind: 'positionsResponse', applied: [0, number] })
   /** Copies, fsyncs and trims the entries up to `number`. */
   const trim = (number: number): void => {
-    for (let i = 0; i < 20 && !backlog.copyBeforeTrim(number, true); i++) now.monotonicMs += 10
+    for (let i = 0; i < 20 && !backlog.copyBeforeTrim(number); i++);
     replica.journal.trimUpTo(Math.min(number, 7))
   }
   const chunks = (): string =>
@@ -46,7 +46,7 @@ function setUp(storage = new ModelBacklog()) {
     now.monotonicMs += 200
     backlog.release()
   }
-  return { replicas, backlog, storage, journalStorage, store, replica, lines, dead, now, report, trim, chunks, release }
+  return { replicas, backlog, storage, store, replica, lines, dead, now, report, trim, chunks, release }
 }
 
 describe('copying', () => {
@@ -67,7 +67,7 @@ describe('copying', () => {
   test('waits for the positions of live replicas, for at most one lease', () => {
     const { backlog, lines, dead, now, report } = setUp()
     for (const member of [2, 3]) report(member, 7)
-    const mayTrim = (): boolean => backlog.copyBeforeTrim(6, false)
+    const mayTrim = (): boolean => backlog.copyBeforeTrim(6)
     backlog.prepare()
     report(2, 7)
     now.monotonicMs += 99
@@ -79,63 +79,68 @@ describe('copying', () => {
     expect([lines, mayTrim(), report(2, 7), mayTrim()]).toEqual([['to 2: positionsRequest'], false, undefined, true])
   })
 
-  test('takes a chunk every 10 ms, or as the journal grows, and ends with an fsync', () => {
-    const { backlog, storage, journalStorage, now } = setUp()
-    const after = (ms: number, written: number) => {
-      now.monotonicMs += ms
-      journalStorage.written += written
-      return [backlog.copyBeforeTrim(8, false), storage.bytes, backlog.wakeAtMs]
-    }
-    // Eight entries and one to spare share 60 % of a checkpoint, which makes 10 bytes for each.
-    expect([after(0, 0), after(9, 19), after(0, 1), after(9, 0), after(1, 0), after(10, 0), after(0, 0)]).toEqual([
-      [false, 2, 1010],
-      [false, 2, 1010],
-      [false, 4, 1019],
-      [false, 4, 1019],
-      [false, 6, 1029],
-      [false, 7, Number.POSITIVE_INFINITY],
-      [true, 7, Number.POSITIVE_INFINITY],
+  test('reads no entry itself, and allows the trim only once the chunks are fsynced', () => {
+    const { backlog, storage, replica } = setUp()
+    const entry = vi.spyOn(replica.journal, 'entry')
+    const step = () => [backlog.copyBeforeTrim(8), storage.bytes]
+    expect([step(), step(), step(), step(), step()]).toEqual([
+      [false, 0],
+      [false, 4],
+      [false, 6],
+      [false, 7],
+      [true, 7],
     ])
+    storage.crash()
+    expect([storage.bytes, entry.mock.calls]).toEqual([7, []])
   })
 
   test('that has begun does not wait for a later request for positions', () => {
-    const { backlog, storage } = setUp()
-    backlog.copyBeforeTrim(8, true)
+    const { backlog } = setUp()
+    backlog.copyBeforeTrim(2)
     backlog.prepare()
-    expect([backlog.copyBeforeTrim(8, true), storage.bytes]).toEqual([false, 4])
+    expect([backlog.copyBeforeTrim(2), backlog.copyBeforeTrim(2)]).toEqual([false, true])
   })
 
-  test('takes at most eight messages of entries in one turn', () => {
-    const { backlog, storage, replicas, journalStorage } = setUp()
-    replicas[1] = modelReplica(Array(700).fill(1), 700)
-    backlog.copyBeforeTrim(700, false)
-    journalStorage.written = 1e6
-    backlog.copyBeforeTrim(700, false)
-    // The entries have 43 to 45 bytes, and 22,016 bytes are eight messages.
-    expect(storage.bytes).toBe(494)
+  test('for a trim that was cancelled ends first, and the next one continues it', () => {
+    const { backlog, trim, chunks } = setUp()
+    backlog.copyBeforeTrim(3)
+    trim(6)
+    expect(chunks()).toBe('0/0-2/1 2/1-3/1 3/1-5/2 5/2-6/2')
   })
 
-  test('does not pause between turns if it is urgent, and can be cancelled', () => {
-    const { backlog, storage } = setUp()
-    for (let i = 0; i < 2; i++) backlog.copyBeforeTrim(8, true)
-    expect([storage.bytes, backlog.wakeAtMs]).toEqual([4, 1000])
-    backlog.cancelCopy()
-    expect([backlog.wakeAtMs, backlog.copyBeforeTrim(2, true), backlog.copyBeforeTrim(2, true), storage.bytes]).toEqual(
-      [Number.POSITIVE_INFINITY, false, true, 4],
-    )
-  })
-
-  test('waits until the stored chunks are loaded and the log is open', () => {
+  test('waits until the stored chunks are loaded', () => {
     const { backlog, storage } = setUp()
     vi.spyOn(storage, 'stored').mockReturnValueOnce(undefined as never)
-    vi.spyOn(storage, 'open').mockReturnValueOnce(false)
-    const step = () => [backlog.copyBeforeTrim(2, false), storage.bytes]
+    const step = () => [backlog.copyBeforeTrim(2), storage.bytes]
     expect([step(), step(), step(), step()]).toEqual([
       [false, 0],
       [false, 0],
       [false, 2],
       [true, 2],
     ])
+  })
+
+  test('leaves out a corrupt entry, says so, and keeps the later ones', () => {
+    const { backlog, replica, lines, trim, chunks } = setUp()
+    const { storage } = replica.journal.spanAfter(1, 0, 0)
+    const read = storage.read.bind(storage)
+    vi.spyOn(storage, 'read').mockImplementation((offset) => {
+      if (offset === 1) throw new StoreError('CASKADE_CORRUPTION', 'on purpose')
+      return read(offset)
+    })
+    trim(6)
+    expect([chunks(), backlog.baseOf(replica), lines]).toEqual([
+      '0/0-1/1 2/1-4/1 4/1-6/2',
+      2,
+      ['entries of partition 1 are corrupt'],
+    ])
+  })
+
+  test('needs disk space for all that the trim removes', () => {
+    const { storage, trim } = setUp()
+    const hasFreeSpace = vi.spyOn(storage, 'hasFreeSpace')
+    trim(6)
+    expect(hasFreeSpace.mock.calls).toEqual([[600]])
   })
 
   const noSpace =
@@ -145,6 +150,7 @@ describe('copying', () => {
     const { backlog, storage, replica, lines, report, trim, chunks } = setUp()
     storage.bytesMax = 2
     report(2, 6)
+    trim(2)
     trim(6)
     expect([lines, chunks(), backlog.positions.lowest(replica)]).toEqual([
       [`node 3 ${noSpace}`],
@@ -158,6 +164,7 @@ describe('copying', () => {
   test('gives up one replica after another when the disk is nearly full', () => {
     const { store, lines, trim, chunks } = setUp()
     store.fullError = () => new Error('nearly full')
+    trim(2)
     trim(6)
     expect([lines, chunks()]).toEqual([[`node 2 ${noSpace}`, `node 3 ${noSpace}`], '0/0-2/1'])
   })
@@ -168,25 +175,20 @@ describe('copying', () => {
   ])('deletes the backlog if its disk fails, and names a replica that is behind (at %i)', (position, reasons) => {
     const { backlog, storage, replica, lines, report, trim } = setUp()
     trim(2)
+    backlog.copyBeforeTrim(4)
     report(2, 7)
     report(3, position)
-    vi.spyOn(storage, 'sync').mockImplementation(() => {
-      throw new StoreError('CASKADE_IO', 'on purpose')
-    })
-    expect([backlog.copyBeforeTrim(4, true), lines, backlog.bytes, backlog.baseOf(replica)]).toEqual([
-      true,
-      reasons,
-      0,
-      2,
-    ])
+    storage.isFailing = true
+    expect([backlog.copyBeforeTrim(4), lines, backlog.bytes, backlog.baseOf(replica)]).toEqual([true, reasons, 0, 2])
   })
 
-  test.each([new StoreError('CASKADE_CORRUPTION', 'an entry'), new TypeError('a bug')])('rethrows %s', (error) => {
+  test('rethrows a bug', () => {
     const { backlog, storage } = setUp()
-    vi.spyOn(storage, 'append').mockImplementation(() => {
-      throw error
+    backlog.copyBeforeTrim(4)
+    vi.spyOn(storage, 'copied').mockImplementation(() => {
+      throw new TypeError('a bug')
     })
-    expect(() => backlog.copyBeforeTrim(4, true)).toThrow(error)
+    expect(() => backlog.copyBeforeTrim(4)).toThrow('a bug')
   })
 })
 

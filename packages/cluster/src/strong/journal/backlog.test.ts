@@ -80,16 +80,3 @@ test('a restarted replica counts as behind until it has all that it has missed',
   for (let ms = 0; ms < 1000 && returned!.partitionsBehind > 0; ms++) history.run(1)
   expect([returned!.partitionsBehind, returned!.status(1)!.applied]).toEqual([0, leader!.status(1)!.applied])
 })
-
-test('the copying is spread over time, and goes on without writes', () => {
-  const history = new RepairHistory({ messageBytes: 2000, checkpointBytes: 100 })
-  history.dead.add(3)
-  while (backlogs(history)[0] === 0) history.writeMany(1)
-  const copiedAfter = (ms: number) => {
-    history.run(ms)
-    return backlogs(history)[0]!
-  }
-  const [soon, later] = [copiedAfter(20), copiedAfter(2000)]
-  expect(soon).toBeLessThan(later / 2)
-  expect(history.member(1).node.backlog.wakeAtMs).toBe(Number.POSITIVE_INFINITY)
-})

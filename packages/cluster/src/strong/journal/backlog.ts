@@ -1,6 +1,7 @@
-import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
+import { storeErrorOf } from '../../store/store-error.js'
 import type { BacklogStorage, StoredChunk } from './backlog-storage.js'
 import { type Entry, type EntryId, entryBytes } from './entry.js'
+import type { JournalSpan } from './partition-journal.js'
 import type { Replica } from './replica.js'
 import { ReplicaPositions } from './replica-positions.js'
 import type { StrongDeps } from './strong-deps.js'
@@ -10,16 +11,6 @@ import type { StrongDeps } from './strong-deps.js'
  * number.
  */
 const chunksPerMessage = 32
-/**
- * Sets the speed at which journal entries are copied to the backlog (the log kept for absent replicas). The copying
- * keeps pace with new writes, and finishes by the time the journal has grown by this fraction of `checkpointBytes`.
- */
-const checkpointShare = 0.6
-/** Limits the bytes copied to the backlog per event loop turn, as a multiple of `messageBytes`. */
-const messagesPerTurn = 8
-/** Interval at which chunks are copied when there are too few writes to drive the copying. */
-const chunkEveryMs = 10
-const never = Number.POSITIVE_INFINITY
 
 /** In-memory index of one partition's backlog records (chunks), which together hold a gapless run of entries. */
 interface ChunkChain {
@@ -34,7 +25,7 @@ interface ChunkChain {
  * (docs/internals/cluster/strong.md, rule 42).
  *
  * Before `ReplicaData` trims the journal, the entries that such a replica is missing are copied here in per-partition
- * chunks and fsynced. `LeaderRole` reads them back. A partition's chunks are used only if they connect to its journal
+ * chunks and fsynced, in the background. `LeaderRole` reads them back. A partition's chunks are used only if they connect to its journal
  * without a gap. The in-memory index holds two numbers per chunk.
  */
 export class Backlog {
@@ -44,20 +35,8 @@ export class Backlog {
   readonly #storage: BacklogStorage | undefined
   readonly #chains = new Map<number, ChunkChain>()
   #isLoading: boolean
-  /** The partitions that `copyBeforeTrim` still has to copy, each with the last entry that the trim will remove. */
-  #copying: { readonly replica: Replica; readonly last: number }[] | undefined
-  #wakeAtMs = never
-  /**
-   * The next chunk of entries is copied at time `#dueAtMs`, or as soon as the journal's total bytes written reach
-   * `#dueAtWritten`.
-   */
-  #dueAtMs = 0
-  #dueAtWritten = 0
-  /**
-   * Number of bytes by which the journal may grow for each entry that is copied to the backlog. This ties the speed of
-   * the copying to the write rate.
-   */
-  #writtenPerEntry = 0
+  /** The copy in progress: the journal offset before which it covers all missing entries, and those entries. */
+  #copying: { readonly offset: number; readonly spans: readonly JournalSpan[] } | undefined
   #releasesAtMs = 0
 
   constructor(deps: StrongDeps, replicas: readonly (Replica | undefined)[], storage: BacklogStorage | undefined) {
@@ -80,11 +59,6 @@ export class Backlog {
     for (const chunk of stored) this.#add(chunk)
     this.#isLoading = false
     return false
-  }
-
-  /** Monotonic time at which a paused `copyBeforeTrim` can continue without any input. */
-  get wakeAtMs(): number {
-    return this.#wakeAtMs
   }
 
   #add({ partition, before, last, offset }: StoredChunk): void {
@@ -157,90 +131,72 @@ export class Backlog {
   }
 
   /**
-   * Abandons copying journal entries to the backlog. Call it instead of `copyBeforeTrim` if the journal trim is
-   * cancelled.
-   */
-  cancelCopy(): void {
-    this.#copying = undefined
-    this.#wakeAtMs = never
-  }
-
-  /**
    * Copies the entries before journal offset `offset` that some replica is missing. Call it in each event loop turn
    * until it returns true, which means that the journal may be trimmed: the copies are fsynced, or the backlog has
-   * given up on them. With `isUrgent`, each call copies at least one chunk.
+   * given up on them.
    */
-  copyBeforeTrim(offset: number, isUrgent: boolean): boolean {
+  copyBeforeTrim(offset: number): boolean {
     const storage = this.#storage
-    this.#wakeAtMs = never
     if (storage === undefined) return true
-    if (this.isLoading || (this.#copying === undefined && this.positions.isWaiting)) return false
-    if (this.#copying === undefined) {
-      this.#dueAtWritten = this.#deps.storage.written
-      this.#copying = this.#replicas.flatMap((replica) =>
-        replica ? { replica, last: replica.journal.lastBefore(offset) } : [],
-      )
-      const entries = this.#copying.reduce((sum, { replica, last }) => sum + last - replica.journal.base, 1)
-      this.#writtenPerEntry = (checkpointShare * this.#deps.config.checkpointBytes) / entries
+    if (this.isLoading) return false
+    if (this.#copying !== undefined) {
+      // The copy may belong to a trim that has been cancelled since.
+      const isCovered = this.#copying.offset === offset
+      if (!this.#hasCopyEnded(storage)) return false
+      if (isCovered) return true
     }
-    let isDone = true
-    try {
-      isDone = this.#copy(storage, isUrgent ? 0 : chunkEveryMs) && storage.sync()
-    } catch (error) {
-      const failure = storeErrorCode(error)
-      // Rethrow corruption: the node handles unreadable journal entries separately (docs/internals/cluster/strong.md,
-      // rule 34).
-      if (failure === undefined || failure === 'CASKADE_CORRUPTION') throw error
+    if (this.positions.isWaiting) return false
+    const spans = this.#missingBefore(offset)
+    if (spans.length === 0) return true
+    storage.copy(spans, this.#deps.config.messageBytes / chunksPerMessage)
+    this.#copying = { offset, spans }
+    return false
+  }
+
+  #missingBefore(offset: number): JournalSpan[] {
+    const spans: JournalSpan[] = []
+    let hasFreeSpace: boolean | undefined
+    for (const replica of this.#replicas) {
+      if (replica === undefined) continue
+      const { journal, partition } = replica
+      const kept = this.#chainOf(replica)?.last.number ?? journal.base
+      const end = Math.min(journal.lastBefore(offset), replica.commit)
+      const isMissing = (): boolean => Math.max(kept, this.positions.lowest(replica).number) < end
+      if (!isMissing()) continue
+      hasFreeSpace ??= this.#hasFreeSpace(this.#deps.storage.bytesBefore(offset))
+      if (!hasFreeSpace) this.#dropSlowestReplica(replica, noSpaceReason)
+      if (isMissing())
+        spans.push(journal.spanAfter(partition, Math.max(kept, this.positions.lowest(replica).number), end))
+    }
+    return spans
+  }
+
+  /** Adds the chunks of the copy in progress to the index, or drops the backlog if the copy has failed. */
+  #hasCopyEnded(storage: BacklogStorage): boolean {
+    let chunks: readonly StoredChunk[] | undefined
+    const failure = storeErrorOf(() => {
+      chunks = storage.copied()
+    })
+    if (failure !== undefined) {
       for (const replica of this.#replicas)
         if (replica !== undefined) this.#dropSlowestReplica(replica, `the disk has failed: ${failure}`)
       this.#clear()
+      return true
     }
-    if (isDone) this.#copying = undefined
-    return isDone
-  }
-
-  /**
-   * Copies the chunks that are due, and returns whether all are done. The copying is paced, because at full speed it
-   * would delay clients for a second at each checkpoint.
-   */
-  #copy(storage: BacklogStorage, everyMs: number): boolean {
-    const { config, now } = this.#deps
-    const { written } = this.#deps.storage
-    const chunkBytes = config.messageBytes / chunksPerMessage
-    let bytesLeft = messagesPerTurn * config.messageBytes
-    if (now.monotonicMs >= this.#dueAtMs) this.#dueAtWritten = Math.min(this.#dueAtWritten, written)
-    for (const copying = this.#copying!; copying.length > 0; copying.pop()) {
-      const { replica, last } = copying.at(-1)!
-      const { journal, partition } = replica
-      const end = Math.min(last, replica.commit)
-      let number = Math.max(this.#chainOf(replica)?.last.number ?? journal.base, this.positions.lowest(replica).number)
-      while (number < end) {
-        if (written < this.#dueAtWritten || bytesLeft <= 0) {
-          this.#wakeAtMs = this.#dueAtMs
-          return false
-        }
-        if (!this.#hasFreeSpace()) this.#dropSlowestReplica(replica, noSpaceReason)
-        if (this.positions.lowest(replica).number >= end) break
-        if (!storage.open()) {
-          this.#dueAtWritten = written
-          return false
-        }
-        const before = { number, term: journal.termAt(number)! }
-        const entries = journal.entriesAfter(number, chunkBytes, end)
-        number += entries.length
-        const chunk = { partition, before, last: { number, term: entries.at(-1)!.term }, entries }
-        this.#add({ ...chunk, offset: storage.append(chunk) })
-        const bytes = entries.reduce((sum, entry) => sum + entryBytes(entry), 0)
-        bytesLeft -= bytes
-        this.#dueAtWritten += entries.length * this.#writtenPerEntry
-        this.#dueAtMs = now.monotonicMs + everyMs * Math.min(1, bytes / chunkBytes)
-      }
+    if (chunks === undefined) return false
+    const missing = new Map(this.#copying!.spans.map(({ partition, offsets }) => [partition, offsets.length]))
+    for (const chunk of chunks) {
+      this.#add(chunk)
+      missing.set(chunk.partition, missing.get(chunk.partition)! - (chunk.last.number - chunk.before.number))
     }
+    for (const [partition, count] of missing)
+      if (count > 0) this.#deps.sink.backlogDropped?.(`entries of partition ${partition} are corrupt`, partition)
+    this.#copying = undefined
     return true
   }
 
-  #hasFreeSpace(): boolean {
-    return this.#storage!.hasFreeSpace() && this.#deps.store.fullError() === undefined
+  #hasFreeSpace(addedBytes = 0): boolean {
+    return this.#storage!.hasFreeSpace(addedBytes) && this.#deps.store.fullError() === undefined
   }
 
   /**
@@ -298,7 +254,7 @@ export class Backlog {
 
   #clear(): void {
     this.#chains.clear()
-    this.cancelCopy()
+    this.#copying = undefined
     this.#storage?.clear()
   }
 }

@@ -13,6 +13,11 @@ export class OffsetList {
     return index >= 0 && index < this.length ? this.#offsets[index] : undefined
   }
 
+  /** Returns a copy of the offsets from index `start` up to `end`. */
+  slice(start: number, end: number): Float64Array {
+    return this.#offsets.slice(start, end)
+  }
+
   set(index: number, offset: number): void {
     this.#offsets[index] = offset
   }

@@ -1,7 +1,14 @@
+import type { EntrySpan } from './backlog-format.js'
 import { type Entry, type EntryId, entryBytes } from './entry.js'
 import type { JournalStorage } from './journal-storage.js'
 import { OffsetList } from './offset-list.js'
 import { column, PartitionTable } from './partition-table.js'
+
+/** Consecutive entries, and where the journal has them. */
+export interface JournalSpan extends EntrySpan {
+  readonly offsets: Float64Array
+  readonly storage: Pick<JournalStorage, 'read'>
+}
 
 /**
  * In-memory index of one partition's Raft-style log. It maps entry indexes, which start at 1, to terms and to offsets
@@ -131,6 +138,17 @@ export class PartitionJournal {
       bytes += entryBytes(entry)
     }
     return entries
+  }
+
+  /** Locates the entries after `number` up to index `end`, without reading them. */
+  spanAfter(partition: number, number: number, end: number): JournalSpan {
+    return {
+      partition,
+      before: { number, term: this.termAt(number)! },
+      terms: this.#terms.filter((begin) => begin.number > number && begin.number <= end),
+      offsets: this.#offsets.slice(number - this.#base, end - this.#base),
+      storage: this.#storage,
+    }
   }
 
   append(entry: Entry, offset: number): void {

@@ -650,8 +650,7 @@ export class ReplicaData {
   }
 
   #trim(offset: number): void {
-    if (this.#isDropDue) this.#backlog.cancelCopy()
-    else if (!this.#backlog.copyBeforeTrim(offset, this.#isDropping)) return
+    if (!this.#isDropDue && !this.#backlog.copyBeforeTrim(offset)) return
     this.#trimOffset = undefined
     // Do not trim while the deletion of a corrupt log (`dropLog`) is pending. The writes of an unreadable entry may not
     // be fsynced in the store yet, and until they are, a restart must still find the corruption in the log.

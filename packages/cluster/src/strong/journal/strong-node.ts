@@ -764,13 +764,7 @@ export class StrongNode {
         : Math.min(Math.max(this.#passes.wakeAtMs, this.refusals.passesResumeAtMs), this.repair.wakeAtMs)
     const { nextPollAtMs } = this.#scheduler
     if (this.#replicas.length === 0) return nextPollAtMs
-    return Math.min(
-      passAtMs,
-      nextPollAtMs,
-      this.#heartbeatAtMs + leaseMs / 4,
-      this.#blockSender.wakeAtMs,
-      this.backlog.wakeAtMs,
-    )
+    return Math.min(passAtMs, nextPollAtMs, this.#heartbeatAtMs + leaseMs / 4, this.#blockSender.wakeAtMs)
   }
 
   /**

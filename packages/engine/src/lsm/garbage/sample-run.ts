@@ -1,4 +1,5 @@
 import type { Storage } from '../../io/storage.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { RecordView } from '../../log/record.js'
 import type { SampledRecord, SampleJob } from '../lsm-jobs.js'
 import { openTable } from '../open-table.js'
@@ -20,6 +21,7 @@ export function runSample(storage: Storage, { input, count }: SampleJob): Sample
   const [blockRef, scratch] = [newBlockRef(), new BlockScratch('random')]
   const samples = new Map<number, SampledRecord>()
   for (let i = 0, block = -1; i < count; i++) {
+    yieldCpu()
     // The jitter prevents the samples from aligning with a periodic pattern in the keys.
     const position = start + stride * (i + (((i + input.number) * Math.SQRT2) % 1))
     const before = block

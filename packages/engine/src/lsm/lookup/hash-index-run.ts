@@ -2,6 +2,7 @@ import { sameSlices } from '../../bytes/bytes.js'
 import { keptCopy, noBytes } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import type { Storage } from '../../io/storage.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { throwIfStopping } from '../../jobs/job-runner.js'
 import { RecordView } from '../../log/record.js'
 import type { HashIndexJob } from '../lsm-jobs.js'
@@ -33,6 +34,7 @@ function newestRecords(table: TableContents, entries: number, stopping: Int32Arr
   let [previousStart, previousEnd] = [0, 0]
   for (let block = 0; block < table.index.blocks; block++) {
     throwIfStopping(stopping)
+    yieldCpu()
     table.blocks.readUncached(block, blockRef, scratch, false)
     const { bytes, start, length } = blockRef
     blockBases[2 * block] = table.blocks.offsetOf(block)

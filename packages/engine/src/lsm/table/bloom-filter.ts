@@ -1,3 +1,5 @@
+import { yieldCpuAt } from '../../jobs/cpu-yield.js'
+
 /**
  * A blocked Bloom filter (Putze, Sanders and Singler, "Cache-, Hash- and Space-Efficient Bloom Filters", 2007). All
  * bits of a key lie in one 64-byte line, so a lookup takes one cache miss, at the cost of about 20 % more false
@@ -34,6 +36,7 @@ export function buildFilter(hashes: Uint32Array, count: number, bitsPerKey: numb
   const probes = filterProbes(bitsPerKey)
   const lines = filter.length / filterLineBytes
   for (let i = 0; i < count; i++) {
+    yieldCpuAt(i)
     const hash = hashes[i]!
     const line = lineOf(hash, lines)
     let probeBits = mix(hash)

@@ -1,3 +1,5 @@
+import { yieldCpuAt } from '../../jobs/cpu-yield.js'
+
 /** Maximum share of the cells that are used. A search for a present key then probes 2.5 cells on average. */
 const loadMax = 0.75
 /** With fewer hash bits in a cell, too many probes would read the record of another key. */
@@ -38,7 +40,10 @@ export function buildHashIndex(records: IndexedRecords): HashIndexData | undefin
   if (offsetBits + blockBits + tagBitsMin > 32) return undefined
   const data = { cells: new Int32Array(cellCountFor(count)), blockBases, offsetBits, blockBits }
   const index = new HashIndex(data)
-  for (let i = 0; i < count; i++) index.insert(hashes[i]!, blocks[i]!, offsets[i]!)
+  for (let i = 0; i < count; i++) {
+    yieldCpuAt(i)
+    index.insert(hashes[i]!, blocks[i]!, offsets[i]!)
+  }
   return data
 }
 

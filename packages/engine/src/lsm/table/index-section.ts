@@ -1,4 +1,5 @@
 import { copyBytes, keptCopy } from '../../bytes/copy-bytes.js'
+import { yieldCpuAt } from '../../jobs/cpu-yield.js'
 import { putVarint } from './block-layout.js'
 
 /*
@@ -53,6 +54,7 @@ export class IndexBuilder {
     bytes.set(commonPrefix, fixedBytes)
     let at = fixedBytes + commonPrefix.length
     for (let i = 0; i < fields.length; i += 3) {
+      yieldCpuAt(i)
       const end = fields[i + 2]!
       const start = i === 0 ? end : fields[i - 1]! + commonPrefix.length
       at = putVarint(bytes, at, fields[i]!)

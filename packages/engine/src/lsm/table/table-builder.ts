@@ -3,6 +3,7 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import { versionMax } from '../../bytes/hybrid-time.js'
 import { keyBytesMax, valueBytesMax } from '../../interface/store.js'
 import type { AppendFile } from '../../io/storage.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { isDerivedKey } from '../../keys/hidden-key-format.js'
 import { kindDelete, type RecordFields } from '../../log/record.js'
 import type { TableSummary } from '../../manifest/manifest-state.js'
@@ -223,6 +224,7 @@ export class TableBuilder {
   }
 
   #finishBlock(): void {
+    yieldCpu()
     this.#lastKey = new Uint8Array(this.#block.lastKey)
     this.#file.addBlock(this.#block.finish(), this.#separator, this.#continues)
   }

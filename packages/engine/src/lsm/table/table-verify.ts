@@ -3,6 +3,7 @@ import { keptCopy } from '../../bytes/copy-bytes.js'
 import { hashKey } from '../../bytes/key-hash.js'
 import { CorruptionError } from '../../errors/errors.js'
 import type { ReadFile } from '../../io/storage.js'
+import { yieldCpu } from '../../jobs/cpu-yield.js'
 import { kindDelete } from '../../log/record.js'
 import type { BlockIndex } from './block-index.js'
 import { blockHeaderBytes, decodeRecord, fingerprintOf, getUint48, offsetAt } from './block-layout.js'
@@ -66,6 +67,7 @@ export function verifyTable(
   }
   if (dictionary.length > 0) addToDigest(headerBytes + dictionary.length)
   for (let block = 0; block < index.blocks; block++) {
+    yieldCpu()
     const fail = (reason: string): never => {
       throw new CorruptionError(file.path, blocks.offsetOf(block), reason)
     }
