@@ -1,24 +1,30 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { setTimeout as delay } from 'node:timers/promises'
 import { caskadePath } from '@caskade/server/processes'
-import { NodeProcess, programOf } from '../cluster/caskade-cluster.js'
+import { NodeProcess, programOf, startCaskadeCluster, withBucket } from '../cluster/caskade-cluster.js'
 import { cpuUsOfRound, type Round, withThreadsSpread } from '../cluster/rounds.js'
 import { keysMax } from '../cluster/scale-records.js'
 import { SteadyRun } from '../cluster/steady-run.js'
 import { inTurns, median, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
 import {
   atFullSpeed,
-  highestShare,
   type LatencyResult,
   type LatencyTrial,
   measureLatency,
   measureNodeLatency,
+  rehearse,
+  untilBacklog,
+  untilServed,
   untilWarm,
 } from './capacity-run.js'
 import { traceFlags } from './core-trace.js'
 import { buildStore, dropFromPageCache, residentPercent } from './large-store.js'
+import { highestShare } from './rate-search.js'
+import { requestCosts } from './request-costs.js'
 import {
+  firstNodeOf,
   type NodeSetup,
   type NodeSubject,
   type Subject,
@@ -29,6 +35,7 @@ import {
 
 const { options, report, progress, save, refuse } = startBench('capacity', {
   rows: option.someOf(['alone', 'frames', 'member', 'redis'], 'see above'),
+  loads: option.flag('instead of the rows: the rate with p99 below 10 ms for each mode, with pipelines and HTTP'),
   keys: option.count(
     50_000_000,
     'records of the node; each needs 400 bytes of disk and 200 of memory',
@@ -39,17 +46,18 @@ const { options, report, progress, save, refuse } = startBench('capacity', {
   partitions: option.count(1024, 'of the cluster', 16, 1024),
   memtableMib: option.count(256, 'the size to which the memtable may grow', 1, 1024),
   seconds: option.amount(60, 'of a latency trial; all other times follow it'),
-  trials: option.count(4, 'of the search for the highest rate with p99 below 10 ms', 0),
+  trials: option.count(8, 'of the search for the highest rate with p99 below 10 ms', 0),
   trace: option.amountOrZero(
     0,
     'adds a trial at this share of the highest rate, which finds the causes of slow requests',
   ),
   against: option.checkout('which takes turns too'),
 })
-const { rows, keys, nodes, partitions, seconds, trials, trace, against } = options
+const rows = options.loads ? [] : options.rows
+const { keys, nodes, partitions, seconds, trials, trace, against } = options
 const { bavail, bsize } = statfsSync(tmpdir())
 if (bavail * bsize < keys * 400) refuse(`${tmpdir()} needs ${Math.ceil((keys * 400) / 1e9)} GB of free space`)
-const isMissing = (command: string): boolean => spawnSync(command, ['--version']).status !== 0
+const isMissing = (command: string, flag = '--version'): boolean => spawnSync(command, [flag]).status !== 0
 for (const command of ['taskset', rows.includes('redis') ? 'redis-server' : [], trace > 0 ? 'perf' : []].flat())
   if (isMissing(command)) refuse(`${command} is not on the PATH`)
 
@@ -74,12 +82,13 @@ const small: NodeSetup = {
 const builder = new NodeProcess(programOf(against), config)
 const large = { ...small, keys, store: builder.directory }
 
+const warmUpRequests = Math.min(100_000, keys / 20)
 const mainUsOf = ({ mainUs }: Round): number => mainUs
 const framesOf = ({ frames, n }: Round): number => frames / n
 const rateOf = (rounds: readonly Round[]): number => Math.round(median(rounds.map(({ opsPerSec }) => opsPerSec)))
 const warmUp = (subject: Subject): Promise<Round> => atFullSpeed(subject, seconds / 4)
-const roundsOf = (subjects: readonly Subject[], pipeline = 16): Promise<Round[][]> =>
-  inTurns(subjects, { rounds: 5, alternates: true }, (subject) => atFullSpeed(subject, seconds / 30, pipeline))
+const roundsOf = (subjects: readonly Subject[], pipeline = 16, isHttp = false): Promise<Round[][]> =>
+  inTurns(subjects, { rounds: 5, alternates: true }, (subject) => atFullSpeed(subject, seconds / 30, pipeline, isHttp))
 
 function reportRounds(
   bench: string,
@@ -144,24 +153,119 @@ async function measureFrames(): Promise<void> {
 
 type Measure = (trial: LatencyTrial) => Promise<LatencyResult>
 
-async function searchRate(subject: string, highestPerSec: number, measure: Measure): Promise<void> {
-  let best = {}
-  const share = await highestShare(trials, async (share) => {
+/** `rounds` ran at full speed. `coreShare` is the part of a core that the rate found would take at their CPU time. */
+async function searchRate(
+  subject: string,
+  rounds: readonly Round[],
+  measure: Measure,
+  first?: number,
+): Promise<number> {
+  const highestPerSec = rateOf(rounds)
+  const passed = new Map<number, Record<string, number>>()
+  const passes = async (share: number): Promise<boolean> => {
     progress(`${subject} at ${share} of its highest rate`)
     const { hasPassed, figures } = await measure({ perSecond: share * highestPerSec, seconds })
     report({ bench: 'capacity-trial', subject, share, ...figures })
-    if (hasPassed) best = figures
+    if (hasPassed) passed.set(share, figures)
     return hasPassed
-  })
-  if (trials > 0) report({ bench: 'capacity-below-10-ms', subject, highestPerSec, share, opsPerSec: 0, ...best })
+  }
+  const share = await highestShare(trials, passes, first)
+  const cpuUs = median(withThreadsSpread(rounds, 0).map(cpuUsOfRound))
+  const coreShare = rounded((share * highestPerSec * cpuUs) / 1e6)
+  if (trials > 0)
+    report({
+      bench: 'capacity-below-10-ms',
+      subject,
+      highestPerSec,
+      share,
+      coreShare,
+      opsPerSec: 0,
+      ...passed.get(share),
+    })
+  return share
 }
 
-async function traceTail(subject: NodeSubject, rounds: readonly Round[]): Promise<void> {
+const measureOn =
+  (subject: NodeSubject, run = runOf(subject.node)): Measure =>
+  (trial) =>
+    measureNodeLatency(subject, run, trial)
+
+async function traceTail(subject: string, rounds: readonly Round[], measure: Measure): Promise<void> {
   if (trace === 0) return
-  const trial = { perSecond: trace * rateOf(rounds), seconds, traces: true }
-  const { figures, causes } = await measureNodeLatency(subject, runOf(subject.node), trial)
-  report({ bench: 'capacity-traced', subject: subject.name, share: trace, ...figures })
-  for (const cause of causes) report({ bench: 'capacity-tail', subject: subject.name, ...cause })
+  const { figures, causes } = await measure({ perSecond: trace * rateOf(rounds), seconds, traces: true })
+  report({ bench: 'capacity-traced', subject, share: trace, ...figures })
+  for (const cause of causes) report({ bench: 'capacity-tail', subject, ...cause })
+}
+
+/** Finds the rates of pipelines and of single HTTP requests, first with all peers, and then after `losePeer`. */
+async function searchLoads(
+  mode: string,
+  subject: Subject,
+  measure: Measure,
+  losePeer: () => Promise<Measure>,
+): Promise<void> {
+  const loads: { name: string; isHttp: boolean; rounds: Round[]; share: number }[] = []
+  for (const isHttp of [false, true])
+    await untilServed(
+      subject,
+      { pipeline: isHttp ? 1 : 16, connections: 16, isHttp },
+      warmUpRequests / (isHttp ? 1 : 3),
+    )
+  for (const isHttp of [false, true]) {
+    const name = `${mode}, ${isHttp ? 'single HTTP requests' : 'pipelines'}`
+    await atFullSpeed(subject, seconds / 4, isHttp ? 1 : 16, isHttp)
+    const [rounds] = await inTurns([subject], { rounds: 5 }, () =>
+      atFullSpeed(subject, seconds / 8, isHttp ? 1 : 16, isHttp),
+    )
+    reportRounds('load', name, rounds!, {})
+    loads.push({
+      name,
+      isHttp,
+      rounds: rounds!,
+      share: await searchRate(name, rounds!, (trial) => measure({ ...trial, isHttp })),
+    })
+  }
+  const measureLater = await losePeer()
+  for (const { name, isHttp, rounds, share } of loads) {
+    const measureLoad: Measure = (trial) => measureLater({ ...trial, isHttp })
+    await searchRate(`${name}, a dead peer`, rounds, measureLoad, share || undefined)
+    await traceTail(`${name}, a dead peer`, rounds, measureLoad)
+  }
+}
+
+async function measureBucketLoads(): Promise<void> {
+  // Its trials are not aligned with a compaction, so smaller memtables give each of them several flushes.
+  const memtables = { memtableBytes: memtableBytes / 4, memtableBytesMax: memtableBytes / 4 }
+  await using strong = await startCaskadeCluster(3, Math.min(100_000, keys), { ...config, ...memtables })
+  const bucket = await withBucket(strong, Math.min(3_000_000, Math.ceil(keys / 6)))
+  const hasProxy = !isMissing('haproxy', '-v')
+  report(
+    ...(await requestCosts({ strong, 'multi-master': bucket }, { seconds: seconds / 12, warmUpRequests, hasProxy })),
+  )
+  const [, second, third] = strong.processes
+  const subjectWith = (...peers: NodeProcess[]): Subject => firstNodeOf(strong, bucket.anywhere[0]!.keys, peers)
+  const measureAt =
+    (subject: Subject): Measure =>
+    (trial) =>
+      rehearse(subject, trial).then(() => measureLatency(subject, trial))
+  const healthy = subjectWith(second!, third!)
+  await searchLoads('multi-master', healthy, measureAt(healthy), async () => {
+    await third!.stop()
+    // The others find out, and take over its strong partitions.
+    await delay(5000)
+    return measureAt(subjectWith(second!))
+  })
+}
+
+async function measureStrongLoads(): Promise<void> {
+  await using member = await startMember(large, nodes)
+  await untilWarm(member)
+  const measure = measureOn(member)
+  await searchLoads('strong', member, measure, async () => {
+    member.beginBacklog!()
+    await untilBacklog(member)
+    return measure
+  })
 }
 
 async function compareReleases(member: NodeSubject): Promise<void> {
@@ -171,7 +275,7 @@ async function compareReleases(member: NodeSubject): Promise<void> {
   const [ours, theirs] = await roundsOf([member, other])
   reportRounds('member-p16', 'against', theirs!, storeStats(other))
   reportTimes('member-p16', 'against', medianRatio(ours!, theirs!, mainUsOf))
-  await traceTail(other, theirs!)
+  await traceTail(other.name, theirs!, measureOn(other))
 }
 
 async function measureMember(): Promise<void> {
@@ -184,10 +288,10 @@ async function measureMember(): Promise<void> {
   const figures = storeStats(member)
   const found = new Map<number, Round[]>()
   for (const pipeline of [16, 64, 1]) found.set(pipeline, (await roundsOf([member], pipeline))[0]!)
-  await searchRate('caskade', rateOf(found.get(16)!), (trial) => measureNodeLatency(member, run, trial))
-  await traceTail(member, found.get(16)!)
+  await searchRate('caskade', found.get(16)!, measureOn(member, run))
+  await traceTail('caskade', found.get(16)!, measureOn(member, run))
   member.beginBacklog!()
-  await searchRate('caskade-backlog', rateOf(found.get(16)!), (trial) => measureNodeLatency(member, run, trial))
+  await searchRate('caskade-backlog', found.get(16)!, measureOn(member, run))
 
   const after = await run.settle()
   const threadsUs = after.cpuUs - after.mainThreadUs - (before.cpuUs - before.mainThreadUs)
@@ -211,12 +315,21 @@ async function measureRedis(): Promise<void> {
   await using redis = await startRedisCopies(keys)
   const [rounds] = await roundsOf([redis])
   reportRounds('member-p16', 'redis', rounds!, { keys })
-  await searchRate('redis', rateOf(rounds!), (trial) => measureLatency(redis, trial))
+  await searchRate('redis', rounds!, (trial) => measureLatency(redis, trial))
 }
 
-if (rows.includes('alone') || rows.includes('member')) {
+if (options.loads || rows.includes('alone') || rows.includes('member')) {
   progress('building the store')
   await buildStore(await builder.start(), runOf(builder), keys)
+}
+const load = '12-byte keys, 100-byte values of which half compresses, uniform, 70 % reads'
+if (options.loads) {
+  await measureBucketLoads()
+  await measureStrongLoads()
+  save(
+    { strong: `one of ${nodes} nodes, whose peers are stand-ins`, 'multi-master': 'one of three nodes', load },
+    'loads',
+  )
 }
 for (const row of rows) {
   progress(row)
@@ -225,6 +338,6 @@ for (const row of rows) {
   save({
     caskade: `one of ${nodes} nodes, whose peers are stand-ins; durability interval; ${memoryBytes} bytes of memory`,
     redis: 'a master and two replicas, appendfsync everysec, no rewrites of the log, WAIT 1 after writes',
-    load: '12-byte keys, 100-byte values of which half compresses, uniform, 70 % reads',
+    load,
   })
 }

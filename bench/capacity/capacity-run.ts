@@ -1,4 +1,7 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { MeasuredCluster } from '../cluster/measured-cluster.js'
 import { forSeconds, type LoadShape, latencyStats, type Round, runRound } from '../cluster/rounds.js'
 import type { SteadyRun } from '../cluster/steady-run.js'
 import { rounded } from '../runner/index.js'
@@ -12,8 +15,8 @@ import { delaysOf, latencyMsMax, type Request, tailCauses } from './tail-causes.
 const recordsPerOp = 0.9
 
 /** Gives the subject a core of its own while `run` runs. */
-async function pinned<T>({ pids, standInsPid }: Subject, run: () => Promise<T>): Promise<T> {
-  const others = [process.pid, standInsPid ?? []].flat()
+async function pinned<T>({ pids, peerPids = [] }: Subject, run: () => Promise<T>): Promise<T> {
+  const others = [process.pid, ...peerPids]
   for (const pid of pids) pin(pid, 'measured')
   for (const pid of others) pin(pid, 'others')
   others.forEach(favourMainThread)
@@ -29,16 +32,31 @@ async function checkedRound(subject: Subject, shape: LoadShape, during: () => Pr
 }
 
 /** A closed loop. Without pipelines, more connections are needed to saturate the core. */
-export const atFullSpeed = (subject: Subject, seconds: number, pipeline = 16): Promise<Round> =>
-  pinned(subject, () => checkedRound(subject, { pipeline, connections: pipeline === 1 ? 64 : 16 }, forSeconds(seconds)))
+export const atFullSpeed = (subject: Subject, seconds: number, pipeline = 16, isHttp = false): Promise<Round> =>
+  pinned(subject, () =>
+    checkedRound(subject, { pipeline, isHttp, connections: pipeline === 1 ? 64 : 16 }, forSeconds(seconds)),
+  )
+
+/** Gives V8 the time to compile the code for a load: it sends so many requests or pipelines, however long that takes. */
+export async function untilServed(cluster: MeasuredCluster, shape: LoadShape, requests: number): Promise<void> {
+  for (let left = requests * shape.pipeline; left > 0;) left -= (await runRound(cluster, shape, forSeconds(0.5))).n
+}
 
 export async function untilWarm({ node }: NodeSubject): Promise<void> {
   while ((await node.ask()).details['lsm.warmupBytesLeft']) await delay(100)
 }
 
+/** Writes until the journal has been trimmed, so that the node keeps entries for the peer that has fallen behind. */
+export async function untilBacklog(subject: NodeSubject): Promise<void> {
+  const shape = { pipeline: 64, connections: 8, reads: 0 }
+  while (!existsSync(join(subject.node.directory, 'cluster/backlog'))) await runRound(subject, shape, forSeconds(0.5))
+}
+
 export interface LatencyTrial {
   readonly perSecond: number
   readonly seconds: number
+  /** Single HTTP requests instead of Redis pipelines of 16. */
+  readonly isHttp?: boolean
   /** Also finds the causes of slow requests. Otherwise the trial ends as soon as it cannot pass. */
   readonly traces?: boolean
 }
@@ -49,9 +67,22 @@ export interface LatencyResult {
   readonly causes: object[]
 }
 
+/** An HTTP connection has one request in flight, so there must be enough for all that are due within 10 ms. */
+const shapeOf = ({ perSecond, isHttp = false }: LatencyTrial): LoadShape => ({
+  ...(isHttp ? { pipeline: 1, connections: 256 } : { pipeline: 16, connections: 48 }),
+  isHttp,
+  perSecond,
+  stepMs: 0.5,
+})
+
+/** Lets V8 compile the code for a trial's load. */
+export const rehearse = (subject: Subject, trial: LatencyTrial): Promise<Round> =>
+  pinned(subject, () => checkedRound(subject, shapeOf(trial), forSeconds(trial.seconds / 12)))
+
 /** An open loop. It passes if p99 is below `latencyMsMax`. */
-export function measureLatency(subject: Subject, { perSecond, seconds, traces }: LatencyTrial): Promise<LatencyResult> {
-  const shape = { pipeline: 16, connections: 48, perSecond }
+export function measureLatency(subject: Subject, trial: LatencyTrial): Promise<LatencyResult> {
+  const { perSecond, seconds, traces } = trial
+  const shape = shapeOf(trial)
   const slowMax = traces ? Number.POSITIVE_INFINITY : (0.01 * seconds * perSecond) / shape.pipeline
   const failure = new AbortController()
   // Plain numbers, so that garbage collections do not delay the sender.
@@ -102,9 +133,7 @@ export async function measureNodeLatency(
   const { perSecond, seconds } = trial
   await run.approachCompaction((recordsPerOp * perSecond * seconds) / 6)
   // V8 has compiled the write path for the direct writes meanwhile.
-  await pinned(subject, () =>
-    checkedRound(subject, { pipeline: 16, connections: 48, perSecond }, forSeconds(seconds / 12)),
-  )
+  await rehearse(subject, trial)
   const before = (await node.ask()).details
   const result = await measureLatency(subject, trial)
   const after = (await node.ask()).details
@@ -112,11 +141,4 @@ export async function measureNodeLatency(
     result.figures[name] = after[`lsm.${name}`]! - before[`lsm.${name}`]!
   result.figures.residentPercent = residentPercent(node.directory)
   return result
-}
-
-/** Bisects between 0 and 1. Returns the highest share that has passed, or 0. */
-export async function highestShare(trials: number, passes: (share: number) => Promise<boolean>): Promise<number> {
-  let highest = 0
-  for (let i = 1; i <= trials; i++) if (await passes(highest + 2 ** -i)) highest += 2 ** -i
-  return highest
 }

@@ -16,3 +16,17 @@ test.skipIf(isRedisMissing)(
   },
   400_000,
 )
+
+test('bench capacity --loads tries each load with and without a dead peer', async () => {
+  const sizes = '--keys 20000 --nodes 4 --partitions 32 --memtable-mib 1 --seconds 1 --trials 1'
+  const { lines } = await run('capacity', `capacity --loads ${sizes}`)
+  const subjectsOf = (name: string) =>
+    lines.flatMap(({ bench, subject }) => (bench === `capacity-${name}` ? subject : []))
+  const loads = ['multi-master', 'strong'].flatMap((mode) =>
+    ['', ', a dead peer'].flatMap((peer) =>
+      ['pipelines', 'single HTTP requests'].map((load) => `${mode}, ${load}${peer}`),
+    ),
+  )
+  expect([subjectsOf('trial'), subjectsOf('below-10-ms')]).toEqual([loads, loads])
+  expect(subjectsOf('request').slice(0, 2)).toEqual(['strong', 'multi-master'])
+}, 400_000)

@@ -3,9 +3,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { NodeConfig } from '@caskade/server'
 import { nodeFlags, Program } from '@caskade/server/processes'
-import { NodeProcess, readCountsOfNodes, usageOfNodes } from '../cluster/caskade-cluster.js'
+import { type CaskadeCluster, NodeProcess, readCountsOfNodes, usageOfNodes } from '../cluster/caskade-cluster.js'
 import { RespClient } from '../cluster/cluster-load.js'
 import type { FirstTopology } from '../cluster/fixed-cluster.js'
+import { HttpClient } from '../cluster/http-load.js'
 import { allKeys, fill, type MeasuredCluster, usageOf } from '../cluster/measured-cluster.js'
 import { keysIn } from '../cluster/scale-records.js'
 import { startRedis } from '../redis/measured-server.js'
@@ -19,7 +20,8 @@ const standInsEntry = fileURLToPath(new URL('./stand-ins-process-main.js', impor
 export interface Subject extends MeasuredCluster {
   readonly name: string
   readonly pids: readonly number[]
-  readonly standInsPid?: number
+  /** Processes that share the sender's core. */
+  readonly peerPids?: readonly number[]
 }
 
 export interface NodeSubject extends Subject {
@@ -53,7 +55,7 @@ export async function startStandalone({ name, program, config, keys, store, flag
     pids: [node.pid],
     leaders: [{ port: node.ports.resp, keys: targetKeys }],
     anywhere: [],
-    connect: (port, load) => new RespClient(port, load),
+    connect: (port, load) => (load.isHttp ? new HttpClient(node.ports.http, load) : new RespClient(port, load)),
     usage: async () => usageOfNodes([await node.ask()]),
     readCounts: () => readCountsOfNodes([node]),
     [Symbol.asyncDispose]: () => node.stop().then(directory[Symbol.dispose]),
@@ -86,10 +88,25 @@ export async function startMember(setup: NodeSetup, nodes: number): Promise<Node
   return {
     ...subject,
     peers,
-    standInsPid: standIns.pid,
+    peerPids: [standIns.pid],
     beginBacklog: () => standIns.child.send({}),
     leaders: [{ port: node.ports.resp, keys: keysIn(keys, isLed) }],
     [Symbol.asyncDispose]: () => standIns.signal('SIGKILL').then(subject[Symbol.asyncDispose]),
+  }
+}
+
+/** The first node of a real cluster, which gets all requests for these keys. `peers` are those that are running. */
+export function firstNodeOf(cluster: CaskadeCluster, keys: Int32Array, peers: readonly NodeProcess[]): Subject {
+  const node = cluster.processes[0]!
+  return {
+    name: 'caskade',
+    pids: [node.pid],
+    peerPids: peers.map(({ pid }) => pid),
+    leaders: [{ port: node.ports.resp, keys }],
+    anywhere: [],
+    connect: cluster.connect,
+    usage: async () => usageOfNodes([await node.ask()]),
+    [Symbol.asyncDispose]: async () => {},
   }
 }
 

@@ -132,6 +132,15 @@ export function withHotKey(cluster: CaskadeCluster): CaskadeCluster {
   }
 }
 
+/** The same nodes, with `keys` keys from number 10,000,000 on, which this puts into a multi-master bucket. */
+export async function withBucket(cluster: CaskadeCluster, keys: number): Promise<CaskadeCluster> {
+  await cluster.processes[0]!.put('buckets/key:1', { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
+  const bucketKeys = allKeys(keys).map((number) => number + 10_000_000)
+  const anywhere = cluster.anywhere.map(({ port }) => ({ port, keys: bucketKeys }))
+  await fill({ leaders: anywhere.slice(0, 1), connect: cluster.connect })
+  return { ...cluster, anywhere }
+}
+
 /** `multi-master` has the rule `lww`, and `siblings` is a multi-master bucket with that rule. */
 export type BucketKind = 'strong' | 'multi-master' | 'siblings'
 

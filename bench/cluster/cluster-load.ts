@@ -67,7 +67,7 @@ export interface Load {
   onAnswer?: ((dueMs: number, sentMs: number, answeredMs: number) => void) | undefined
 }
 
-/** A client sends each pipeline when it is due. Only a `RespClient` can have more than one under way. */
+/** A client sends each pipeline when it is due. Only a `RespClient` can have more than one under way: others queue them. */
 export abstract class LoadClient {
   /** Microseconds from when a pipeline was due to its last reply. */
   readonly latencies: number[] = []
@@ -213,20 +213,31 @@ export class RespClient extends LoadClient {
   }
 }
 
+const sleeper = new Int32Array(new SharedArrayBuffer(4))
+
 /**
  * Lets pipelines be due at random times (Poisson arrivals), on one client after the other, however fast the servers are. They
- * are sent once a millisecond, so that the sender sleeps in between. Returns what ends it.
+ * are sent every `stepMs`, so that the sender sleeps in between. Returns what ends it.
  */
-export function openLoop(clients: readonly LoadClient[], pipelinesPerSecond: number): () => void {
+export function openLoop(clients: readonly LoadClient[], pipelinesPerSecond: number, stepMs = 1): () => void {
   let dueMs = performance.now()
   let count = 0
   const gapMs = (): number => (-1000 * Math.log(1 - Math.random())) / pipelinesPerSecond
   const poll = () => {
     for (const now = performance.now(); dueMs <= now; dueMs += gapMs()) clients[count++ % clients.length]!.due(dueMs)
   }
-  const timer = setInterval(poll, 1)
+  const timer = setInterval(poll, Math.max(1, stepMs))
+  // Timers are too coarse for a shorter step. Replies wait during the sleep, and that counts as their latency.
+  const step = (): void => {
+    Atomics.wait(sleeper, 0, 0, Math.max(0, stepMs - (performance.now() - stepper.atMs)))
+    stepper.atMs = performance.now()
+    poll()
+    stepper.next = setImmediate(step)
+  }
+  const stepper = { atMs: 0, next: stepMs < 1 ? setImmediate(step) : undefined }
   return () => {
     clearInterval(timer)
+    clearImmediate(stepper.next)
     poll()
   }
 }

@@ -60,6 +60,8 @@ export class HttpClient extends LoadClient {
   readonly #out: Buffer
   readonly #reader = new HttpResponseReader()
   #isRead = false
+  /** The request in flight, and those that are due behind it. */
+  #unanswered = 0
   /** The beginning of a response. */
   #rest: Buffer | undefined
 
@@ -78,6 +80,10 @@ export class HttpClient extends LoadClient {
   }
 
   protected send(): void {
+    if (++this.#unanswered === 1) this.#sendNext()
+  }
+
+  #sendNext(): void {
     this.#isRead = Math.random() < this.load.reads
     const { bytes, keyEnds, valueStarts } = this.#isRead ? this.#read : this.#write
     this.#out.set(bytes)
@@ -97,6 +103,7 @@ export class HttpClient extends LoadClient {
     if (status !== 200) this.failure = bytes.toString('utf8', 0, length)
     else if (this.#isRead && bodyEnd - bodyStart < valueBytes) this.absent++
     else if (this.load.pipeline > 1 && body.subarray(bodyStart, bodyEnd).includes('"found":false')) this.absent++
+    if (--this.#unanswered > 0) this.#sendNext()
     this.answered()
   }
 

@@ -19,6 +19,8 @@ export interface LoadShape {
   readonly distribution?: Distribution
   /** Operations are due at this rate. Absent: as many as the cluster answers. */
   readonly perSecond?: number
+  /** See `openLoop`. */
+  readonly stepMs?: number
   /** Default 0.7. */
   readonly reads?: number
   readonly isTogether?: boolean
@@ -59,7 +61,7 @@ export async function load(
   })
   // Connecting is no part of the latency.
   if (perSecond !== undefined) await delay(50)
-  const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline)
+  const end = perSecond === undefined ? closedLoop(clients) : openLoop(clients, perSecond / pipeline, shape.stepMs)
   await during()
   end()
   await Promise.all(clients.map((client) => client.stop()))

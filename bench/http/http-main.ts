@@ -1,6 +1,6 @@
-import { type CaskadeCluster, startCaskadeCluster } from '../cluster/caskade-cluster.js'
+import { type CaskadeCluster, startCaskadeCluster, withBucket } from '../cluster/caskade-cluster.js'
 import { valueBytes } from '../cluster/cluster-load.js'
-import { allKeys, fill, type MeasuredCluster } from '../cluster/measured-cluster.js'
+import type { MeasuredCluster } from '../cluster/measured-cluster.js'
 import { cpuUsOfRound, forSeconds, type LoadShape, load, type Round, runRound } from '../cluster/rounds.js'
 import { inTurns, medianBy, medianRatio, option, rounded, startBench } from '../runner/index.js'
 import { isWebdisMissing, startBareHttp, startWebdis } from './peers.js'
@@ -70,20 +70,11 @@ const rows = allRows.filter(({ name }) => options.rows.includes(name) && !(name 
 if (rows.length === 0) refuse('no row is left')
 const needs = (...some: Servers[]): boolean => rows.some(({ servers }) => some.includes(servers))
 
-/** The same nodes, with the keys from number 10,000,000 on, which this puts into a multi-master bucket. */
-async function withBucket(cluster: CaskadeCluster): Promise<CaskadeCluster> {
-  await cluster.processes[0]!.put('buckets/key:1', { kind: 'multi-master', n: 3, r: 2, w: 2, rule: 'lww' })
-  const bucketKeys = allKeys(keys).map((number) => number + 10_000_000)
-  const anywhere = cluster.anywhere.map(({ port }) => ({ port, keys: bucketKeys }))
-  await fill({ leaders: anywhere.slice(0, 1), connect: cluster.connect })
-  return { ...cluster, anywhere }
-}
-
 await using three = needs('strong', 'lww') ? await startCaskadeCluster(3, keys, { password }) : undefined
 await using one = needs('one') ? await startCaskadeCluster(1, keys, { password }) : undefined
 await using bare = needs('node-http') ? await startBareHttp(keys, password) : undefined
 await using webdis = needs('webdis') ? await startWebdis(keys) : undefined
-const lww = needs('lww') ? await withBucket(three!) : undefined
+const lww = needs('lww') ? await withBucket(three!, keys) : undefined
 const clusterOf = ({ servers }: Row): MeasuredCluster =>
   ({ one, 'node-http': bare, webdis, strong: three, lww })[servers]!
 

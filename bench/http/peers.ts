@@ -47,6 +47,29 @@ export async function startBareHttp(keys: number, password: string): Promise<Mea
   return peerOf([server], keys, (to, load) => new HttpClient(to, { ...load, password }))
 }
 
+/** haproxy with one thread and in TCP mode, as in deploy/, in front of these HTTP ports. Only its own usage counts. */
+export async function startHaproxy(httpPorts: readonly number[], keys: number): Promise<MeasuredCluster> {
+  const [port, directory] = [await freePort(), temporaryDirectory()]
+  const path = join(directory.path, 'haproxy.cfg')
+  const lines = [
+    ...[
+      'global',
+      'nbthread 1',
+      'maxconn 1000',
+      'listen http',
+      'mode tcp',
+      'balance leastconn',
+      `bind 127.0.0.1:${port}`,
+    ],
+    ...['connect', 'client', 'server'].map((name) => `timeout ${name} 1m`),
+    ...httpPorts.map((each) => `server node${each} 127.0.0.1:${each}`),
+  ]
+  writeFileSync(path, `${lines.join('\n')}\n`)
+  const program = new Program(['haproxy', '-q', '-db', '-f', path])
+  const proxy = await new MeasuredServer(port, program, directory).ready(answersAt('/livez'))
+  return peerOf([proxy], keys, (to, load) => new HttpClient(to, load))
+}
+
 /** webdis with one worker thread, in front of a Redis that syncs its log each second and never rewrites it. */
 export async function startWebdis(keys: number): Promise<MeasuredCluster> {
   const redis = await startRedis(['--auto-aof-rewrite-percentage', '0'])
