@@ -236,7 +236,7 @@ async function searchLoads(
 async function measureBucketLoads(): Promise<void> {
   // Its trials are not aligned with a compaction, so smaller memtables give each of them several flushes.
   const memtables = { memtableBytes: memtableBytes / 4, memtableBytesMax: memtableBytes / 4 }
-  await using strong = await startCaskadeCluster(3, Math.min(100_000, keys), { ...config, ...memtables })
+  await using strong = await startCaskadeCluster(3, Math.min(100_000, keys), { ...config, ...memtables, flags })
   const bucket = await withBucket(strong, Math.min(3_000_000, Math.ceil(keys / 6)))
   const hasProxy = !isMissing('haproxy', '-v')
   report(

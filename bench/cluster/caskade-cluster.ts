@@ -144,15 +144,20 @@ export async function withBucket(cluster: CaskadeCluster, keys: number): Promise
 /** `multi-master` has the rule `lww`, and `siblings` is a multi-master bucket with that rule. */
 export type BucketKind = 'strong' | 'multi-master' | 'siblings'
 
-/** With one node, it is a node alone. `checkout`: the directory of another release, which is built. */
+/** With one node, it is a node alone. `checkout`: the directory of another release, which is built. `flags` are for Node. */
 export async function startCaskadeCluster(
   nodes: number,
   keys: number,
-  { kind = 'strong', checkout, ...options }: { kind?: BucketKind; checkout?: string } & Partial<NodeConfig> = {},
+  {
+    kind = 'strong',
+    checkout,
+    flags,
+    ...options
+  }: { kind?: BucketKind; checkout?: string; flags?: readonly string[] } & Partial<NodeConfig> = {},
 ): Promise<CaskadeCluster> {
   const program = programOf(checkout)
   const start = (i: number, ...join: string[]) =>
-    new NodeProcess(program, { ...options, join, machine: `n${i}` }).start()
+    new NodeProcess(program, { ...options, join, machine: `n${i}` }, flags).start()
   const first = await start(1)
   const members = `127.0.0.1:${first.ports.peers}`
   const others = Array.from({ length: nodes - 1 }, (_, i) => start(i + 2, members))

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { button, hasChromium, startBrowser } from '../page/browser.js'
 import { openPage } from '../page/page-checks.js'
 import { TemporaryDirectory } from '../support/temporary-directory.js'
-import { deployFile, hasNginx, httpPortsOf, startNginx } from './proxies.js'
+import { deployFile, hasHaproxy, hasNginx, httpPortsOf, portsOf, startHaproxy, startNginx } from './proxies.js'
 
 const password = 'correct-horse'
 const config = { password, requestTimeoutMs: 30_000 }
@@ -71,6 +71,27 @@ describe.skipIf(!hasNginx)('nginx in front of three nodes', () => {
       expect((await ask(nginx, `DELETE ${path}`)).status).toBe(200)
       expect((await ask(cluster, `GET ${path}`)).status).toBe(404)
     }
+  })
+
+  test.for(['nginx', 'haproxy'])('requests through %s repeat known heads', async (name, { skip }) => {
+    skip(name === 'haproxy' && !hasHaproxy, 'it needs haproxy')
+    const proxy = await (name === 'nginx' ? startNginx(httpPortsOf(cluster)) : startHaproxy(portsOf(cluster), password))
+    const repeated = async () => {
+      const metrics = await Promise.all(cluster.nodes.map((node) => ask(node, 'GET /metrics')))
+      return metrics.reduce(
+        (sum, { text }) => sum + Number(/^caskade_http_repeated_heads_total (\d+)/m.exec(text)![1]),
+        0,
+      )
+    }
+    const before = await repeated()
+    for (let i = 0; i < 30; i++) {
+      const [value, traced] = ['x'.repeat(i), { 'x-request-id': `${7 ** i}`, 'x-forwarded-for': `10.0.0.${i}` }]
+      expect((await ask(proxy, `PUT /api/v1/kv/traced${i}`, { value }, traced)).status).toBe(200)
+      expect(JSON.parse((await ask(proxy, `GET /api/v1/kv/traced${i}`, undefined, traced)).text)).toMatchObject({
+        value,
+      })
+    }
+    expect((await repeated()) - before).toBeGreaterThan(45)
   })
 
   test('refuses two kinds of key in a path, which work in batches', async () => {

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { NodeHealth } from '../admin/node-health.js'
 import type { Node } from '../node.js'
 import { StrongRoute } from '../routing/strong-route.js'
 import { createTestCluster } from '../test-cluster/index.js'
@@ -107,6 +108,16 @@ test.each([false, true])(
     }
   },
 )
+
+test('a node that has begun to refuse clients also refuses a known head', async () => {
+  const { node } = await testNode()
+  const client = await RawHttpClient.connect(node.http.port)
+  for (const key of 'ab') await exchange(client, get(key))
+  expect(await repeatedHeads(node)).toBe(1)
+  const refusal = vi.spyOn(NodeHealth.prototype, 'refusal', 'get').mockReturnValue('this node was removed')
+  onTestFinished(() => refusal.mockRestore())
+  expect(await exchange(client, get('c'))).toMatch(/^HTTP\/1.1 503 .*this node was removed/s)
+})
 
 test('a known head needs the password like any other', async () => {
   const { node } = await testNode({ password: 'open sesame' })
