@@ -1,6 +1,7 @@
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { decodeScrubNotes, encodeScrubNotes, type ScrubNotes } from './scrub-notes-format.js'
+import type { EncryptionOptions } from '@caskade/engine'
+import { decodeScrubNotes, encodeScrubNotes, type ScrubNotes, sealed, unsealed } from './scrub-notes-format.js'
 
 export const scrubNotesPath = (directory: string): string => join(directory, 'cluster', 'scrub.json')
 
@@ -12,7 +13,7 @@ async function writeNotes(path: string, notes: ScrubNotes): Promise<void> {
 /** Removes the key at which an interrupted scrub would resume from the scrub state file, if the file has one. */
 export async function removeScrubResumeKey(path: string): Promise<void> {
   const notes = decodeScrubNotes(await readFile(path, 'utf8').catch(() => ''))
-  if (notes?.after !== undefined) await writeNotes(path, { ...notes, after: undefined })
+  if (notes?.after ?? notes?.sealedAfter) await writeNotes(path, { ...notes, after: undefined, sealedAfter: undefined })
 }
 
 /**
@@ -22,12 +23,12 @@ export async function removeScrubResumeKey(path: string): Promise<void> {
 export class ScrubSchedule {
   readonly #path: string
   readonly #intervalMs: number
-  readonly #storesKeys: boolean
+  readonly #encryption: EncryptionOptions | undefined
   #notes: ScrubNotes | undefined
   #isChanged = false
 
-  constructor(path: string, intervalMs: number, storesKeys = true) {
-    this.#storesKeys = storesKeys
+  constructor(path: string, intervalMs: number, encryption?: EncryptionOptions) {
+    this.#encryption = encryption
     this.#path = path
     this.#intervalMs = intervalMs
   }
@@ -47,12 +48,14 @@ export class ScrubSchedule {
       const text = await readFile(this.#path, 'utf8').catch(() => undefined)
       // If the file is missing, the interval starts now. If it is corrupt, the next scrub is due immediately.
       const first = { endedAt: text === undefined ? nowMs : 0, hasEnded: false }
-      this.#notes ??= decodeScrubNotes(text ?? '') ?? first
+      const stored = decodeScrubNotes(text ?? '')
+      const loaded = stored ? await unsealed(stored, this.#encryption) : first
+      this.#notes ??= loaded
       this.#isChanged ||= this.#notes === first
     }
     if (!this.#isChanged) return
     this.#isChanged = false
-    await writeNotes(this.#path, this.#storesKeys ? this.#notes : { ...this.#notes, after: undefined })
+    await writeNotes(this.#path, this.#encryption ? await sealed(this.#notes, this.#encryption) : this.#notes)
   }
 
   /**

@@ -53,7 +53,7 @@ export class Scrub {
     const { store, localMember, tasks, intervalMs } = options
     this.#options = options
     this.#handlers = new ScrubHandlers(store, localMember, tasks, options.encryption)
-    this.#schedule = new ScrubSchedule(scrubNotesPath(store.directory), intervalMs, options.encryption === undefined)
+    this.#schedule = new ScrubSchedule(scrubNotesPath(store.directory), intervalMs, options.encryption)
     localMember?.peers.handlers.set('scrub', ({ topic, question: params }: ScrubRequest) =>
       this.#handleRequest(topic, params),
     )
