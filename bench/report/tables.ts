@@ -49,6 +49,15 @@ export const tables: Record<string, Table[]> = {
     { only: /^(get-present|mix-70-30) /, subject: 'store', ...tableReads },
   ],
   workloads: [ofStore('cpuUsPerOp', 'workload', /^short-/), ofStore('opsPerSec', 'workload', /^put-sync/)],
+  memory: [
+    {
+      bench: 'memory and keys',
+      subject: 'store',
+      readKib: 'KiB read',
+      opsPerSec: 'per second',
+      p99Us: 'p99',
+    },
+  ],
   cold: [
     {
       bench: 'workload',

@@ -1,6 +1,7 @@
 export { startBench } from './bench.js'
 export { endWithBench, temporaryDirectory } from './clean-up.js'
 export { ioCounters } from './io-counters.js'
+export { memoryCgroup, ownMemoryCgroup } from './memory-cgroup.js'
 export { option } from './options.js'
 export { evictRecords } from './page-cache.js'
 export { runPhase } from './phase.js'

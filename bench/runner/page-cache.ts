@@ -15,8 +15,11 @@ function coldBytesOf(path: string, fileBytes: number): number {
   return pageBytes * Math.floor(Math.max(0.99 * fileBytes - 4 * pageBytes, 0) / pageBytes)
 }
 
-/** Drops the records of an idle store from the page cache, also those that this process has mapped. Needs Linux. */
-export function evictRecords(directory: string): void {
+/**
+ * Drops the records of an idle store from the page cache, also those that this process has mapped, and with `isWhole` its
+ * filters and indexes too. Needs Linux.
+ */
+export function evictRecords(directory: string, isWhole = false): void {
   const real = realpathSync(directory)
   // The kernel keeps pages that are mapped or dirty.
   const mappings = readFileSync('/proc/self/maps', 'utf8').matchAll(/^(\w+)-(\w+) (?:r--.|rw-s) \S+ \S+ \S+ +(.+)$/gm)
@@ -30,7 +33,8 @@ export function evictRecords(directory: string): void {
     const fd = openSync(join(real, name), 'r')
     try {
       fdatasyncSync(fd)
-      dropCached(fd, 0, coldBytesOf(name, fstatSync(fd).size))
+      const { size } = fstatSync(fd)
+      dropCached(fd, 0, isWhole ? size : coldBytesOf(name, size))
     } finally {
       closeSync(fd)
     }

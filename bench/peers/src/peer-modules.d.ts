@@ -62,6 +62,7 @@ declare module 'rocksdb-native' {
     constructor(directory: string, options: object)
     ready(): Promise<void>
     put(key: Uint8Array, value: Uint8Array): Promise<void>
+    get(key: Uint8Array): Promise<Uint8Array | null>
     write(options: object): WriteBatch
     read(options: object): ReadBatch
     iterator(range: object, options: object): AsyncIterable<{ key: Uint8Array; value: Uint8Array }>

@@ -920,8 +920,8 @@ export interface OpenOptions extends LockWaitOptions {
    */
   warmupBytes?: number
   /**
-   * Memory in bytes for the tables, their hash indexes and the row cache together. The indexes and the cache speed up
-   * `getMany`, and get only what the tables leave of this size and of `mappedBytes`. 0 disables both. LSM only.
+   * Memory in bytes for the tables, their hash indexes and the row cache together. A store with larger tables reads
+   * only the blocks that it needs, and keeps hot keys in the cache. 0 disables the indexes and the cache. LSM only.
    * @default the memory limit minus a reserve of about 700 MiB, and at least half the limit
    */
   tableMemoryBytes?: number

@@ -34,6 +34,8 @@ export interface LsmBackgroundOptions extends BackgroundWorkOptions {
   policy: () => PolicyOptions
   /** Maximum total size of the flushed log segments that are retained for the `changes` feed. */
   changesBytes: number
+  /** See `LookupMemory.forgetRowsOf`. */
+  forgetRowsOf(cells: Uint32Array): () => void
   /** Size at which a compaction starts a new output table. */
   tableBytes: number
   /**
@@ -277,7 +279,7 @@ export class LsmBackground extends BackgroundWork {
     const dropTables = [...new Set([...expired, ...covered])]
     if (dropTables.length === 0) return
     try {
-      this.#versionSet.apply({ dropTables })
+      this.#versionSet.apply({ dropTables, keepsRows: true })
     } catch (error) {
       this.onError(error)
     }
@@ -472,6 +474,7 @@ export class LsmBackground extends BackgroundWork {
       ...(memtable.number <= this.#salvagedThrough && { salvageSalt: memtable.salt }),
     }
     this.#releasePages(memtable)
+    const forgetRows = this.#options.forgetRowsOf(memtable.cells)
     this.#flusher.run(job, (error, written = []) => {
       try {
         // `clear` may have dropped the memtable meanwhile. In that case, discard the table and ignore any error.
@@ -489,8 +492,10 @@ export class LsmBackground extends BackgroundWork {
         else {
           // The edit declares all writes up to `largestSequence` as flushed.
           invariant(memtable === this.#log.sealed[0], 'flushed memtable %s must be the oldest one', memtable.number)
+          forgetRows()
           this.#versionSet.apply({
             sequence: largestSequence,
+            keepsRows: memtable.rangeTombstones.isEmpty,
             addTables: written.map((table) => ({ ...table, level: 0 })),
             dropSegments: [memtable.number],
             ...this.#retentionEdit(memtable),
@@ -557,6 +562,7 @@ export class LsmBackground extends BackgroundWork {
       try {
         this.#versionSet.apply({
           dropTables: choice.inputs,
+          keepsRows: true,
           addTables: inputs.map((meta) => ({ ...meta, level: outputLevel })),
         })
         this.counters.moves++
@@ -686,6 +692,7 @@ export class LsmBackground extends BackgroundWork {
           if (isLive) {
             prepared ??= this.#versionSet.prepare({
               dropTables: obsolete.map(({ number }) => number),
+              keepsRows: true,
               addTables: written.map((table) => ({ ...table, level: outputLevel })),
             })
             if (!this.#versionSet.openTables(prepared, openedBytesPerStep)) return

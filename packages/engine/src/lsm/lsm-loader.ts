@@ -2,6 +2,8 @@ import { hashKey } from '../bytes/key-hash.js'
 import { CaskadeError } from '../errors/errors.js'
 import type { RecordLoader } from '../interface/store.js'
 import { RecordView } from '../log/record.js'
+import type { CachedLookup } from './lookup/cached-lookup.js'
+import type { LsmReads } from './lsm-reads.js'
 import type { MemtableLog } from './memtable-log.js'
 import type { ResidencyPolicy } from './residency-policy.js'
 import { BlockLoads } from './table/block-loads.js'
@@ -25,6 +27,7 @@ export class LsmLoader implements RecordLoader {
   readonly #foundRecord = new RecordView()
   readonly #blockRef = newBlockRef()
   readonly #residency: ResidencyPolicy
+  readonly #cached: CachedLookup
   readonly loads = new BlockLoads()
   readonly isIndexed: RecordLoader['isIndexed']
   isClosed = false
@@ -34,18 +37,19 @@ export class LsmLoader implements RecordLoader {
   constructor(
     log: MemtableLog,
     versionSet: VersionSet,
-    residency: ResidencyPolicy,
+    { residency, cached }: Pick<LsmReads, 'residency' | 'cached'>,
     isIndexed: RecordLoader['isIndexed'],
   ) {
     this.isIndexed = isIndexed
     this.#residency = residency
+    this.#cached = cached
     this.#log = log
     this.#versionSet = versionSet
   }
 
   get isNeeded(): boolean {
     this.#isUsed = true
-    return this.#versionSet.version.anyCold || this.#residency.isEvicting
+    return this.#versionSet.version.anyCold || this.#versionSet.exceedsMemory || this.#residency.isEvicting
   }
 
   /**
@@ -69,7 +73,7 @@ export class LsmLoader implements RecordLoader {
   }
 
   get #isMemoryShort(): boolean {
-    return this.#versionSet.version.anyUnmapped || this.#residency.isEvicting
+    return this.#versionSet.version.anyUnmapped || this.#versionSet.exceedsMemory || this.#residency.isEvicting
   }
 
   load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
@@ -92,6 +96,7 @@ export class LsmLoader implements RecordLoader {
   #load(source: Uint8Array, start: number, end: number): Promise<void> | undefined {
     const hash = hashKey(source, start, end)
     if (this.#log.find(hash, source, start, end, Infinity, this.#foundRecord)) return undefined
+    if (this.#versionSet.exceedsMemory && this.#cached.has(hash | 0, source, start, end)) return undefined
     const { search } = this.#versionSet.version
     const isMemoryShort = this.#isMemoryShort
     for (const table of search.candidates(source, start, end)) {

@@ -33,6 +33,7 @@ import { scanFromIterator } from '../store-parts/scan-iterator.js'
 import type { SkippedKeys } from './garbage/skipped-keys.js'
 import { LazyScan } from './lazy-scan.js'
 import { BatchLookup } from './lookup/batch-lookup.js'
+import { CachedLookup } from './lookup/cached-lookup.js'
 import { outcome } from './lookup/key-lookup.js'
 import type { LookupMemory } from './lookup/lookup-memory.js'
 import type { MemtableLog } from './memtable-log.js'
@@ -77,6 +78,7 @@ export class LsmReads implements BatchReads {
   readonly residency: ResidencyPolicy = new ResidencyPolicy()
   readonly skipped: SkippedKeys
   readonly batch: BatchLookup
+  readonly cached: CachedLookup
   /** Point reads that a memtable has answered, and those that went on to the row cache or the tables. */
   memtableReads = 0
   tableReads = 0
@@ -110,6 +112,7 @@ export class LsmReads implements BatchReads {
     onRelease: () => void,
   ) {
     this.batch = new BatchLookup(log, versionSet, memory)
+    this.cached = new CachedLookup(log, versionSet, memory)
     this.skipped = skipped
     this.#log = log
     this.#versionSet = versionSet
@@ -153,7 +156,7 @@ export class LsmReads implements BatchReads {
     else if (isForWrites) batch.prefetchForWrites(source, bounds, count)
     else {
       const left = batch.begin(source, bounds, count)
-      if (left === 0 || this.#prefetchCredit <= 0 || this.residency.isEvicting) return
+      if (left === 0 || this.#prefetchCredit <= 0 || this.residency.isEvicting || this.#versionSet.exceedsMemory) return
       this.#prefetchCredit -= left
       batch.findInTables(source, this.#skipsOldestFilter, reads.arePlain)
     }
@@ -219,7 +222,10 @@ export class LsmReads implements BatchReads {
     const record = this.#foundRecord
     const find = (source: Uint8Array, start: number, end: number): boolean => {
       try {
-        return view.find(source, start, end, sequenceMax, record) && record.kind === kindPut && !isDeleted?.(record)
+        const cached = this.#versionSet.exceedsMemory ? this.cached : undefined
+        return (
+          view.find(source, start, end, sequenceMax, record, cached) && record.kind === kindPut && !isDeleted?.(record)
+        )
       } catch (error) {
         if (isDeleted === undefined || !(error instanceof CorruptionError)) throw error
         return this.#findByScan(keptCopy(source, start, end), sequenceMax, now, view.retain())
@@ -275,8 +281,7 @@ export class LsmReads implements BatchReads {
     if (!rangeTombstones.isEmpty && rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence)
       return false
     // Range tombstones in tables cannot cover a memtable record, because they are always older.
-    const older = this.#versionSet.version.rangeTombstones
-    return inMemory || older.isEmpty || older.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) <= sequence
+    return inMemory || !this.#versionSet.version.isDeleted(found, sequenceMax)
   }
 
   #findInTables(
@@ -286,12 +291,13 @@ export class LsmReads implements BatchReads {
     end: number,
     sequenceMax: number,
   ): RecordView | undefined {
-    const { version } = this.#versionSet
+    const { version, exceedsMemory } = this.#versionSet
+    const record = this.#foundRecord
     try {
+      if (exceedsMemory)
+        return this.cached.find(version, hash, source, start, end, sequenceMax, record) ? record : undefined
       const skips = reads.arePlain && this.#skipsOldestFilter
-      return version.find(hash, source, start, end, sequenceMax, this.#foundRecord, skips)
-        ? this.#foundRecord
-        : undefined
+      return version.find(hash, source, start, end, sequenceMax, record, skips) ? record : undefined
     } catch (error) {
       const noneDeleted = version.rangeTombstones.isEmpty && this.#log.rangeTombstones.isEmpty
       if (noneDeleted || !(error instanceof CorruptionError)) throw error

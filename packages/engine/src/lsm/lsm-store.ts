@@ -228,6 +228,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     // A store with a `beforeFlush` hook is opened like a server's, meaning that `open` waits for no flush. Waiting
     // could deadlock, because a flush awaits the hook, and the hook may itself wait for the store to open.
     const isServer = options.isServer === true || options.beforeFlush !== undefined
+    this.#lookupMemory = new LookupMemory(this.#versionSet, directory, this.runners.warmer, options)
     this.background = new LsmBackground(this.log, this.#versionSet, this.#snapshots, this.runners, {
       ...options,
       policy: () => this.#sizes.policy,
@@ -242,9 +243,9 @@ export class LsmStore extends LogStore<Memtable> implements Store {
       isServer,
       owesFlushes: !isServer && owesFlushes(memtables.length, wasIdle),
       beforeRetry: () => this.rotateForSpace(),
+      forgetRowsOf: (cells) => this.#lookupMemory.forgetRowsOf(cells),
     })
     const skipped = new SkippedKeys(this.log, options.garbageBytesMin / 16)
-    this.#lookupMemory = new LookupMemory(this.#versionSet, directory, this.runners.warmer, options)
     this.#reads = new LsmReads(
       this.log,
       this.#versionSet,
@@ -258,7 +259,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.loader = new LsmLoader(
       this.log,
       this.#versionSet,
-      this.#reads.residency,
+      this.#reads,
       (source, start, end) => this.#commitHook?.isIndexed(source, start, end) === true,
     )
     this.reclaimer = new Reclaimer({
@@ -329,8 +330,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
     this.catalog.open()
     this.#stopEvictionTimer = storage.every(1000, () => {
       this.loader.sampleEvictions()
-      const isEvicting = this.#reads.residency.isEvicting || this.asyncReads.evictions.isEvicting
-      this.#lookupMemory.fit(isEvicting)
+      this.#versionSet.setEvicting(this.#reads.residency.isEvicting || this.asyncReads.evictions.isEvicting)
+      this.#lookupMemory.fit()
     })
   }
 
@@ -867,7 +868,7 @@ export class LsmStore extends LogStore<Memtable> implements Store {
   stats(): StoreStats {
     const baseStats = lsmStats(this.log, this.#versionSet, this.background, this.throttle, this.#sizes.policy)
     const { indexBytes, cacheBytes, rowBytes } = this.#lookupMemory
-    const { memtableReads, tableReads, batch } = this.#reads
+    const { memtableReads, tableReads, batch, cached } = this.#reads
     return {
       ...baseStats,
       memoryBytes: baseStats.memoryBytes + indexBytes + cacheBytes,
@@ -877,8 +878,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
         'lsm.reads.tables': tableReads,
         'lsm.hashIndex.bytes': indexBytes,
         'lsm.rowCache.bytes': rowBytes,
-        'lsm.rowCache.hits': batch.cacheHits,
-        'lsm.rowCache.misses': batch.cacheMisses,
+        'lsm.rowCache.hits': batch.cacheHits + cached.hits,
+        'lsm.rowCache.misses': batch.cacheMisses + cached.misses,
         'lsm.loads': this.loader.loads.count,
         'lsm.garbageCompactions': this.reclaimer.count,
         'lsm.skippedKeys': this.#reads.skipped.count,

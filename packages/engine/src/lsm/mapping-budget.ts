@@ -64,11 +64,15 @@ export class MappingBudget {
     return storeBytes <= this.shareOf(this.#bytesMax)
   }
 
-  /** Whether the tables of all stores that share the mapping budget total more than half of it. */
-  get isHalfUsed(): boolean {
+  /** The size of the tables of all stores that share the mapping budget. */
+  get groupBytes(): number {
     let bytes = 0
     for (const each of this.#group) bytes += each.#sizes.tableBytes
-    return 2 * bytes > this.#bytesMax
+    return bytes
+  }
+
+  get isHalfUsed(): boolean {
+    return 2 * this.groupBytes > this.#bytesMax
   }
 
   /**

@@ -2,6 +2,7 @@ import { hashKey } from '../bytes/key-hash.js'
 import type { KeyRange } from '../interface/store.js'
 import { type KeyInterval, spaceContaining } from '../keys/scan-range.js'
 import type { RecordFields } from '../log/record.js'
+import type { CachedLookup } from './lookup/cached-lookup.js'
 import type { Memtable } from './memtable/memtable.js'
 import type { MemtableLog } from './memtable-log.js'
 import { RangeTombstones } from './range/range-tombstones.js'
@@ -47,12 +48,20 @@ export class ReadView {
    * Finds a key's newest record up to `sequenceMax`, including point tombstones. It needs `pinIndexes`, and the caller
    * must check `rangeDeletedPredicate`.
    */
-  find(source: Uint8Array, start: number, end: number, sequenceMax: number, target: RecordFields): boolean {
+  find(
+    source: Uint8Array,
+    start: number,
+    end: number,
+    sequenceMax: number,
+    target: RecordFields,
+    cached?: CachedLookup,
+  ): boolean {
     const hash = hashKey(source, start, end)
     for (let i = this.#memtables.length - 1; i >= 0; i--) {
       const memtable = this.#memtables[i]!
       if (!memtable.isEmpty && memtable.find(hash, source, start, end, sequenceMax, target)) return true
     }
+    if (cached !== undefined) return cached.find(this.#version, hash | 0, source, start, end, sequenceMax, target)
     return this.#version.find(hash | 0, source, start, end, sequenceMax, target)
   }
 

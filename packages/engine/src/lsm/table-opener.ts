@@ -20,7 +20,8 @@ export const openedBytesPerStep = 16 << 20
 
 export interface TableOpenerOptions {
   cacheBytes: number
-  mappedBytes: number
+  readonly mappedBytes: number
+  readonly tableMemoryBytes: number
   memoryGroup?: object
   /**
    * Whether the Bloom filters of mapped tables are copied, so that no lookup waits for an evicted one. A server sizes
@@ -33,6 +34,8 @@ export interface TableOpenerOptions {
 export class TableOpener {
   readonly cache: BlockCache
   readonly mapping: MappingBudget
+  /** The memory for the tables of the memory group, or Infinity if it is unknown. */
+  readonly memoryBytes: number
   readonly #storage: Storage
   readonly #directory: string
   readonly #copiesFilters: boolean
@@ -42,6 +45,7 @@ export class TableOpener {
     this.#directory = directory
     this.cache = new BlockCache(options.cacheBytes)
     this.mapping = new MappingBudget(options.mappedBytes, options.memoryGroup)
+    this.memoryBytes = options.tableMemoryBytes || Infinity
     this.#copiesFilters = options.copiesFilters === true
   }
 

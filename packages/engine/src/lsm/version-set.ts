@@ -24,6 +24,8 @@ export interface VersionEdit {
   dropSegments?: number[]
   addKept?: RetainedSegmentEntry[]
   dropKept?: number[]
+  /** Whether each row of the row cache remains the newest record of its key in the tables, as after a compaction. */
+  keepsRows?: boolean
 }
 
 /** A version edit whose new tables are being opened. */
@@ -55,6 +57,11 @@ export class VersionSet {
   readonly cache: BlockCache
   /** Called when `version` has changed. */
   onVersionChange: (() => void) | undefined
+  /** Called when an edit without `keepsRows` has changed the tables. */
+  onRecordsChange: (() => void) | undefined
+  /** Whether the page cache cannot hold the tables, by the memory limit or because the system evicts their pages. */
+  exceedsMemory = false
+  onExceedsMemoryChange: (() => void) | undefined
   readonly #storage: Storage
   readonly #directory: string
   readonly #live: LiveFiles
@@ -77,6 +84,8 @@ export class VersionSet {
   #version: Version
   /** Edits that are prepared, but neither installed nor abandoned yet. */
   readonly #prepared = new Set<PreparedEdit>()
+  #isEvicting = false
+  #isRandom = false
   #isRemapScheduled = false
   #isClosed = false
 
@@ -99,7 +108,6 @@ export class VersionSet {
     this.#version = new Version(undefined, listed, [], snapshots.distinct)
     this.#cacheBytes = this.cache.bytesMax
     this.#mapping.onShareChange = () => this.#applyBudgetShare()
-    this.#adviseAccess(listed)
     this.#reportSize()
     this.#applyBudgetShare()
   }
@@ -123,10 +131,16 @@ export class VersionSet {
 
   /**
    * Whether the operating system may evict table pages from the page cache. That is assumed if this store has tables,
-   * and all stores that share its memory-mapping budget together have tables of more than half that budget.
+   * and all stores of its memory group together have tables of more than half their memory or mapping budget.
    */
   get isLarge(): boolean {
-    return this.bytes > 0 && this.#mapping.isHalfUsed
+    return this.bytes > 0 && (this.#mapping.isHalfUsed || 2 * this.#mapping.groupBytes > this.#opener.memoryBytes)
+  }
+
+  /** Records whether reads have lately found pages that the system has evicted. */
+  setEvicting(isEvicting: boolean): void {
+    this.#isEvicting = isEvicting
+    this.#adviseAccess([])
   }
 
   /** See `MappingBudget.spareBytes`. */
@@ -134,12 +148,13 @@ export class VersionSet {
     return this.#mapping.spareBytes(limitBytes, lookupBytes)
   }
 
-  /**
-   * Whether the tables fit into this store's share of `limitBytes`. That limit is divided among all stores in the same
-   * `OpenOptions.memoryGroup`.
-   */
+  /** Returns this store's share of a limit that all stores in the same `OpenOptions.memoryGroup` divide. */
+  shareOf(limitBytes: number): number {
+    return this.#mapping.shareOf(limitBytes)
+  }
+
   fitsInto(limitBytes: number): boolean {
-    return this.bytes <= this.#mapping.shareOf(limitBytes)
+    return this.bytes <= this.shareOf(limitBytes)
   }
 
   /** Flushed log segments that are retained for the `changes` feed, oldest first. */
@@ -233,7 +248,8 @@ export class VersionSet {
   }
 
   install(prepared: PreparedEdit): void {
-    const { edit, dropped, opened } = prepared
+    const { dropped, opened } = prepared
+    const { keepsRows = false, ...edit } = prepared.edit
     const retained = new Set(edit.addKept?.map(({ number }) => number))
     const segments = [...(edit.dropSegments ?? []), ...(edit.dropKept ?? [])].filter((number) => !retained.has(number))
     const droppedBytes = dropped.reduce((sum, number) => sum + (this.#tables.get(number)?.meta.fileBytes ?? 0), 0)
@@ -262,7 +278,10 @@ export class VersionSet {
       this.#tables.delete(number)
       this.cache.drop(number)
     }
-    if (edit.addTables !== undefined || edit.dropTables !== undefined) this.#publish(added, removed)
+    if (edit.addTables !== undefined || edit.dropTables !== undefined) {
+      if (!keepsRows) this.onRecordsChange?.()
+      this.#publish(added, removed)
+    }
     this.closeSome()
     this.#prepared.delete(prepared)
     this.#scheduleRemap()
@@ -271,18 +290,24 @@ export class VersionSet {
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
-    this.#adviseAccess(this.#version.anyUnmapped === old.anyUnmapped ? added : this.#version.tables())
     this.guard.contain(() => old.release())
     this.#reportSize()
+    this.#adviseAccess(added)
     this.onVersionChange?.()
   }
 
   /**
-   * Advises random access on the mappings of a store that exceeds its mapping budget. Its cache is full, so reading
-   * around a block would only evict others.
+   * Advises random access on the mappings of a store that exceeds its memory or its mapping budget. The page cache is
+   * full then, so reading around a block would only evict others.
    */
-  #adviseAccess(tables: Iterable<LiveTable>): void {
-    for (const { reader } of tables) if (reader.mapped) reader.contents.blocks.setRandom(this.#version.anyUnmapped)
+  #adviseAccess(added: readonly LiveTable[]): void {
+    const { exceedsMemory: before } = this
+    this.exceedsMemory = this.#isEvicting || this.#mapping.groupBytes > this.#opener.memoryBytes
+    if (this.exceedsMemory !== before) this.onExceedsMemoryChange?.()
+    const isRandom = this.exceedsMemory || this.#version.anyUnmapped
+    for (const { reader } of isRandom === this.#isRandom ? added : this.#version.tables())
+      if (reader.mapped) reader.contents.blocks.setRandom(isRandom)
+    this.#isRandom = isRandom
   }
 
   #reportSize(): void {
@@ -292,6 +317,7 @@ export class VersionSet {
 
   #applyBudgetShare(): void {
     this.cache.bytesMax = this.#mapping.shareOf(this.#cacheBytes, 'unmappedBytes')
+    this.#adviseAccess([])
     this.#scheduleRemap()
   }
 

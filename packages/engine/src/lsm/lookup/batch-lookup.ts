@@ -8,7 +8,7 @@ import type { Version } from '../version/version.js'
 import type { VersionSet } from '../version-set.js'
 import { KeyLookup, outcome } from './key-lookup.js'
 import type { LookupMemory } from './lookup-memory.js'
-import { type RowCache, rowBytesMax } from './row-cache.js'
+import type { RowCache } from './row-cache.js'
 import { TableLookup } from './table-lookup.js'
 
 /** After this many reads of other keys, a batch's unread keys are given up, so that single reads stop comparing them. */
@@ -107,7 +107,7 @@ export class BatchLookup {
     this.#next = 0
     this.#otherReads = 0
     const memory = arePlain && version.bytes > 0 ? this.#memory : undefined
-    const cache = memory?.cacheFor(version, count)
+    const cache = memory?.cacheFor(count)
     const usesCache = cache?.beginBatch(count) === true
     const left = usesCache ? this.#findInCache(cache, source) : count
     if (cache !== undefined) this.cacheMisses += left
@@ -156,7 +156,7 @@ export class BatchLookup {
   #admit(cache: RowCache, lookup: KeyLookup): void {
     const { record } = lookup
     if (!lookup.isAdmitted || lookup.outcome !== outcome.found || record.kind !== kindPut) return
-    if (lookup.end - lookup.start + lookup.size > rowBytesMax) return
+    if (this.#version!.isDeleted(record)) return
     const row = cache.reserve(lookup.hash, record, lookup.size)
     if (row === 0) return
     if (!lookup.copyTo(cache.view, cache.valueStartOf(row))) return

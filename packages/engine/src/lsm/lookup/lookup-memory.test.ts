@@ -14,6 +14,7 @@ import { type LsmOptions, lsmDefaults } from '../lsm-store.js'
 import { Memtable } from '../memtable/memtable.js'
 import { ResidencyPolicy } from '../residency-policy.js'
 import { hashIndexBytes } from '../table/hash-index.js'
+import { TableBlocks } from '../table/table-blocks.js'
 import { BatchLookup } from './batch-lookup.js'
 import { runHashIndex } from './hash-index-run.js'
 import { KeyLookup } from './key-lookup.js'
@@ -179,7 +180,7 @@ test('an index is discarded if its table was distrusted or replaced during the b
   expect(of.has().index).toBe(false)
 })
 
-test('when the tables grow into the memory, the index gives way first, and then the cache', async () => {
+test('when the tables grow into the memory, the index gives way, and the cache stays', async () => {
   await using of = await oneTable()
   of.heat()
   const spareBytes = () => tableMemoryBytes - of.detail('level0.bytes') - cacheBytes
@@ -194,7 +195,76 @@ test('when the tables grow into the memory, the index gives way first, and then 
   await growBy('b', spareBytes() - 2000)
   expect(of.has()).toEqual({ index: false, rows: true })
   await growBy('c', 2000)
-  expect(of.has().rows).toBe(false)
+  expect(of.has()).toEqual({ index: false, rows: true })
+  const before = of.store.stats().memoryBytes
+  await growBy('d', tableMemoryBytes)
+  expect(of.has()).toEqual({ index: false, rows: true })
+  expect(Math.round((of.store.stats().memoryBytes - before) / cacheBytes)).toBe(7)
+})
+
+test('rows outlast flushes and compactions, except those of the keys that have changed', async () => {
+  await using of = await oneTable()
+  of.heat()
+  const hitsOf = (read: () => void) => {
+    const before = of.detail('rowCache.hits')
+    read()
+    return of.detail('rowCache.hits') - before
+  }
+  const [changed, kept] = [keys.slice(0, 10), keys.slice(10, 64)]
+  // Keys that share a set are admitted one after the other.
+  for (let round = 0; round < 8; round++) of.read()
+  for (let round = 0; round < 2; round++) of.read(kept)
+  const keptHits = hitsOf(() => of.read(kept))
+  await of.add(changed)
+  expect([hitsOf(() => of.read(kept)), hitsOf(() => of.read(changed))]).toEqual([keptHits, 0])
+  for (let round = 0; round < 8; round++) of.read()
+  const hits = hitsOf(of.read)
+  await of.store.compactRange()
+  expect([hits > 50, hitsOf(of.read)]).toEqual([true, hits])
+  of.store.deleteRangeSync({ gte: keys[0]!, lt: keys[1]! })
+  await of.store.flush()
+  for (let round = 0; round < 3; round++) of.values(keys.slice(0, 64))
+  await of.store.compactRange()
+  expect(of.values(keys.slice(0, 2)).map(Boolean)).toEqual([false, true])
+})
+
+test('beyond memory, a hot key needs no table: for any read, and for the loader', async () => {
+  await using of = await oneTable({ tableMemoryBytes: 2 ** 16, hotReadsMin: 1 })
+  await of.add(keysOf('more'))
+  const [hot, cold] = keys as [Buffer, Buffer]
+  for (let read = 0; read < 2; read++) of.store.getSync(hot)
+  using reads = vi.spyOn(TableBlocks.prototype, 'read')
+  using _ = vi.spyOn(ResidencyPolicy.prototype, 'shouldCheck').mockReturnValue(true)
+  using loads = vi.spyOn(TableBlocks.prototype, 'load')
+  const useOf = async (key: Buffer) => {
+    await of.store.loader.load(key, 0, key.length)
+    const values = [of.store.getEntry(key)?.value, await of.store.get(key), ...(await of.store.getMany([key]))]
+    expect(values.map(String)).toEqual(Array(3).fill(`${storedValue(key)}`))
+    return [reads.mock.calls.length > 0, loads.mock.calls.length > 0]
+  }
+  expect(await useOf(hot)).toEqual([false, false])
+  expect(await useOf(cold)).toEqual([true, true])
+})
+
+test('beyond memory, a row is verified when it is admitted', async () => {
+  await using of = await oneTable({ tableMemoryBytes: 2 ** 16, hotReadsMin: 1 })
+  of.store.getSync(keys[0]!)
+  of.damage(keys[0]!)
+  expect(() => of.store.getSync(keys[0]!)).toThrow('checksum')
+})
+
+test('tables are read without read-around while they exceed the memory, or their pages are evicted', async () => {
+  using advice = vi.spyOn(TableBlocks.prototype, 'setRandom')
+  const advised = () => advice.mock.calls.splice(0).flat()
+  await using of = await oneTable({ tableMemoryBytes: 200_000 })
+  expect(advised()).toEqual([false])
+  const evicting = vi.spyOn(ResidencyPolicy.prototype, 'isEvicting', 'get').mockReturnValue(true)
+  of.storage.passSecond()
+  evicting.mockRestore()
+  of.storage.passSecond()
+  expect(advised()).toEqual([true, false])
+  await of.add(keysOf('more', 1280))
+  expect(advised()).toEqual([true, true])
 })
 
 test('the cache grows with the mapped tables', async () => {
@@ -218,16 +288,19 @@ test('the stores of a memory group share the memory, and `mappedBytes` limits it
   expect([first.has(), second.has().rows]).toEqual([{ index: true, rows: true }, false])
 })
 
-test.each([ResidencyPolicy, EvictionSampler])('evictions that %o sees drop both', async (policy) => {
-  await using of = await oneTable()
-  of.heat()
-  of.storage.passSecond()
-  expect(of.has()).toEqual({ index: true, rows: true })
-  using _ = vi.spyOn(policy.prototype, 'isEvicting', 'get').mockReturnValue(true)
-  of.storage.passSecond()
-  of.heat()
-  expect(of.has()).toEqual({ index: false, rows: false })
-})
+test.each([ResidencyPolicy, EvictionSampler])(
+  'evictions that %o sees drop the index, and keep the cache',
+  async (policy) => {
+    await using of = await oneTable()
+    of.heat()
+    of.storage.passSecond()
+    expect(of.has()).toEqual({ index: true, rows: true })
+    using _ = vi.spyOn(policy.prototype, 'isEvicting', 'get').mockReturnValue(true)
+    of.storage.passSecond()
+    of.heat()
+    expect(of.has()).toEqual({ index: false, rows: true })
+  },
+)
 
 test('a result is given by its position only for the current batch, and each key is searched once', async () => {
   await using of = await oneTable({ tableMemoryBytes: 0 })

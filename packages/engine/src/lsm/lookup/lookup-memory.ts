@@ -1,16 +1,17 @@
 import { CorruptionError } from '../../errors/errors.js'
 import type { JobRunner } from '../../jobs/job-runner.js'
 import { tablePath } from '../../manifest/file-names.js'
+import { inNextTurn } from '../../tools/real-timers.js'
 import type { HashIndexJob } from '../lsm-jobs.js'
 import { HashIndex, hashIndexBytes } from '../table/hash-index.js'
 import type { TableReader } from '../table/table-reader.js'
-import type { Version } from '../version/version.js'
 import type { VersionSet } from '../version-set.js'
 import { RowCache, rowCacheBytes } from './row-cache.js'
 
 export interface LookupMemoryOptions {
   /** See `OpenOptions.tableMemoryBytes`. */
   readonly tableMemoryBytes: number
+  readonly mappedBytes: number
   /** A table gets no hash index before this many batched reads. The row cache waits for as many reads of any table. */
   readonly hotReadsMin: number
 }
@@ -21,6 +22,10 @@ const rowsBytesMax = 32 << 20
 const rowsBytesMin = 4 << 10
 /** The row cache's rows take at most this share of `tableMemoryBytes`. */
 const rowsShareMax = 1 / 32
+/** The same for a store that exceeds its memory. A row saves a disk read there, and takes less memory than its page. */
+const [largeRowsShareMax, largeRowsBytesMax] = [1 / 4, 1 << 30]
+/** Words of a memtable's hash index that one event loop turn passes, to remove their rows. */
+const forgottenWordsPerStep = 1 << 15
 
 /** Rows are uncompressed and have a longer header, so they may take this many times the size of the tables. */
 const rowBytesPerTableByte = 4
@@ -33,11 +38,11 @@ export const lookupBytesFor = (records: number, tableBytes: number): number =>
  * Owns the memory that speeds up an LSM store's batched lookups: the hash indexes of its tables, and its row cache. See
  * docs/internals/engine/lsm.md#hash-indexes-and-the-row-cache.
  *
- * Both are created once reads show that they will pay, and only in memory that the tables do not need. A background
- * thread builds one index at a time. When memory is short, the indexes are dropped first.
+ * Both are created once reads show that they will pay. A background thread builds one index at a time, and only in memory
+ * that the tables do not need. The row cache stays when memory is short, and grows.
  */
 export class LookupMemory {
-  /** Called when `fit` or `close` has dropped the row cache, whose memory other references would keep. */
+  /** Called when the row cache is dropped, whose memory other references would keep. */
   onCacheDropped: (() => void) | undefined
   readonly #versionSet: VersionSet
   readonly #directory: string
@@ -47,11 +52,8 @@ export class LookupMemory {
   #indexed: TableReader[] = []
   #isBuilding = false
   #cache: RowCache | undefined
-  /** The version whose records are in the cache. */
-  #cachedVersion: Version | undefined
   #cacheBytes = 0
   #readsUntilCache: number
-  #isEvicting = false
 
   constructor(versionSet: VersionSet, directory: string, runner: JobRunner, options: LookupMemoryOptions) {
     this.#versionSet = versionSet
@@ -59,7 +61,9 @@ export class LookupMemory {
     this.#runner = runner
     this.#options = options
     this.#readsUntilCache = options.hotReadsMin
-    versionSet.cache.onDistrust = () => this.#cache?.clear()
+    versionSet.cache.onDistrust = versionSet.onRecordsChange = () => this.#cache?.clear()
+    // `CachedLookup` must not get the unverified rows of batched lookups, and needs another size.
+    versionSet.onExceedsMemoryChange = () => this.#dropCache()
   }
 
   get indexBytes(): number {
@@ -72,40 +76,63 @@ export class LookupMemory {
 
   /** Bytes of the current rows in the row cache. */
   get rowBytes(): number {
-    return this.#cachedVersion === this.#versionSet.version ? (this.#cache?.usedBytes ?? 0) : 0
+    return this.#cache?.usedBytes ?? 0
   }
 
   /** Reports this store's use to its memory group, and returns what the group has left, which may be negative. */
   #spareBytes(): number {
     const spareBytes = this.#versionSet.spareBytes(this.#options.tableMemoryBytes, this.indexBytes + this.cacheBytes)
-    return this.#isEvicting ? Number.NEGATIVE_INFINITY : spareBytes
+    return this.#versionSet.exceedsMemory ? Number.NEGATIVE_INFINITY : spareBytes
   }
 
-  /** Returns the row cache for `count` reads of the tables of `version`, or `undefined` if there is none. */
-  cacheFor(version: Version, count: number): RowCache | undefined {
+  /** Returns the row cache for `count` reads of the current tables, or `undefined` if there is none. */
+  cacheFor(count: number): RowCache | undefined {
     this.#readsUntilCache -= count
-    if (this.#readsUntilCache <= 0) this.#growCache(version)
-    if (version !== this.#cachedVersion) this.#cache?.clear()
-    this.#cachedVersion = version
+    if (this.#readsUntilCache <= 0) this.#growCache()
     return this.#cache
   }
 
-  /** Creates the row cache, or replaces it with a larger one, if the mapped tables call for that and memory allows it. */
-  #growCache({ levels }: Version): void {
+  /** Creates the row cache, or replaces it with a larger one, if the tables call for that. */
+  #growCache(): void {
     const { hotReadsMin, tableMemoryBytes } = this.#options
+    const { version, exceedsMemory } = this.#versionSet
     this.#readsUntilCache = hotReadsMin
-    const mappedBytes = levels.reduce((sum, { bytes, unmappedBytes }) => sum + bytes - unmappedBytes, 0)
+    const mappedBytes = version.levels.reduce((sum, { bytes, unmappedBytes }) => sum + bytes - unmappedBytes, 0)
+    const tableBytes = exceedsMemory ? version.bytes : mappedBytes
+    const ownBytes = this.#versionSet.shareOf(tableMemoryBytes)
+    const bytesMax = Math.max(
+      Math.min(rowsBytesMax, tableMemoryBytes * rowsShareMax),
+      Math.min(largeRowsBytesMax, ownBytes * largeRowsShareMax, version.bytes - ownBytes),
+    )
     const rowsBytes = Math.min(
-      rowsBytesMax,
-      2 ** Math.floor(Math.log2(tableMemoryBytes * rowsShareMax)),
-      2 ** Math.ceil(Math.log2(Math.max(rowsBytesMin, rowBytesPerTableByte * mappedBytes))),
+      2 ** Math.floor(Math.log2(bytesMax)),
+      2 ** Math.ceil(Math.log2(Math.max(rowsBytesMin, rowBytesPerTableByte * tableBytes))),
     )
     const addedBytes = rowCacheBytes(rowsBytes) - this.#cacheBytes
-    if (mappedBytes === 0 || rowsBytes < rowsBytesMin || addedBytes <= 0) return
-    if (addedBytes > this.#spareBytes() + this.indexBytes) return
+    if (tableBytes === 0 || rowsBytes < rowsBytesMin || addedBytes <= 0) return
+    // A `mappedBytes` below the memory is the user's limit for the tables and all that speeds them up.
+    const isLimited = !exceedsMemory && this.#options.mappedBytes < tableMemoryBytes
+    if (isLimited && addedBytes > this.#spareBytes() + this.indexBytes) return
     this.#cache = new RowCache(rowsBytes)
-    this.#cacheBytes += addedBytes
-    this.#dropIndexes()
+    this.#cacheBytes = rowCacheBytes(rowsBytes)
+    this.fit()
+  }
+
+  /**
+   * Removes the rows of a sealed memtable's keys, a few in each event loop turn. No read admits them while the memtable
+   * has them. Call the result before its table is installed, which removes the rest. `cells` is its hash index.
+   */
+  forgetRowsOf(cells: Uint32Array): () => void {
+    let at = 0
+    const forget = (words: number): void => {
+      const cache = this.#cache
+      const end = cache === undefined ? cells.length : Math.min(cells.length, at + words)
+      if (cache !== undefined) for (; at < end; at += 2) if (cells[at + 1] !== 0) cache.forget(cells[at]! | 0)
+      at = end
+      if (at < cells.length) inNextTurn(() => forget(forgottenWordsPerStep))
+    }
+    forget(0)
+    return () => forget(Infinity)
   }
 
   /** Counts a batched read of a mapped table that has no hash index. */
@@ -139,21 +166,12 @@ export class LookupMemory {
       this.#indexed = [...this.#indexed.filter((each) => each !== table), table]
       table.markVerified()
       table.hashIndex = new HashIndex(data)
-      this.#dropIndexes()
+      this.fit()
     })
   }
 
-  /**
-   * Frees memory until the tables fit again. Call it once per second. If the system evicts table pages (`isEvicting`),
-   * it has less memory than the limit says, so everything is freed, and nothing is created until the next call.
-   */
-  fit(isEvicting: boolean): void {
-    this.#isEvicting = isEvicting
-    if (this.#dropIndexes() < 0 && this.#cache !== undefined) this.#dropCache()
-  }
-
-  /** Drops the newest indexes while memory is short. Returns the spare bytes afterwards. */
-  #dropIndexes(): number {
+  /** Drops the newest indexes while memory is short. Call it once per second. */
+  fit(): void {
     this.#indexed = this.#indexed.filter(({ hashIndex }) => hashIndex !== undefined)
     let spareBytes = this.#spareBytes()
     while (spareBytes < 0 && this.#indexed.length > 0) {
@@ -161,7 +179,7 @@ export class LookupMemory {
       spareBytes += table.hashIndex!.byteLength
       table.hashIndex = undefined
     }
-    return this.#spareBytes()
+    this.#spareBytes()
   }
 
   #dropCache(): void {

@@ -21,7 +21,9 @@ const nameOf = (i: number) => `${['a', 'b'.repeat(20), 'c:'][Math.floor(i / 300)
 const textOf = (value: Uint8Array | undefined) => value && Buffer.from(value).toString()
 const seeds = Array.from({ length: rounds(20, 2) }, (_, i) => i + 1)
 
-test.each(seeds)('batched and single lookups agree with a model, seed %i', async (seed) => {
+const cases = seeds.flatMap((seed) => [[seed, 2 << 20] as const, [seed, 32 << 10] as const])
+
+test.each(cases)('batched and single lookups agree with a model, seed %i, %i bytes of memory', async (seed, memory) => {
   const random = new SeededRandom(seed)
   const isMixed = seed % 2 === 0
   let now = 1000
@@ -31,7 +33,7 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     policy: { level0Tables: 2, baseBytes: 8 << 10, growth: 1 },
     tables: { ...lsmDefaults.tables, blockBytes: random.pick([64, 256]), bloomBitsPerKey: random.pick([2, 10, 10]) },
     mappedBytes: isMixed ? 50 << 10 : Infinity,
-    tableMemoryBytes: 2 << 20,
+    tableMemoryBytes: memory,
     hotReadsMin: 4,
   })
   const take = vi.spyOn(BatchLookup.prototype, 'take')
@@ -118,6 +120,7 @@ test.each(seeds)('batched and single lookups agree with a model, seed %i', async
     runsMax = Math.max(runsMax, [1, 2, 3, 4, 5].filter((level) => details[`lsm.level${level}.tables`]! > 0).length)
   }
   expect(runsMax).toBeGreaterThan(1)
+  if (memory < 1 << 20) return expect(store.stats().details['lsm.rowCache.hits']).toBeGreaterThan(1000)
   expect(knownReads).toBeGreaterThan(500)
   expect(indexBytesMax).toBeGreaterThan(0)
   if (!isMixed) expect(store.stats().details['lsm.rowCache.hits']).toBeGreaterThan(100)

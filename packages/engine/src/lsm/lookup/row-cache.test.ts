@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
+import { hashKey } from '../../bytes/key-hash.js'
 import { RecordView } from '../../log/record.js'
+import { SeededRandom } from '../../testing/index.js'
 import { RowCache, rowCacheBytes } from './row-cache.js'
 
 /** 32 sets, and so windows of 32 probes. */
@@ -46,12 +48,45 @@ test('keys that were read once replace each other in a set, but never a row', ()
   expect([first > 0, second > 0]).toEqual([true, true])
 })
 
-test('a full cache admits nothing, and starts again with the next batch', () => {
+test.each([1, 2, 3])('a full cache keeps the rows that are read, and never shows a wrong one (seed %i)', (seed) => {
+  const random = new SeededRandom(seed)
+  const cache = new RowCache(1 << 16)
+  const record = new RecordView()
+  const versions = new Map<string, number>()
+  /** Returns whether the key had a row. */
+  const read = (name: string): boolean => {
+    const key = Buffer.from(name)
+    const hash = hashKey(key, 0, key.length) | 0
+    const value = Buffer.from(`${name}.${versions.get(name)}`.repeat(1 + (hash & 15)))
+    if (cache.find(hash, key, 0, key.length, record)) {
+      expect(Buffer.from(record.ownedValue())).toEqual(value)
+      return true
+    }
+    const fields = { keyBytes: key, keyStart: 0, keyEnd: key.length, valueBytes: value, valueStart: 0 }
+    if (cache.probe(hash) < 0) cache.add(hash, Object.assign(record, fields, { valueEnd: value.length }))
+    return false
+  }
+  let [hotHits, coldAdmissions] = [0, 0]
+  for (let step = 0; step < 4000; step++) {
+    hotHits += Number(read(`hot${step % 40}`))
+    coldAdmissions += Number([1, 2, 3].map(() => read(`cold${step}`))[2])
+    const changed = Buffer.from(`changing${random.below(20)}`)
+    read(`${changed}`)
+    if (!random.chance(0.2)) continue
+    versions.set(`${changed}`, step)
+    cache.forget(hashKey(changed, 0, changed.length) | 0)
+  }
+  expect(hotHits).toBeGreaterThan(3800)
+  expect(coldAdmissions).toBeGreaterThan(2500)
+  expect(cache.usedBytes).toBeGreaterThan(0.85 * 2 ** 16)
+  expect(cache.usedBytes).toBeLessThan(2 ** 16)
+})
+
+test('a row that does not fit is not admitted', () => {
   const cache = new RowCache(rowsBytes)
-  cache.beginBatch(5)
-  const rows = [1, 2, 3, 4, 5].map((hash) => cache.probe(hash) + add(cache, hash, 'v'.repeat(973)))
-  expect(rows).toEqual([64, 1072, 2080, 3088, 0])
-  expect([cache.beginBatch(1), cache.probe(1), cache.usedBytes]).toEqual([true, 0, 0])
+  const sizes = [1022, 1021, 1021, 1021, 702, 701]
+  const rows = sizes.map((size, hash) => cache.probe(hash + 1) + add(cache, hash + 1, 'v'.repeat(size)))
+  expect(rows).toEqual([0, 64, 1120, 2176, 0, 3232])
 })
 
 test.each([

@@ -135,6 +135,14 @@ export class Version {
     return filtered < tables.length && tables[filtered]!.findLikely(hash, source, start, end, sequenceMax, target)
   }
 
+  /** Whether a range tombstone of the tables covers one of their records. */
+  isDeleted({ keyBytes, keyStart, keyEnd, sequence }: RecordFields, sequenceMax = Infinity): boolean {
+    const { rangeTombstones } = this
+    return (
+      !rangeTombstones.isEmpty && rangeTombstones.newestCovering(keyBytes, keyStart, keyEnd, sequenceMax) > sequence
+    )
+  }
+
   /** Whether some table is cold (unmapped or not yet read), so that its reads may often wait for the disk. */
   get anyCold(): boolean {
     const cold = this.#cold
