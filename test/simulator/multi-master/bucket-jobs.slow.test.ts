@@ -43,7 +43,7 @@ function replicaOf({ world, routers }: Deployment, node: number, name: string) {
 }
 
 const spyOnReads = ({ routers }: Deployment) => {
-  const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'submitRead'))
+  const spies = routers.map(({ clusterParts }) => vi.spyOn(clusterParts!.multiMaster, 'sendRead'))
   return () => spies.reduce((sum, { mock }) => sum + mock.calls.length, 0)
 }
 

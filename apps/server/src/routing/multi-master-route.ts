@@ -117,10 +117,6 @@ interface KeyOutcome {
  */
 export type PutMode = 'add' | 'replace' | 'restore'
 
-/**
- * Maximum number of concurrent reads in a batch. It bounds memory, because value sizes are unknown in advance.
- */
-const concurrentReadsMax = 128
 const concurrentStampReadsMax = 1024
 const noValue = Buffer.alloc(0)
 /** Maximum number of a batch's conditional writes in flight. With thousands, all would time out behind each other's reads. */
@@ -213,7 +209,7 @@ export class MultiMasterRoute {
    * Reads a batch's multi-master keys into `found`, skipping keys whose entry in `buckets` is `undefined`. A repeated key
    * is read once. Rejects if the values exceed the limit of a response.
    */
-  readEach(
+  async readEach(
     keys: readonly Buffer[],
     buckets: readonly (MultiMasterBucket | undefined)[],
     quorum: Quorum,
@@ -232,32 +228,20 @@ export class MultiMasterRoute {
       if (first === undefined) firstByHash.set(hash, index)
       return first !== undefined && keys[first]!.equals(key) ? first : index
     })
-    return new Promise((resolve, reject) => {
-      let [start, end, pendingCount, bytes] = [0, 0, 0, 0]
-      const readMore = (): void => {
-        for (; start < end; start++) {
-          const entry = buckets[start] && found[firsts[start]!]
-          if (entry === undefined) continue
-          found[start] = entry
-          bytes += valueBytesOf(entry)
-        }
-        if (bytes > responseBytesMax) return void reject(responseTooLarge())
-        if (end === keys.length) return void resolve()
-        const { deadlineMs } = multiMaster
-        while (end < keys.length && pendingCount < concurrentReadsMax) {
-          const index = end++
-          if (buckets[index] === undefined || firsts[index] !== index) continue
-          pendingCount++
-          multiMaster.submitRead(buckets[index], keys[index]!, options, deadlineMs, (result) => {
-            if (result.status === 'error') return reject(errorOf(result))
-            found[index] = entryOf(keys[index]!, result)
-            if (--pendingCount === 0) readMore()
-          })
-        }
-        if (pendingCount === 0) readMore()
-      }
-      readMore()
-    })
+    const indexes = firsts.filter((first, index) => first === index && buckets[index] !== undefined)
+    const reads = indexes.map((index) => ({ bucket: buckets[index]!, key: keys[index]!, options }))
+    // A value's tag does not count towards the limit.
+    const results = await multiMaster.readEach(reads, responseBytesMax + reads.length + 1)
+    if (results.length < reads.length) throw responseTooLarge()
+    for (const [i, index] of indexes.entries()) found[index] = entryOf(keys[index]!, results[i]!)
+    let bytes = 0
+    for (const [index, first] of firsts.entries()) {
+      const entry = buckets[index] && found[first]
+      if (entry === undefined) continue
+      found[index] = entry
+      bytes += valueBytesOf(entry)
+    }
+    if (bytes > responseBytesMax) throw responseTooLarge()
   }
 
   /** It may throw instead of calling `sink`. */

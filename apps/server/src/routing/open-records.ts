@@ -9,7 +9,14 @@ import {
   type Topology,
   watchPeerPort,
 } from '@caskade/cluster/internal'
-import { checkEncryption, type OpenOptions, openStore, type Store, type StoreEvent } from '@caskade/engine'
+import {
+  checkEncryption,
+  type OpenOptions,
+  openStore,
+  type Store,
+  type StoreEvent,
+  sizeForMemory,
+} from '@caskade/engine'
 import { areAddressesScarce, defaultTableMemoryBytes, every, InvariantError } from '@caskade/engine/internal'
 import { peerSecretOf, requiresClusterSecret } from '../config/cluster-secret.js'
 import { ConfigError } from '../config/config-error.js'
@@ -20,6 +27,7 @@ import type { EventLog, LogEvent } from '../log/event-log.js'
 import { type ClusterParts, wireCluster } from './cluster-parts.js'
 import { sharedSecretProblem } from './database/user-catalog.js'
 import { advertisedToPeers } from './member/advertised-addresses.js'
+import { ReadBudget, readBudgetBytes } from './request/read-budget.js'
 
 export interface OpenRecords {
   readonly store: Store
@@ -205,7 +213,8 @@ async function openMember(
   { stranger, clusterClock, waits }: StartupDeps,
 ): Promise<ClusterParts> {
   const { requestTimeoutMs, clock, runtime } = config
-  const parts = wireCluster({ partitionCount: config.partitions, requestTimeoutMs, clock, runtime })
+  const readBudget = new ReadBudget(sizeForMemory(readBudgetBytes, config.memoryLimitBytes), runtime)
+  const parts = wireCluster({ partitionCount: config.partitions, requestTimeoutMs, clock, runtime, readBudget })
   const { localMember, leader } = parts
   const log = events.of()
   let hasTopology = false

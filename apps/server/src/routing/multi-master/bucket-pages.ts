@@ -15,6 +15,7 @@ import type { LocalMember } from '../member/local-member.js'
 import type { Deadline } from '../request/request-timeouts.js'
 import { tooFewReplicas } from './bucket-keys.js'
 import type { MultiMaster, ReadOptions } from './multi-master.js'
+import { valueBytesIn } from './value-sizes.js'
 
 export interface BucketRange extends Omit<QuorumScanRange, 'bucket'> {
   /** Options for reading the keys on which replicas disagree. Defaults to the bucket's settings. */
@@ -36,8 +37,8 @@ export interface BucketPage {
 
 type BucketScanRequest = (ScanRequest | CompareRequest) & DeferrableRequest
 
-/** Maximum number of concurrent quorum reads. It bounds memory, because value sizes are unknown in advance. */
-const concurrentReadsMax = 64
+/** The values of the keys on which replicas disagree are read in parts of this size. */
+const readBytesMax = 4 << 20
 const retryMs = 20
 const timeoutMsMin = 1000
 /** Time after a failed request during which a member is queried only if no other replica can be used. */
@@ -48,12 +49,9 @@ const failedMemberBackoffMs = 5000
  */
 const widthGrowthFactor = 4
 
-const valueBytesOf = (result: KeyResult | undefined): number =>
-  result?.status === 'ok' ? result.values.reduce((sum, { value }) => sum + value.length, 0) : 0
-
 interface BucketPagesDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionOf' | 'buckets' | 'peers' | 'timeouts'>
-  readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'readEach'>
 }
 
 /**
@@ -119,17 +117,17 @@ export class BucketPages {
     let bytes = 0
     for (const { key, differs, result: agreed } of keys) {
       if (differs && results.length === 0) {
-        const batch = differing.splice(0, concurrentReadsMax)
-        results = await Promise.all(
-          batch.map(({ key, r }) =>
-            this.#deps.multiMaster.read(bucket, key, { ...read, ...(r && { r }), widensTo: 'reachable' }),
-          ),
-        )
+        const reads = differing.slice(0, limit - found.length).map(({ key, r }) => {
+          const options: ReadOptions = { ...read, ...(r && { r }), widensTo: 'reachable' }
+          return { bucket, key, options }
+        })
+        results = await this.#deps.multiMaster.readEach(reads, readBytesMax)
+        differing.splice(0, results.length)
       }
       const result = differs ? results.shift() : agreed
       if (result !== undefined && result.status !== 'ok') continue
       found.push({ key, result })
-      bytes += key.length + (detail === 'values' ? valueBytesOf(result) : 0)
+      bytes += key.length + (detail === 'values' ? valueBytesIn(result) : 0)
       if (found.length >= limit || bytes >= bytesMax) return { found, last: key, bytes }
     }
     return { found, last, bytes }

@@ -32,7 +32,7 @@ async function connect() {
   await client.all(...Array<string>(100).fill('GET lww:none'))
   const { multiMaster } = cluster.node(1).server.clusterParts!
   const submitWrite = multiMaster.submitWrite.bind(multiMaster)
-  const [reads, writes] = [vi.spyOn(multiMaster, 'submitRead'), vi.spyOn(multiMaster, 'submitWrite')]
+  const [reads, writes] = [vi.spyOn(multiMaster, 'sendRead'), vi.spyOn(multiMaster, 'submitWrite')]
   const counts = () => ({ reads: reads.mock.calls.length, writes: writes.mock.calls.length })
   return { ...client, writes, submitWrite, counts }
 }

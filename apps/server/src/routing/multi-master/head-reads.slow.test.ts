@@ -21,10 +21,10 @@ function watchReads(): boolean[] {
   const reads: boolean[] = []
   for (const { server } of cluster.nodes) {
     const { multiMaster } = server.clusterParts!
-    const submitRead = multiMaster.submitRead.bind(multiMaster)
-    vi.spyOn(multiMaster, 'submitRead').mockImplementation((bucket, key, options, ...rest) => {
+    const sendRead = multiMaster.sendRead.bind(multiMaster)
+    vi.spyOn(multiMaster, 'sendRead').mockImplementation((bucket, key, options, ...rest) => {
       reads.push(options.isHeadOnly === true)
-      submitRead(bucket, key, options, ...rest)
+      sendRead(bucket, key, options, ...rest)
     })
   }
   return reads

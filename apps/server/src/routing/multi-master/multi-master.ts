@@ -27,6 +27,7 @@ import type { RecordOperation } from '../../keyspace/operations.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
 import { RequestClock } from './request-clock.js'
+import { ValueSizes, valueBytesIn } from './value-sizes.js'
 
 export interface ReadOptions {
   readonly level?: Level
@@ -98,7 +99,7 @@ export interface BucketEntry extends Entry {
   readonly siblings?: readonly Entry[]
 }
 
-type Member = Pick<LocalMember, 'node' | 'buckets' | 'timeouts'>
+type Member = Pick<LocalMember, 'node' | 'buckets' | 'timeouts' | 'readBudget'>
 type ResultCallback = (result: KeyResult) => void
 export type SuccessResult = Exclude<KeyResult, ErrorResult>
 
@@ -107,6 +108,17 @@ export type SuccessResult = Exclude<KeyResult, ErrorResult>
  * 64 MiB, even after merging the siblings that several replicas have accepted independently.
  */
 const valuesBytesMax = 4 << 20
+/** A read of one key takes no part of the read budget while its bucket's values are expected to be smaller. */
+const budgetedBytesMin = 32 << 10
+/** `readEach` asks for this many keys at first, and then for four times as many, in case its estimate is too low. */
+const [firstRoundKeys, roundKeysMax] = [32, 256]
+
+/** One read of `MultiMaster.readEach`. */
+export interface KeyRead {
+  readonly bucket: MultiMasterBucket
+  readonly key: Uint8Array
+  readonly options: ReadOptions
+}
 
 /**
  * Submits single-key quorum reads and writes to the cluster's multi-master coordinator. `QuorumRun`,
@@ -118,6 +130,7 @@ const valuesBytesMax = 4 << 20
 export class MultiMaster {
   readonly clock: RequestClock
   readonly #localMember: Member
+  readonly #sizes = new ValueSizes(valuesBytesMax)
 
   constructor(localMember: Member) {
     this.#localMember = localMember
@@ -177,6 +190,78 @@ export class MultiMaster {
     deadlineMs: number,
     done: ResultCallback,
   ): void {
+    if (options.isHeadOnly === true || this.#sizes.expectedIn(bucket) < budgetedBytesMin)
+      this.sendRead(bucket, key, options, deadlineMs, done)
+    else void this.#readLarge({ bucket, key, options }, deadlineMs).then(done)
+  }
+
+  async #readLarge(read: KeyRead, deadlineMs: number): Promise<KeyResult> {
+    const results = await this.#readRounds([read], Number.POSITIVE_INFINITY, () => deadlineMs)
+    return results[0]!
+  }
+
+  /**
+   * Reads keys in their order, and stops once their values have `bytesMax`, so the results may be those of only the
+   * first keys. Rejects with a `RequestError`. Each round of reads has its own deadline, unless `deadlineOf` is constant.
+   */
+  async readEach(
+    reads: readonly KeyRead[],
+    bytesMax: number,
+    deadlineOf: () => number = () => this.deadlineMs,
+  ): Promise<SuccessResult[]> {
+    const results = await this.#readRounds(reads, bytesMax, deadlineOf)
+    const failure = results.find((result) => result.status === 'error')
+    if (failure !== undefined) throw errorOf(failure)
+    return results as SuccessResult[]
+  }
+
+  /** Each round has as many keys as are expected to reach `bytesMax`, and waits for their part of the read budget. */
+  async #readRounds(reads: readonly KeyRead[], bytesMax: number, deadlineOf: () => number): Promise<KeyResult[]> {
+    using lease = this.#localMember.readBudget.lease()
+    const results: KeyResult[] = []
+    for (let [bytes, keysMax] = [0, firstRoundKeys]; results.length < reads.length && bytes < bytesMax;) {
+      const [first, deadlineMs] = [results.length, deadlineOf()]
+      const roundBytesMax = Math.min(bytesMax - bytes, 2 * valuesBytesMax)
+      let [end, expectedBytes] = [first, 0]
+      while (end < reads.length && end < first + keysMax && expectedBytes < roundBytesMax)
+        expectedBytes += this.#sizes.expectedIn(reads[end++]!.bucket)
+      try {
+        const waiting = lease.reserve(expectedBytes, deadlineMs)
+        if (waiting !== undefined) await waiting
+      } catch (error) {
+        return [{ status: 'error', code: 'CASKADE_OVERLOADED', message: (error as Error).message }]
+      }
+      for (const result of await this.#readRound(reads.slice(first, end), deadlineMs)) {
+        if (result.status === 'error') return [result]
+        results.push(result)
+        bytes += valueBytesIn(result)
+      }
+      lease.settle(bytes)
+      keysMax = Math.min(4 * keysMax, roundKeysMax)
+    }
+    return results
+  }
+
+  #readRound(reads: readonly KeyRead[], deadlineMs: number): Promise<KeyResult[]> {
+    return new Promise((resolve) => {
+      const results = new Array<KeyResult>(reads.length)
+      let left = reads.length
+      for (const [i, { bucket, key, options }] of reads.entries())
+        this.sendRead(bucket, key, options, deadlineMs, (result) => {
+          results[i] = result
+          if (--left === 0) resolve(results)
+        })
+    })
+  }
+
+  /** Like `submitRead`, for a caller that has taken care of the read budget. */
+  sendRead(
+    bucket: MultiMasterBucket,
+    key: Uint8Array,
+    options: ReadOptions,
+    deadlineMs: number,
+    done: ResultCallback,
+  ): void {
     if (!admits(this.#localMember.buckets?.stored.of(key), bucket, done)) return
     const { requests } = this.#localMember.node
     const { level, r, context: sessionContext, isForUpdate, isPlain, isHeadOnly, widensTo } = options
@@ -196,7 +281,11 @@ export class MultiMaster {
         widensTo,
         deadlineMs,
       },
-      (result) => done(result.status === 'error' ? result : withoutExpired(result, this.clock)),
+      (result) => {
+        if (result.status === 'error') return done(result)
+        if (isHeadOnly !== true) this.#sizes.note(bucket, valueBytesIn(result))
+        done(withoutExpired(result, this.clock))
+      },
     )
   }
 
@@ -212,6 +301,7 @@ export class MultiMaster {
     const { requests } = node
     const name = bucket.multiMaster
     const { value, context, level, w, condition, conditional, stamp } = write
+    if (value !== undefined) this.#sizes.note(bucket, value.length)
     // Under `lww` every write replaces the record anyway.
     const replacesAll = write.replacesAll === true && bucket.replication.resolution.rule !== 'lww'
     const expiresAt = expiryIn(bucket, write.expiresAt, this.clock)

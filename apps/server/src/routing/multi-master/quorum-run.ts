@@ -17,8 +17,17 @@ import type { Deadline } from '../request/request-timeouts.js'
 import { runNextOnKey } from './combined-run.js'
 import { type FetchedKey, FetchedStore } from './fetched-store.js'
 import type { MultiMaster } from './multi-master.js'
-import { errorOf, expiryIn, isDefaultQuorum, type ReadOptions, type SuccessResult, stampRead } from './multi-master.js'
+import {
+  errorOf,
+  expiryIn,
+  isDefaultQuorum,
+  type KeyRead,
+  type ReadOptions,
+  type SuccessResult,
+  stampRead,
+} from './multi-master.js'
 import { OrderedRun } from './ordered-run.js'
+import { valueBytesIn } from './value-sizes.js'
 
 /**
  * How a command uses its keys in multi-master buckets:
@@ -69,7 +78,7 @@ export interface QuorumDeps {
   readonly runtime: Runtime
   readonly multiMaster: Pick<
     MultiMaster,
-    'clock' | 'canReplaceAll' | 'sharesStamps' | 'sharedStamp' | 'submitRead' | 'submitWrite'
+    'clock' | 'canReplaceAll' | 'sharesStamps' | 'sharedStamp' | 'submitRead' | 'readEach' | 'submitWrite'
   >
   readonly effects: Effects
   readonly observer: () => KeyObserver
@@ -117,7 +126,6 @@ export class QuorumRun extends OrderedRun {
   readonly #observer: KeyObserver
   /** Number of reads or writes in flight. */
   #pendingCount = 0
-  #readBytes = 0
   #retries = 0
   /** Keys whose writes were rejected, because concurrent writers have changed them or added too many siblings. */
   #refused: FetchedKey[] | undefined
@@ -188,10 +196,32 @@ export class QuorumRun extends OrderedRun {
 
   /** Reads these keys, or else all. */
   #read(options: ReadOptions, keys?: readonly FetchedKey[]): void {
-    this.#readBytes = 0
+    // A command on one key has no limit, so that the key can be read and replaced however many siblings it has.
+    if (this.fetched.next !== undefined && this.request.access === 'read' && options.isHeadOnly !== true) {
+      this.#readValues(options)
+      return
+    }
     if (keys !== undefined) for (const fetched of keys) this.#readKey(fetched, options)
     else for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) this.#readKey(each, options)
     if (this.#pendingCount === 0) this.#run()
+  }
+
+  #readValues(options: ReadOptions): void {
+    const all: FetchedKey[] = []
+    for (let each: FetchedKey | undefined = this.fetched; each; each = each.next) all.push(each)
+    const reads = all.map(({ bucket, key }): KeyRead => ({ bucket, key, options }))
+    const onFailure = (error: unknown): void => {
+      this.request.failed(error)
+      this.startNext()
+    }
+    this.#deps.multiMaster
+      .readEach(reads, readBytesMax + 1, () => this.deadlineMs)
+      .then((results) => {
+        if (results.reduce((sum, each) => sum + valueBytesIn(each), 0) > readBytesMax)
+          return onFailure(errorOf(tooLong))
+        for (const [i, each] of all.entries()) each.reset(results[i])
+        this.#run()
+      }, onFailure)
   }
 
   #readKey(fetched: FetchedKey, options: ReadOptions): void {
@@ -214,11 +244,6 @@ export class QuorumRun extends OrderedRun {
 
   #onRead(fetched: FetchedKey, result: KeyResult): void {
     if (result.status === 'error') this.#error = result
-    if (result.status === 'ok' && !this.hasOnlyHeads)
-      for (const { value } of result.values) this.#readBytes += value.length
-    // The read size limit exempts single-key commands, so that a key can be read and replaced however many siblings it
-    // has accumulated.
-    if (this.#readBytes > readBytesMax && this.fetched.next !== undefined) this.#error = tooLong
     fetched.reset(result.status === 'error' || this.#error !== undefined ? undefined : result)
     if (--this.#pendingCount > 0) return
     if (this.#error !== undefined) this.#end()

@@ -29,12 +29,10 @@ import { entryOf, type MultiMaster, valueBytesOf } from '../multi-master.js'
 
 export interface BucketIndexDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'buckets' | 'peers' | 'timeouts'>
-  readonly multiMaster: Pick<MultiMaster, 'clock' | 'read'>
+  readonly multiMaster: Pick<MultiMaster, 'clock' | 'readEach'>
   readonly bucketPages: Pick<BucketPages, 'next'>
 }
 
-/** Maximum number of concurrent quorum reads. It bounds memory, because value sizes are unknown in advance. */
-const concurrentReadsMax = 64
 const retryMs = 20
 const timeoutMsMin = 1000
 /** The sample of an empty index ends after this many pages, because few of the bucket's keys may have its prefix. */
@@ -93,23 +91,18 @@ export class BucketIndex implements LeaderlessIndex {
     const { multiMaster, localMember } = this.#deps
     const bucket = this.#bucket
     const options = mayMissWrites(bucket.replication) ? ({ widensTo: 'reachable' } as const) : { isPlain: true }
+    const reads = candidates.map((key) => ({ bucket, key: recordKeyOf(key), options }))
+    const results = await multiMaster.readEach(reads, pageBytesMax, () => localMember.runtime.nowMs() + this.#timeoutMs)
     const entries: Entry[] = []
     let bytes = 0
-    for (let at = 0; at < candidates.length; at += concurrentReadsMax) {
-      const keys = candidates.slice(at, at + concurrentReadsMax)
-      const deadlineMs = localMember.runtime.nowMs() + this.#timeoutMs
-      const results = await Promise.all(
-        keys.map((key) => multiMaster.read(bucket, recordKeyOf(key), options, deadlineMs)),
-      )
-      for (const [i, key] of keys.entries()) {
-        const entry = entryOf(key, results[i]!)
-        if (entry === undefined) continue
-        entries.push(entry)
-        bytes += valueBytesOf(entry)
-        if (bytes >= pageBytesMax) return { entries, last: key }
-      }
+    for (const [i, result] of results.entries()) {
+      const entry = entryOf(candidates[i]!, result)
+      if (entry === undefined) continue
+      entries.push(entry)
+      bytes += valueBytesOf(entry)
+      if (bytes >= pageBytesMax) return { entries, last: candidates[i] }
     }
-    return { entries, last }
+    return { entries, last: results.length < candidates.length ? candidates[results.length - 1] : last }
   }
 
   async sample(limit: number): Promise<Entry[]> {
