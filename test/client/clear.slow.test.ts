@@ -108,8 +108,9 @@ test('a clear that is aborted while the leaders work is uncertain', async () => 
 
 test('one SCAN reads one page of a multi-master bucket, also if no key matches', async () => {
   await fill('a:multi:', 30)
-  const [cursor] = (await redis('SCAN', '0', 'MATCH', 'a:multi:nobody*')) as Buffer[]
-  expect(String(cursor)).not.toBe('0')
+  const cursorOf = async (pattern: string) => String(((await redis('SCAN', '0', 'MATCH', pattern)) as Buffer[])[0])
+  expect(await cursorOf('a:multi:*nobody')).not.toBe('0')
+  expect(await cursorOf('a:multi:nobody*')).toBe('0')
 })
 
 test('DBSIZE does not share a count that began before a write of its client', async () => {

@@ -136,8 +136,11 @@ describe.each(deployments)('%s', (name, cluster, kind) => {
       kind.differs('transactions') ? 'a batch' : '5 arguments',
     )
     await expect(write('\0caskade\0{0}', '1', 'v', '0', '')).rejects.toThrow('invalid key')
-    // Any key of a multi-master bucket is a position in its listing.
-    if (!kind.differs('listingOrder'))
+    await expect(redis.call('CASKADE.SCAN', 'b', 'c', 'b', 1, 'forward', 'keys', 'ORDERED')).rejects.toThrow(
+      'invalid start key',
+    )
+    // In the order of its store, any key of a multi-master bucket is a position.
+    if (!kind.differs('wholeBucketOrder'))
       await expect(redis.call('CASKADE.SCAN', 'b', 'c', '\0', 1, 'forward', 'keys')).rejects.toThrow(
         'invalid start key: pass the last key of the previous page of this range',
       )

@@ -50,7 +50,7 @@ describe.skipIf(!hasChromium)('the admin page with buckets', () => {
     expect(problems).toEqual([])
   })
 
-  test('typing scans no multi-master bucket, and Enter searches it together with those nested in it', async () => {
+  test('typing lists a multi-master bucket in key order, together with those nested in it', async () => {
     const { url, putBucket, fill } = await start(multiMasterKind)
     await putBucket('user:locks:', { kind: 'strong' })
     const users = Array.from({ length: 70 }, (_, i) => `user:${i}`)
@@ -58,27 +58,18 @@ describe.skipIf(!hasChromium)('the admin page with buckets', () => {
     await fill(['user:locks:1'])
     const { page, problems } = await openPage(browser, `${url}/#/keys`)
     await card(page, 'Find keys').getByText('50 keys, and more').waitFor()
-    const listed: (string | null)[] = []
-    page.on('request', (request) => {
-      const { pathname, searchParams } = new URL(request.url())
-      if (pathname === '/api/v1/kv') listed.push(searchParams.get('prefix'))
-    })
+    const sorted = [...users, 'user:locks:1'].sort()
+    const links = card(page, 'Find keys').getByRole('link')
     const input = page.getByLabel('Prefix')
     await input.pressSequentially('user:1')
-    await found(page).toEqual(['user:1'])
+    await expect.poll(() => links.allTextContents()).toEqual(sorted.filter((key) => key.startsWith('user:1')))
     await input.fill('*1')
-    await found(page).toEqual([])
-    await page.getByText('Press Enter').waitFor()
-    await input.fill('user:locks:')
-    await found(page).toEqual(['user:locks:1'])
-    expect(listed).toEqual(['user:locks:'])
+    await expect.poll(() => links.allTextContents()).toEqual(sorted.filter((key) => key.endsWith('1')))
 
     await input.fill('user:')
-    await input.press('Enter')
-    await card(page, 'Find keys').getByText('50 keys, and more').waitFor()
-    const first = await card(page, 'Find keys').getByRole('link').allTextContents()
+    await expect.poll(() => links.allTextContents()).toEqual(sorted.slice(0, 50))
     await button(page, 'Next').click()
-    await found(page).toEqual([...users, 'user:locks:1'].filter((key) => !first.includes(key)).sort())
+    await found(page).toEqual(sorted.slice(50))
     expect(problems).toEqual([])
   })
 

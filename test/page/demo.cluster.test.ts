@@ -21,7 +21,6 @@ test.skipIf(!hasChromium).each(ciCases(bucketKinds, 0))(
 
     await page.getByRole('link', { name: 'change a key' }).click()
     await page.getByLabel('Prefix').fill('example:user:7')
-    if (kind.differs('listingOrder')) await page.keyboard.press('Enter')
     await card(page, 'Find keys').getByText('1 key', { exact: true }).waitFor()
     await card(page, 'Find keys').getByRole('link').click()
     await button(page, 'Edit').click()

@@ -280,7 +280,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
       const { page } = await openPage(browser, `${url}/#/keys`)
       const link = card(page, 'Find keys').getByRole('link', { name: 'z%ff' })
       await button(page, 'Next').waitFor()
-      if (!kind.differs('listingOrder') || (await link.count()) === 0) await button(page, 'Next').click()
+      await button(page, 'Next').click()
       await link.click()
       await page.getByText('id: 12345678901234567890').waitFor()
       await expectAccessible(page)
@@ -342,9 +342,8 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     const { page, problems } = await openPage(browser, `${url}/#/keys`)
     const list = async (query = '') => JSON.parse(await get(`../kv?prefix=user:&limit=1000${query}`))
     const { items, cursor } = await list()
-    const inNode: string[] = [...items, ...(await list(`&cursor=${cursor}`)).items].map(({ key }) => key)
-    const listed = kind.differs('listingOrder') ? inNode : users
-    expect(listed.toSorted()).toEqual(users)
+    const listed: string[] = [...items, ...(await list(`&cursor=${cursor}`)).items].map(({ key }) => key)
+    expect(listed).toEqual(users)
     const found = () =>
       expect.poll(() => card(page, 'Find keys').getByRole('link').allTextContents(), { timeout: 60_000 })
     const names = listed.filter((key) => key.endsWith(':name'))
@@ -356,7 +355,6 @@ describe.skipIf(!hasChromium)('the admin page', () => {
       ['user:*:name', names.slice(0, 50)],
     ] as const) {
       await page.getByLabel('Prefix').fill(text)
-      if (kind.differs('listingOrder')) await page.keyboard.press('Enter')
       await found().toEqual(keys)
     }
     await button(page, 'Next').click()

@@ -6,7 +6,7 @@ import { naiveCluster } from './clusters/naive-cluster.js'
 import { faultKinds } from './faults/all-faults.js'
 import { hasHotKey, withHotKey } from './loads/hot-key-load.js'
 import { withAlteredBuckets } from './plans/altering-policy.js'
-import { bucketIndexPlan } from './plans/bucket-index-plans.js'
+import { bucketIndexPlan, keyOrderPlan } from './plans/bucket-index-plans.js'
 import { changesPlan } from './plans/change-plans.js'
 import { clockPlan } from './plans/clock-plans.js'
 import { hasCollections, withCollections } from './plans/collection-plans.js'
@@ -42,6 +42,7 @@ const ownPlans = {
   expiry: expiryPlan,
   order: orderPlan,
   'bucket-indexes': bucketIndexPlan,
+  'key-order': keyOrderPlan,
 }
 export const ownPlanNames = Object.keys(ownPlans) as (keyof typeof ownPlans)[]
 

@@ -25,6 +25,7 @@ import { ExpiryLoad } from './loads/expiry-load.js'
 import { HistoryLoad } from './loads/history-load.js'
 import { HotKeyLoad } from './loads/hot-key-load.js'
 import { IndexLoad } from './loads/index-load.js'
+import { KeyOrderLoad } from './loads/key-order-load.js'
 import { ListingLoad } from './loads/listing-load.js'
 import { NestingLoad } from './loads/nesting-load.js'
 import { OperationLog } from './loads/operation-log.js'
@@ -110,6 +111,7 @@ class SimulationRun {
   #expiries: ExpiryLoad | undefined
   #nesting: NestingLoad | undefined
   #bucketIndexes: BucketIndexLoad | undefined
+  #keyOrder: KeyOrderLoad | undefined
   #changes: ChangeLoad | undefined
   #clocks: ClockLoad | undefined
   /** The first violation of each broken rule. */
@@ -192,6 +194,7 @@ class SimulationRun {
     world.requestMessages = 0
     const clients = this.#startClients(plan.operations)
     if (plan.hasBucketIndexes) this.#bucketIndexes = new BucketIndexLoad(world, plan)
+    else if (plan.hasKeyOrder) this.#keyOrder = new KeyOrderLoad(world, plan)
     else if (plan.order) this.#order = new OrderLoad(world, plan)
     else this.#conditions = plan.conditions && new ConditionLoad(world, plan)
     this.#expiries = plan.conditions?.hasExpiryChanges ? new ExpiryLoad(world, plan) : undefined
@@ -229,6 +232,7 @@ class SimulationRun {
     this.#expiries?.stop()
     this.#nesting?.stop()
     this.#bucketIndexes?.stop()
+    this.#keyOrder?.stop()
     this.#clocks?.stop()
     // Changes that administrators repeat until they are made hold up those that the nodes make.
     await world.run(world.nowMs + phaseMs, () => done() && world.openChanges === 0)
@@ -255,6 +259,7 @@ class SimulationRun {
     if (this.#expiries !== undefined) world.failures.push(...(await this.#expiries.check()))
     if (this.#nesting !== undefined) world.failures.push(...(await this.#nesting.check()))
     if (this.#bucketIndexes !== undefined) world.failures.push(...(await this.#bucketIndexes.check()))
+    if (this.#keyOrder !== undefined) world.failures.push(...(await this.#keyOrder.check()))
     const probes = await this.#phase('probe')
     // A new bucket makes the nodes drop their hash trees.
     world.failures.push(...this.#wrongTrees())
@@ -451,6 +456,7 @@ class SimulationRun {
           this.#order?.counts.answered ??
           this.#conditions?.requests ??
           this.#bucketIndexes?.counts.written ??
+          this.#keyOrder?.counts.written ??
           history.operations.length,
         requestMessages: this.#requestMessages,
         ...counts,
@@ -467,6 +473,7 @@ class SimulationRun {
         ...(this.#expiries && prefixed('expiries', this.#expiries.counts)),
         ...(this.#nesting && prefixed('nesting', this.#nesting.counts)),
         ...(this.#bucketIndexes && prefixed('bucketIndexes', this.#bucketIndexes.counts)),
+        ...(this.#keyOrder && prefixed('keyOrder', this.#keyOrder.counts)),
         ...(this.#changes && prefixed('changes', this.#changes.counts)),
         ...(this.#clocks && prefixed('clocks', this.#clocks.counts)),
         ...prefixed('path', world.paths.counts),

@@ -46,11 +46,9 @@ async function request(method: string, path: string, body?: string, signal?: Abo
       'Nothing was changed: another client has written or deleted this key in the meantime. Reload it first.',
     )
   const message = `The node answered: ${error?.message ?? response.statusText}.`
-  if (error?.code === 'CASKADE_BAD_REQUEST') throw new BadRequestError(message)
   throw error?.code === 'CASKADE_NOT_FOUND' ? new NotFoundError(message) : new Error(message)
 }
 
-export class BadRequestError extends Error {}
 class ConflictError extends Error {}
 class NotFoundError extends Error {}
 
@@ -72,21 +70,19 @@ export const listBuckets = async (): Promise<BucketResponse[]> =>
   (await (await request('GET', 'api/v1/buckets')).json()).buckets
 
 /** Finds a key's bucket in the result of `listBuckets`, in which the longest of its prefixes sorts last. */
-export const bucketOf = (buckets: readonly BucketResponse[], key: string): BucketResponse | undefined =>
+const bucketOf = (buckets: readonly BucketResponse[], key: string): BucketResponse | undefined =>
   buckets.findLast(({ prefix }) => latin1Of(key).startsWith(latin1Of(encodeURIComponent(prefix))))
 
 export async function listKeys(
   prefix: string,
   limit: number,
   after?: string,
-  slots?: string,
 ): Promise<{ keys: string[]; cursor?: string }> {
   const query = new URLSearchParams({
     values: 'false',
     limit: String(limit),
     ...(prefix && { prefix }),
     ...(after && { cursor: after }),
-    ...(slots && { slots }),
   })
   const { items, cursor } = await (await request('GET', `api/v1/kv?${query}`)).json()
   return { keys: items.map(({ key }: { key: string }) => keyOf(key)), cursor }

@@ -12,7 +12,7 @@ import {
   Session,
   type StoredRecord,
 } from '@caskade/client'
-import { clientOptionNames, defaultTimeoutMs, isUnordered, refuseUnknown } from '@caskade/client/internal'
+import { clientOptionNames, defaultTimeoutMs, refuseUnknown } from '@caskade/client/internal'
 import {
   checkOptionsObject,
   expiryAfter,
@@ -364,7 +364,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
       ...encodeRange(range),
       reverse,
       limit,
-      unordered: unordered ?? isUnordered(range, reverse),
+      unordered,
       keysOnly,
     }
     const pages = () => this.#client.pages(options, this.#call)
@@ -389,7 +389,7 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
     if (!('since' in options))
       return this.#changes(this.#client.watch(encodeKey(prefix), call, { multiMaster: options.multiMaster }))
     const records = (prefix: Uint8Array, atMajority: boolean) =>
-      listed(this.#client.pages({ prefix, atMajority }, call))
+      listed(this.#client.pages({ prefix, atMajority, unordered: true }, call))
     return changeStream(this.rawHistory, records, this.#decoder, { ...options, signal }, (record) =>
       this.#entry(record),
     )

@@ -95,15 +95,14 @@ export interface ScanOptions extends KeyRange {
    */
   reverse?: boolean
   /**
-   * Maximum number of records to return. With a bound, a prefix or `reverse`, they are the first in key order also in a
-   * multi-master bucket, which the nodes scan to find them. Otherwise the keys of such a bucket are in no order.
+   * Maximum number of records to return.
    * @default Infinity
    */
   limit?: number
   /**
-   * Accepts any `limit` keys of a multi-master bucket, so that the scan ends once it has found them. It changes nothing
-   * for strong keys and embedded stores.
-   * @default false if there is a bound, a prefix or `reverse`
+   * Lets a whole multi-master bucket come in any order, which is faster. It changes nothing for strong keys and
+   * embedded stores.
+   * @default false
    */
   unordered?: boolean | undefined
 }
@@ -256,7 +255,7 @@ export type HistoryState =
  * The results of a range read, in key order. Iterate with `for await`, or call `toArray`.
  *
  * Each iteration runs the read again, and sees the database as of the iteration's start. With a server, it may also see
- * concurrent writes. Bitcask stores and multi-master buckets return their keys unordered.
+ * concurrent writes. Bitcask stores return their keys unordered.
  */
 export interface Results<T> extends AsyncIterable<T> {
   /** Reads all results into an array. */

@@ -282,8 +282,6 @@ export class Client implements AsyncDisposable {
   /**
    * Scans a key range, and yields its records in pages of up to 1,000 records or about 1 MiB. The bounds are bytes. The
    * scan is not a snapshot: it can see writes that are made between two pages. `timeoutMs` applies to each page.
-   *
-   * The keys of a multi-master bucket are in key order only with a `limit`, and a bound, a prefix or `reverse`.
    * @throws `TypeError` or `RangeError` if a bound or an option is invalid.
    * @throws `CASKADE_UNAVAILABLE` if no node can serve the request within `timeoutMs`.
    * @throws `CASKADE_FORBIDDEN` if the user lacks permission.
@@ -335,7 +333,7 @@ export class Client implements AsyncDisposable {
     if (isStandalone || bounds[1] === '')
       reply ??= await this.#request(['CASKADE.CLEAR', ...bounds], isStandalone ? 'write' : 'read', call)
     if (reply === 1) return
-    for await (const records of this.pages({ ...range, keysOnly: true }, call))
+    for await (const records of this.pages({ ...range, keysOnly: true, unordered: true }, call))
       await Promise.all(records.map(({ key }) => this.write([{ type: 'delete', key }], call)))
   }
 

@@ -22,6 +22,8 @@ interface Hello {
   readonly hasMultiMaster?: boolean
   /** Whether it has such buckets, and all nodes know the level `head`. */
   readonly readsHeads?: boolean
+  /** Whether all nodes take `ORDERED` and `UNORDERED` in CASKADE.SCAN. */
+  readonly ordersKeys?: boolean
 }
 
 /** Interval between topology refreshes while requests are pending. */

@@ -2,7 +2,6 @@
 // it.
 
 export { clientOptionNames, defaultTimeoutMs, refuseUnknown } from './options.js'
-export { isUnordered } from './range-scan.js'
 export * from './resp-client.js'
 export * from './resp-reader.js'
 export * from './target-socket.js'

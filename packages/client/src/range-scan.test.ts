@@ -44,7 +44,7 @@ async function scan(
 const [a, z] = [Buffer.from('a'), Buffer.from('z')]
 
 test.each<[PageOptions, string]>([
-  [{ limit: 2 }, '+ - - 2 forward values'],
+  [{ limit: 2, unordered: true }, '+ - - 2 forward values'],
   [{ limit: 1.5, gte: a, unordered: true, keysOnly: true, atMajority: true }, 'a - - 2 forward keys MAJORITY'],
 ])('%j takes any keys, and ends at its limit', async (options, command) => {
   expect(await scan(options, { [command]: 'c* b* d* >' })).toEqual(['c* b*'])
@@ -64,14 +64,14 @@ test('strong keys need no selection, and an empty page causes one only where the
   expect(await scan({ gte: a, limit: 3 }, { 'a - - 3 forward values': '' })).toEqual([])
 })
 
-test.each(['prefix', 'gt', 'gte', 'lt', 'lte'])('an undefined %s asks for key order', async (name) => {
+test('a limit alone asks for key order', async () => {
   const replies = {
     '+ - - 1 forward values': '>',
     '+ - - 1 forward values STRONG': '',
     '@0 + - - 1 forward values MULTIMASTER 1010 - -': 'c*',
     '@4096 + - - 1 forward values MULTIMASTER 0101 - -': 'b*',
   }
-  expect(await scan({ [name]: undefined, limit: 1 }, replies)).toEqual(['b*'])
+  expect(await scan({ limit: 1 }, replies)).toEqual(['b*'])
 })
 
 test('from the first multi-master key on, each leader scans its partitions below the last key kept so far', async () => {
@@ -107,4 +107,39 @@ test('without known leaders, one node sends all keys, and an error ends the scan
   const down = new CaskadeError('CASKADE_UNAVAILABLE', 'down')
   await expect(scan({ gte: a, limit: 1 }, repliesWith(down), { owners: [[1]] })).rejects.toBe(down)
   await expect(scan({ gte: a, limit: 1 }, { 'a - - 1 forward values': down })).rejects.toBe(down)
+})
+
+const ordering = { ...cluster, ordersKeys: true }
+const building = new CaskadeError('CASKADE_INDEX_NOT_READY', 'try again later')
+
+test.each<[PageOptions, string]>([
+  [{}, '1000 forward values ORDERED'],
+  [{ limit: 5, reverse: true }, '5 reverse values ORDERED'],
+  [{ unordered: true, atMajority: true }, '1000 forward values MAJORITY UNORDERED'],
+])('with %j, nodes that order keys do all the work', async (options, rest) => {
+  const replies = { [`+ - - ${rest}`]: '>', [`+ - next ${rest}`]: 'b* c' }
+  expect(await scan(options, replies, ordering)).toEqual(['b* c'])
+})
+
+test('while the nodes build their key indexes, the client selects the remaining keys', async () => {
+  const replies = {
+    '+ - - 1000 forward values UNORDERED': 'b* >',
+    '+ - next 1000 forward values UNORDERED': building,
+    'b+ - - 1000 forward values STRONG': 'd',
+    '@0 b+ - - 1000 forward values MULTIMASTER 1010 - -': 'e* c*',
+    '@4096 b+ - - 1000 forward values MULTIMASTER 0101 - -': '',
+  }
+  expect(await scan({ unordered: true }, replies, ordering)).toEqual(['b*', 'c* d e*'])
+})
+
+test('a scan without a limit asks the nodes again after 10,000 selected keys', async () => {
+  const keys = Array.from({ length: 10_000 }, (_, i) => `k${10_000 + i}`)
+  const replies = {
+    '+ - - 1000 forward values ORDERED': building,
+    '+ - - 1000 forward values STRONG': '',
+    '@0 + - - 1000 forward values MULTIMASTER 1 - -': keys.toReversed().join(' '),
+    'k19999+ - - 1000 forward values ORDERED': 'z',
+  }
+  const pages = await scan({}, replies, { ...ordering, owners: [[1]] })
+  expect([pages.length, pages.join(' ')]).toEqual([11, [...keys, 'z'].join(' ')])
 })

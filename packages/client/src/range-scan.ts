@@ -24,9 +24,8 @@ export interface PageOptions extends Omit<ScanOptions, 'after' | 'onDamage'> {
    */
   readonly atMajority?: boolean | undefined
   /**
-   * With `limit`, accepts any keys of a multi-master bucket instead of the first ones, which take a scan of the whole
-   * bucket to find.
-   * @default false if there is a bound, a prefix or `reverse`
+   * Lets a whole multi-master bucket come in any order, which is faster.
+   * @default false
    */
   readonly unordered?: boolean | undefined
 }
@@ -48,7 +47,8 @@ interface Pass {
 }
 
 const pageRecordsMax = 1000
-const boundNames = ['prefix', 'gt', 'gte', 'lt', 'lte'] as const
+/** A scan without a limit selects this many records at a time. */
+const selectedMax = 10_000
 const zeroByte = Buffer.of(0)
 
 /** Converts a range to the `gte` and `lt` arguments of a command. Returns `undefined` if the range is empty. */
@@ -58,16 +58,11 @@ export function boundsOf(range: KeyRange): Argument[] | undefined {
   return interval && [interval.lower, interval.upper ?? '']
 }
 
-/** The default of `unordered`. A bound counts even if it is `undefined`, as it is for the first page of a loop. */
-export const isUnordered = (range: object, reverse: boolean | undefined): boolean =>
-  reverse !== true && !boundNames.some((name) => name in range)
-
 /**
  * Runs one call of `Client.pages`.
  *
- * Nodes list multi-master keys in hash order, at the position of their bucket's prefix. A scan that needs key order
- * therefore passes pages on until it meets such a bucket, and then selects the first of the remaining keys. See
- * docs/internals/cluster/range-jobs.md#limited-ranges.
+ * Nodes without key indexes cannot list multi-master keys in order. The scan then passes pages on until it meets such a
+ * bucket, and selects the first of the remaining keys itself. See docs/internals/cluster/range-jobs.md#without-the-key-index.
  */
 export class RangeScan {
   readonly #map: ClusterMap
@@ -86,31 +81,40 @@ export class RangeScan {
 
   async *pages(): AsyncGenerator<StoredRecord[], undefined> {
     const options = this.#options
-    const { reverse = false } = options
+    const { reverse = false, unordered = false } = options
     let limit = Math.ceil(options.limit ?? Number.POSITIVE_INFINITY)
-    const needsOrder = Number.isFinite(limit) && !(options.unordered ?? isUnordered(options, reverse))
-    const pages = this.#pass({ range: options, reverse, limit })
-    if (!needsOrder) {
-      for await (const { records } of pages) yield records
+    // Before protocol 12, each page in key order takes a scan of the bucket, which a whole listing cannot afford.
+    if (!this.#map.hello.ordersKeys && !reverse && (unordered || !Number.isFinite(limit))) {
+      for await (const { records } of this.#pass({ range: options, limit })) yield records
       return
     }
     let rest: KeyRange = options
-    for (let isInOrder = true; isInOrder;) {
-      const next = await pages.next().catch(ignoreRefusal)
-      if (next === undefined) break
-      if (next.done) return
-      const { records, isLast } = next.value
-      const firstUnordered = records.findIndex(({ context }) => context !== undefined)
-      if (firstUnordered >= 0) records.length = firstUnordered
-      // An empty page may be the start of a bucket in which few keys match. All nodes together scan that sooner.
-      isInOrder = firstUnordered < 0 && (records.length > 0 || isLast || !this.#map.hello.hasMultiMaster)
-      if (records.length === 0) continue
+    const passed = (records: StoredRecord[]): StoredRecord[] => {
       rest = { ...options, [reverse ? 'lt' : 'gt']: records.at(-1)!.key }
       limit -= records.length
-      yield records
+      return records
     }
-    const first = await this.#select(rest, limit, reverse)
-    for (let at = 0; at < first.length; at += pageRecordsMax) yield first.slice(at, at + pageRecordsMax)
+    while (limit > 0) {
+      const { ordersKeys, hasMultiMaster } = this.#map.hello
+      // After the first records, the rest must keep their order.
+      const order = unordered && rest === options ? 'UNORDERED' : 'ORDERED'
+      const pages = this.#pass({ range: rest, reverse, limit, selection: () => (ordersKeys ? [order] : []) })
+      for (let isInOrder = true; isInOrder;) {
+        const next = await pages.next().catch(ignoreRefusal)
+        if (next === undefined) break
+        if (next.done) return
+        const { records, isLast } = next.value
+        const firstUnordered = ordersKeys ? -1 : records.findIndex(({ context }) => context !== undefined)
+        if (firstUnordered >= 0) records.length = firstUnordered
+        // An empty page may be the start of a bucket in which few keys match. All nodes together scan that sooner.
+        isInOrder = firstUnordered < 0 && (records.length > 0 || isLast || ordersKeys || !hasMultiMaster)
+        if (records.length > 0) yield passed(records)
+      }
+      const count = Number.isFinite(limit) ? limit : selectedMax
+      const first = await this.#select(rest, count, reverse)
+      for (let at = 0; at < first.length; at += pageRecordsMax) yield passed(first.slice(at, at + pageRecordsMax))
+      if (first.length < count) return
+    }
   }
 
   /** Returns the first `limit` records of a range that has multi-master keys. */
@@ -171,7 +175,7 @@ export class RangeScan {
   }
 }
 
-/** Nodes refuse to list a multi-master bucket in reverse. */
+/** Nodes refuse a key order while they build their key indexes, and before protocol 12 a reverse one. */
 function ignoreRefusal(error: unknown): undefined {
-  if (!hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
+  if (!hasCode(error, 'CASKADE_INDEX_NOT_READY') && !hasCode(error, 'CASKADE_WRONG_BUCKET_KIND')) throw error
 }

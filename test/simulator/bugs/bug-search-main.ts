@@ -1,6 +1,6 @@
 // Program of a child process that has a deliberate bug. It runs seeds until a violation matches, and prints the seed.
 import { caskadeCluster } from '../clusters/caskade-cluster.js'
-import { bucketIndexPlan } from '../plans/bucket-index-plans.js'
+import { bucketIndexPlan, keyOrderPlan } from '../plans/bucket-index-plans.js'
 import { changesPlan } from '../plans/change-plans.js'
 import { clockPlan } from '../plans/clock-plans.js'
 import { plans as collectionPlans } from '../plans/collection-plans.js'
@@ -20,6 +20,7 @@ const plans = {
   clockPlan,
   conditionPlan,
   expiryPlan,
+  keyOrderPlan,
   nestingPlan,
   orderPlan,
   powerPlan,

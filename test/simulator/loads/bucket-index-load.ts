@@ -1,16 +1,16 @@
 import type { CatalogIndex, IndexQuery } from '@caskade/engine'
 import type { SeededRandom } from '@caskade/engine/testing'
-import type { RequestError, Router } from '@caskade/server/simulated'
+import type { Router } from '@caskade/server/simulated'
 import { conditionsBeginMs } from '../plans/condition-plans.js'
 import type { Plan } from '../plans/plan.js'
 import { ModelDisk } from '../world/disk.js'
 import { randomStream } from '../world/random-stream.js'
-import type { SimulatedNode } from '../world/simulated-node.js'
 import type { World } from '../world/world.js'
 import { wrongBucketEntry } from './bucket-entries.js'
 import { requester } from './condition-load.js'
 import { textOf } from './index-commands.js'
 import { valuesOf } from './index-model.js'
+import { ServerCalls } from './server-calls.js'
 
 interface Document {
   readonly key: string
@@ -26,7 +26,6 @@ interface Document {
 /** The first one is never dropped. */
 const definitions = [['color'], ['color', 'tags'], ['tags']]
 const words = ['a', 'b', 'c', 'd']
-const refusals = /UNAVAILABLE|OVERLOADED|DISK_FULL|READ_ONLY|CORRUPTION|UNKNOWN_INDEX|INDEX_NOT_READY/
 
 /**
  * Clients write documents to multi-master buckets and query them, while an administrator creates and drops indexes. Each
@@ -38,20 +37,20 @@ export class BucketIndexLoad {
   readonly #random: SeededRandom
   readonly #prefixes: readonly string[]
   readonly #documents = new Map<string, Document>()
-  readonly #violations: string[] = []
-  #isStopped = false
+  readonly #calls: ServerCalls
 
   constructor(world: World, { seed, conditions }: Plan) {
     this.#world = world
     this.#random = randomStream(seed, 'bucket indexes')
+    this.#calls = new ServerCalls(world, this.#random)
     this.#prefixes = conditions!.buckets.map(({ name }) => `${name}:`)
     // Clients do not wait for their answers, so that they go on during faults.
-    world.at(conditionsBeginMs / 2, () => void this.#repeat(40, () => void this.#write(this.#pickDocument())))
+    world.at(conditionsBeginMs / 2, () => void this.#calls.repeat(40, () => void this.#write(this.#pickDocument())))
     world.at(conditionsBeginMs, () => {
-      void this.#repeat(500, () => this.#administer())
-      void this.#repeat(60, () => void this.#findOwnWrite())
-      void this.#repeat(400, () => void this.#compare(this.#indexes))
-      void this.#repeat(100, () => this.#checkEntries(false))
+      void this.#calls.repeat(500, () => this.#administer())
+      void this.#calls.repeat(60, () => void this.#findOwnWrite())
+      void this.#calls.repeat(400, () => void this.#compare(this.#indexes))
+      void this.#calls.repeat(100, () => this.#checkEntries(false))
     })
   }
 
@@ -60,7 +59,7 @@ export class BucketIndexLoad {
   }
 
   stop(): void {
-    this.#isStopped = true
+    this.#calls.isStopped = true
   }
 
   /** Call it after the cluster has recovered. */
@@ -70,31 +69,21 @@ export class BucketIndexLoad {
       this.#indexes.every(({ building }) => building === undefined) &&
       world.nodes.every(({ process }) => process?.node?.indexes.build.hasWork !== true)
     await world.run(world.nowMs + 60_000, isBuilt)
-    if (!isBuilt()) return [...this.#violations, 'after the faults, an index is not built']
+    if (!isBuilt()) return [...this.#calls.violations, 'after the faults, an index is not built']
     let isDone = false
     world.after(0, async () => {
       for (const index of this.#indexes) {
         const { queries } = this.counts
         // The first query may find corrupt entries.
         for (let tries = 0; tries < 3 && this.counts.queries === queries; tries++) await this.#compare([index])
-        if (this.counts.queries === queries) this.#violations.push(`after the faults, a query of ${index.name} fails`)
+        if (this.counts.queries === queries)
+          this.#calls.violations.push(`after the faults, a query of ${index.name} fails`)
       }
       isDone = true
     })
     await world.run(world.nowMs + 300_000, () => isDone && isBuilt())
     this.#checkEntries(true)
-    return this.#violations.slice(0, 5)
-  }
-
-  async #repeat(pauseMs: number, action: () => unknown): Promise<void> {
-    while (!this.#isStopped) {
-      await action()
-      await this.#sleep(2 * pauseMs * this.#random.next())
-    }
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#world.after(ms, resolve))
+    return this.#calls.violations.slice(0, 5)
   }
 
   /** A write with an unknown outcome leaves its key unchecked, so new keys keep coming. */
@@ -109,7 +98,7 @@ export class BucketIndexLoad {
 
   async #write(document: Document): Promise<void> {
     const random = this.#random
-    const node = this.#pickNode()
+    const node = this.#calls.pickNode()
     if (node === undefined) return
     const tags = Array.from({ length: random.below(3) }, () => random.pick(words))
     const value = JSON.stringify({ tags, ...(random.chance(0.9) && { color: random.pick(words) }) })
@@ -124,7 +113,7 @@ export class BucketIndexLoad {
     }
     document.expiries.push(expiresAt)
     document.open++
-    const result = await this.#request(node, `${type} ${key} ${value} ${expiresAt}`, (router) =>
+    const result = await this.#calls.request(node, `${type} ${key} ${value} ${expiresAt}`, (router) =>
       router.write(operation, {}, { ...requester, context, setContext }).then(() => true),
     )
     document.changedAtMs = this.#world.nowMs
@@ -144,20 +133,20 @@ export class BucketIndexLoad {
     const ttlMs = this.#random.pick([0, 50_000])
     const write = (type: 'put' | 'delete') => {
       const operation = { type, key, value: Buffer.from(JSON.stringify({ color })), tag: 0, expiresAt: 0, ttlMs }
-      return this.#request(this.#pickNode(), `${type} ${key}`, (router) =>
+      return this.#calls.request(this.#calls.pickNode(), `${type} ${key}`, (router) =>
         router.write({ ...operation, conditions: [] }, {}, requester).then(() => true),
       )
     }
     if ((await write('put')) === undefined) return
     const beganAtMs = world.nowMs
-    const isMissed = await this.#request(this.#pickNode(), `query ${name} ${color}`, async (router) => {
+    const isMissed = await this.#calls.request(this.#calls.pickNode(), `query ${name} ${color}`, async (router) => {
       const { entries, cursor } = await router.indexes.query(name, { eq: [color] })
       if (entries.length > 0 || cursor !== undefined) return false
       // A wrong clock may have expired the record.
       return ttlMs === 0 || (await router.read(key, { consistency: 'all' }, requester)) !== undefined
     })
     if (isMissed && !world.mayHaveMissedWrites(beganAtMs, world.nowMs))
-      this.#violations.push(`a query of ${name} at ${beganAtMs} misses the acknowledged write of ${key}`)
+      this.#calls.violations.push(`a query of ${name} at ${beganAtMs} misses the acknowledged write of ${key}`)
     await write('delete')
   }
 
@@ -168,12 +157,12 @@ export class BucketIndexLoad {
     const paths = lacking === undefined ? random.pick(definitions.slice(1)) : definitions[0]!
     const name = [bucket.slice(0, -1), ...paths].join('-')
     const isThere = this.#indexes.some((index) => index.name === name)
-    await this.#request(this.#pickNode(), `${isThere ? 'drop' : 'create'} ${name}`, ({ indexes }) =>
+    await this.#calls.request(this.#calls.pickNode(), `${isThere ? 'drop' : 'create'} ${name}`, ({ indexes }) =>
       isThere ? indexes.drop(name) : indexes.create(name, { prefix: `${bucket}doc`, paths }),
     )
     // The first query of a new index meets the most unfinished builds.
     const created = () => this.#indexes.filter((index) => index.name === name)
-    for (let polls = 0; polls < 100 && created()[0]?.building !== undefined; polls++) await this.#sleep(10)
+    for (let polls = 0; polls < 100 && created()[0]?.building !== undefined; polls++) await this.#calls.sleep(10)
     await this.#compare(created())
   }
 
@@ -187,33 +176,37 @@ export class BucketIndexLoad {
     const beganAtMs = world.nowMs
     const matches = (value: string): string[] =>
       valuesOf(index, value).flatMap((values) => (values[0]! >= gte && values[0]! <= lte ? value : []))
-    await this.#request(this.#pickNode(), `query ${index.name} ${JSON.stringify(query)}`, async (router) => {
-      const { clock } = router.clusterParts!.multiMaster
-      const fromMs = clock.now()
-      const found = await pagesOf(router, index, query)
-      const listed = new Map<string, string>()
-      const range = { database: 0, prefix: Buffer.from(index.prefix), limit: 1000 }
-      await router.visit(range, ({ key, value }) => listed.set(textOf(key), textOf(value)).size > 0)
-      this.counts.queries++
-      for (const document of [...this.#documents.values()].filter(({ key }) => key.startsWith(index.prefix))) {
-        const { key, expiries } = document
-        const isSteady = (): boolean =>
-          document.open === 0 &&
-          document.changedAtMs < beganAtMs &&
-          !world.mayHaveMissedWrites(beganAtMs, world.nowMs) &&
-          expiries.every((each) => each < fromMs || each > clock.now())
-        if (!isSteady()) continue
-        this.counts.compared++
-        const got = `${found.get(key) ?? []}`
-        if (got === `${matches(listed.get(key) ?? '')}`) continue
-        // A listing expires records by the clocks of the replicas.
-        const read = await router.read(Buffer.from(key), { consistency: 'all' }, requester)
-        if (isSteady() && got !== `${matches(read ? textOf(read.value) : '')}`)
-          this.#violations.push(
-            `a query of ${index.name} at ${beganAtMs} gives [${got}] for ${key}, and a listing ${listed.get(key)}`,
-          )
-      }
-    })
+    await this.#calls.request(
+      this.#calls.pickNode(),
+      `query ${index.name} ${JSON.stringify(query)}`,
+      async (router) => {
+        const { clock } = router.clusterParts!.multiMaster
+        const fromMs = clock.now()
+        const found = await pagesOf(router, index, query)
+        const listed = new Map<string, string>()
+        const range = { database: 0, prefix: Buffer.from(index.prefix), limit: 1000 }
+        await router.visit(range, ({ key, value }) => listed.set(textOf(key), textOf(value)).size > 0)
+        this.counts.queries++
+        for (const document of [...this.#documents.values()].filter(({ key }) => key.startsWith(index.prefix))) {
+          const { key, expiries } = document
+          const isSteady = (): boolean =>
+            document.open === 0 &&
+            document.changedAtMs < beganAtMs &&
+            !world.mayHaveMissedWrites(beganAtMs, world.nowMs) &&
+            expiries.every((each) => each < fromMs || each > clock.now())
+          if (!isSteady()) continue
+          this.counts.compared++
+          const got = `${found.get(key) ?? []}`
+          if (got === `${matches(listed.get(key) ?? '')}`) continue
+          // A listing expires records by the clocks of the replicas.
+          const read = await router.read(Buffer.from(key), { consistency: 'all' }, requester)
+          if (isSteady() && got !== `${matches(read ? textOf(read.value) : '')}`)
+            this.#calls.violations.push(
+              `a query of ${index.name} at ${beganAtMs} gives [${got}] for ${key}, and a listing ${listed.get(key)}`,
+            )
+        }
+      },
+    )
   }
 
   #checkEntries(isFinal: boolean): void {
@@ -223,33 +216,8 @@ export class BucketIndexLoad {
       if (node.indexes.build.hasWork) this.counts.building++
       const indexes = process!.topology!.catalog?.value.indexes ?? []
       const wrong = wrongBucketEntry(disk.store, node.local.indexes.all, indexes, isFinal)
-      if (wrong !== undefined) this.#violations.push(`at ${this.#world.nowMs}, node ${index} ${wrong}`)
+      if (wrong !== undefined) this.#calls.violations.push(`at ${this.#world.nowMs}, node ${index} ${wrong}`)
     }
-  }
-
-  #pickNode(): SimulatedNode | undefined {
-    const serving = this.#world.nodes.filter(
-      ({ process }) => process?.server?.router.localMember?.buckets !== undefined,
-    )
-    return serving.length === 0 ? undefined : this.#random.pick(serving)
-  }
-
-  /** Resolves to `undefined` if the request fails, or its node does. */
-  #request<T>(
-    node: SimulatedNode | undefined,
-    what: string,
-    run: (router: Router) => Promise<T>,
-  ): Promise<T | undefined> {
-    const world = this.#world
-    if (node === undefined) return Promise.resolve(undefined)
-    return new Promise((resolve) =>
-      node.process!.server!.use(run, (result, error?: RequestError) => {
-        world.trace.log(world.nowMs, `node ${node.index}: ${what}: ${error ?? result}`)
-        if (error !== undefined && error.code !== 'CASKADE_UNCERTAIN' && !refusals.test(error.code))
-          this.#violations.push(`unexpected error of ${what}: ${error.stack}`)
-        resolve(result)
-      }),
-    )
   }
 }
 

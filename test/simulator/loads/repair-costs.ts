@@ -10,13 +10,14 @@ const hotRecords = 500
  * only the leaves of writes that are under way during a comparison, for which as much again is allowed.
  */
 export function recordsScanned(
-  { faults, operations, hasNesting, hasBucketIndexes, changes, conditions }: Plan,
+  { faults, operations, hasNesting, hasBucketIndexes, hasKeyOrder, changes, conditions }: Plan,
   { nodes }: World,
 ): string[] {
   if (
     faults.length > 0 ||
     hasNesting ||
     hasBucketIndexes ||
+    hasKeyOrder ||
     conditions?.hasExpiryChanges ||
     changes !== undefined ||
     operations.some(({ kind, expiresInMs }) => kind === 'delete' || expiresInMs > 0)

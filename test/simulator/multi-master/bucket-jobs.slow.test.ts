@@ -65,20 +65,23 @@ test('the work of the busiest node for a count and a clear of a bucket falls wit
 })
 
 test.each([{ n: 1, r: 1, w: 1 }, { n: 3, r: 1, w: 3 }, { n: 3, r: 3, w: 1 }, { rule: 'siblings' }])(
-  'count, listing and clear of %o read no key on which the owners agree',
+  'count, listing and clear of a whole bucket with %o read no key on which the owners agree',
   async (settings) => {
     const keys = bucketKeys(300)
     const deployment = await filled(1, 4, [...keys, '{1}a', '{2}z'], settings)
     const reads = spyOnReads(deployment)
     expect(await count(deployment)).toBe(302)
+    expect(await listed(deployment, { order: 'any' })).toEqual(withValue([...keys, '{1}a', '{2}z']))
+    expect(reads()).toBeLessThan(5)
     expect(await deployment.use((router) => router.count({ database: 0, prefix: Buffer.from('m:{1') }))).toBe(111)
-    expect(await listed(deployment)).toEqual(withValue([...keys, '{1}a', '{2}z']))
     await deployment.use((router) => router.deletePrefix(Buffer.from('m:{1'), {}, {}))
     await deployment.advance(500)
-    expect(await listed(deployment, { prefix: Buffer.from('m:') })).toEqual(
+    const before = reads()
+    expect(await listed(deployment, { prefix: Buffer.from('m:'), order: 'any' })).toEqual(
       withValue(keys.filter((key) => !key.startsWith('m:{1'))),
     )
-    expect(reads()).toBeLessThan(5)
+    await deployment.use((router) => router.deletePrefix(Buffer.from('m:'), {}, {}))
+    expect([reads() - before < 5, await count(deployment)]).toEqual([true, 2])
   },
 )
 

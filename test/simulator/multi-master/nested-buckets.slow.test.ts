@@ -50,7 +50,7 @@ test('listings, counts and clears treat each key once, by its own bucket', async
   const stems = ['a', 'la', 'lc', 'lcs', 'lcz', 'lz', 'm', 'z']
   const keys = stems.flatMap((stem) => keysUnder(stem, 7))
   await write(deployment, keys)
-  const bucketOrder = (await listed(deployment)).map((key) =>
+  const bucketOrder = (await listed(deployment, '', { order: 'any' })).map((key) =>
     key
       .replace(/^\{(\w+).*/, '$1')
       .replace(/^z$/, 'a')
@@ -59,12 +59,13 @@ test('listings, counts and clears treat each key once, by its own bucket', async
   expect(bucketOrder.filter((stem, i) => stem !== bucketOrder[i - 1])).toEqual(['a', 'la', 'lc', 'lcs', 'lz', 'm'])
   for (const prefix of ['', '{', '{l', '{la', '{lc', '{lcs', '{lcz', '{z']) {
     const expected = keys.filter((key) => key.startsWith(prefix))
-    expect((await listed(deployment, prefix)).sort(), prefix).toEqual(expected.toSorted())
+    expect(await listed(deployment, prefix), prefix).toEqual(expected)
+    expect(await listed(deployment, prefix, { reverse: true }), prefix).toEqual(expected.toReversed())
+    expect((await listed(deployment, prefix, { order: 'any' })).sort(), prefix).toEqual(expected)
     const selection = { database: 0, prefix: Buffer.from(prefix) }
     expect(await deployment.use((router) => router.count(selection)), prefix).toBe(expected.length)
   }
-  expect(await listed(deployment, '{lcs', { reverse: true })).toEqual(keysUnder('lcs', 7).reverse())
-  await expect(listed(deployment, '{l', { reverse: true })).rejects.toThrow('"{lc" cannot be listed in reverse')
+  await expect(listed(deployment, '{l', { reverse: true, order: 'store' })).rejects.toThrow('"{lc" cannot be reversed')
   await deletePrefix(deployment, '{lc')
   expect((await listed(deployment)).sort()).toEqual(keys.filter((key) => !key.startsWith('{lc')).sort())
   await deployment.use((router) => router.clear(0))
@@ -232,7 +233,7 @@ test('a page that ends at a deleted key of another bucket does not derail the li
       const page = await list(range)
       return page.last === undefined && page.records.length > 0 ? { ...page, last: Buffer.from('{z-0}') } : page
     })
-  expect((await listed(deployment)).sort()).toEqual([...keys, ...keysUnder('b', 5)].sort())
+  expect((await listed(deployment, '', { order: 'store' })).sort()).toEqual([...keys, ...keysUnder('b', 5)].sort())
 })
 
 test.each([0, 2])('with r = w = 1, a conditional write sees the plain write that only node %i has', async (node) => {

@@ -90,3 +90,9 @@ export function bucketIndexPlan(seed: number): Plan {
     features: [...plan.features, 'bucket indexes'],
   }
 }
+
+/** The faults of `bucketIndexPlan`, with listings in key order instead of indexes of users. */
+export function keyOrderPlan(seed: number): Plan {
+  const { hasBucketIndexes, features, ...plan } = bucketIndexPlan(seed)
+  return { ...plan, hasKeyOrder: true, features: features.with(-1, 'key order') }
+}

@@ -136,6 +136,8 @@ export interface Plan {
   readonly hasNesting?: boolean
   /** With `conditions`: its buckets get plain writes and index queries, in place of conditional writes. */
   readonly hasBucketIndexes?: boolean
+  /** With `conditions`: its buckets get plain writes and listings in key order, in place of conditional writes. */
+  readonly hasKeyOrder?: boolean
   /** With `conditions`: takes the place of its load. */
   readonly order?: OrderPlan
   /** The cluster's protocol. Absent: the highest. */

@@ -4,23 +4,18 @@ import { ErrorNotice } from '../parts/card.js'
 import { KeyText } from '../parts/visible-text.js'
 import { linkTo } from '../route.js'
 import { useRequest } from '../use-request.js'
-import { findKeys, type KeySearchResult, type SearchPosition, slotCount } from './key-search.js'
+import { findKeys, type KeySearchResult, type SearchPosition } from './key-search.js'
 
 interface Search {
   text: string
-  /** Whether the user has asked for this search, and not only typed its text. */
-  isSubmitted: boolean
   /** The start position of each page of results, from the second page to the current one. */
   pageStarts: SearchPosition[]
 }
 
-function statusOf({ keys, next, isTruncated, needsScan }: KeySearchResult): string {
-  if (needsScan) return ''
+function statusOf({ keys, next, isTruncated }: KeySearchResult): string {
   const count = countOf(keys.length, 'key')
   if (next === undefined) return count
-  if (!isTruncated) return `${count}, and more`
-  const share = next.slots && `, after ${Math.floor((100 * next.slots.first) / slotCount)} % of the bucket`
-  return `${count} so far${share ?? ''}: Next searches on`
+  return isTruncated ? `${count} so far: Next searches on` : `${count}, and more`
 }
 
 /**
@@ -28,16 +23,16 @@ function statusOf({ keys, next, isTruncated, needsScan }: KeySearchResult): stri
  * increases.
  */
 export function KeyList({ chosen, changes }: { chosen: string | undefined; changes: number }) {
-  const [search, setSearch] = useState<Search>({ text: '', isSubmitted: false, pageStarts: [] })
-  const { text, isSubmitted, pageStarts } = search
+  const [search, setSearch] = useState<Search>({ text: '', pageStarts: [] })
+  const { text, pageStarts } = search
   const { value: page, error } = useRequest(
-    async () => ({ ...(await findKeys(text, isSubmitted, pageStarts.at(-1))), search }),
+    async () => ({ ...(await findKeys(text, pageStarts.at(-1))), search }),
     [search, changes],
   )
   const isLoading = page?.search !== search
   function submit(event: Event): void {
     event.preventDefault()
-    setSearch({ text, isSubmitted: true, pageStarts: [] })
+    setSearch({ text, pageStarts: [] })
   }
   return (
     <>
@@ -49,13 +44,9 @@ export function KeyList({ chosen, changes }: { chosen: string | undefined; chang
           autocapitalize="off"
           spellcheck={false}
           value={text}
-          onInput={({ currentTarget }) => setSearch({ text: currentTarget.value, isSubmitted: false, pageStarts: [] })}
+          onInput={({ currentTarget }) => setSearch({ text: currentTarget.value, pageStarts: [] })}
         />
-        {page?.needsScan && <button type="submit">Search</button>}
       </form>
-      <p class="hint key-search-hint" role="status">
-        {page?.needsScan && 'Press Enter to find more. That scans multi-master keys, because they are not sorted.'}
-      </p>
       <ErrorNotice text={error} />
       <ul class="keys" key={pageStarts.length}>
         {page?.keys.map((key) => (
@@ -68,7 +59,7 @@ export function KeyList({ chosen, changes }: { chosen: string | undefined; chang
       </ul>
       <div class="row spread">
         <p class="hint" role="status">
-          {page && (isLoading && isSubmitted ? 'Searching…' : statusOf(page))}
+          {page && statusOf(page)}
         </p>
         {(page?.next !== undefined || pageStarts.length > 0) && (
           <span class="row">

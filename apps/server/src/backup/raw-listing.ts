@@ -45,6 +45,7 @@ export async function rawPage(router: Router, after: Uint8Array, withMultiMaster
     ...(after.length > 0 && { after }),
     keysOnly: false,
     purpose: 'copied' as const,
+    order: 'store' as const,
     limit: 5000,
     bytesMax: 1 << 20,
   }

@@ -69,7 +69,11 @@ export const commandDefinitions: readonly CommandDefinition[] = [
     name: 'scan',
     arguments: [],
     help: 'List records in key order',
-    examples: ['caskade scan --prefix debian/python3- --limit 10', 'caskade scan --keys-only -o ndjson'],
+    examples: [
+      'caskade scan --prefix debian/python3- --limit 10',
+      'caskade scan --prefix msg:7: --lt msg:7:120 --reverse',
+      'caskade scan --keys-only -o ndjson',
+    ],
     load: async () => (await import('./records/scan.js')).scan,
   },
   {

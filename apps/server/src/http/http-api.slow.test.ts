@@ -32,9 +32,6 @@ const contextIn = (kind: BucketKind, more: object = {}): object =>
 /** The query of a batch write in a test that does not depend on atomicity. */
 const batchQuery = (kind: BucketKind): string => (kind.differs('transactions') ? '?atomic=false' : '')
 
-const inKeyOrder = (kind: BucketKind, listed: string[]): string[] =>
-  kind.differs('listingOrder') ? listed.toSorted() : listed
-
 const singleNodes = [
   { where: 'at a node alone', kind: strongKind, api, isStandalone: true },
   { where: 'at a multi-master node', kind: multiMasterKind, api: multiMasterApi, isStandalone: false },
@@ -528,13 +525,12 @@ describe.each(deployments)('listing $where', ({ kind, api }) => {
       pages++
     } while (cursor !== undefined)
     expect(pages).toBe(3)
-    expect(inKeyOrder(kind, seen)).toEqual(Array.from({ length: 25 }, (_, i) => `p/${String(i).padStart(2, '0')}`))
+    expect(seen).toEqual(Array.from({ length: 25 }, (_, i) => `p/${String(i).padStart(2, '0')}`))
     const { body: keys } = await ask('GET', '/api/v1/kv?values=false&limit=1000')
     expect(keys.items).toHaveLength(27)
     const first = { key: 'p/00', version: expect.any(Number), timestamp: expect.any(Number) }
     const ends = [first, expect.objectContaining({ key: { base64: '/wE=' } })]
-    if (kind.differs('listingOrder')) expect(keys.items).toEqual(expect.arrayContaining(ends))
-    else expect([keys.items[0], keys.items[26]]).toEqual(ends)
+    expect([keys.items[0], keys.items[26]]).toEqual(ends)
     expect((await ask('GET', '/api/v1/kv?prefix=%ff')).body.items).toHaveLength(1)
     expect((await ask('GET', '/api/v1/kv?prefix=none')).body).toEqual({ items: [] })
     for (const query of ['limit=0', 'limit=1001', 'cursor=zzz', 'prefix=%zz', 'nope=1'])
@@ -548,18 +544,14 @@ describe.each(deployments)('listing $where', ({ kind, api }) => {
       '"value": "AP8=", "encoding": "base64"}\n'
     await ask('POST', `/api/v1/kv/batch/write${batchQuery(kind)}`, lines, { 'content-type': 'application/x-ndjson' })
     const list = (query: string) => ask('GET', `/api/v1/kv?${query}`, undefined, { accept: 'application/x-ndjson' })
-    const linesOf = (text: string) => inKeyOrder(kind, text.split(/(?<=\n)/))
+    const linesOf = (text: string) => text.split(/(?<=\n)/)
     const listed = await list('limit=2')
     const rest = await list(`limit=2&cursor=${listed.headers.get('caskade-cursor')}`)
     expect([linesOf(listed.text).length, rest.headers.get('caskade-cursor')]).toEqual([2, null])
     expect(linesOf(listed.text + rest.text)).toEqual(linesOf(lines))
     await put('d', '{"value": [\n1\r\n]}')
     await put('e', '{"value": 1, "expiresAt": 99999999999999}')
-    const more = kind.differs('listingOrder')
-      ? linesOf((await list('')).text)
-          .slice(3)
-          .join('')
-      : (await list('cursor=aYw')).text
+    const more = (await list('cursor=k.aYw')).text
     expect(more).toBe('{"key": "d", "value": [ 1  ]}\n{"key": "e", "value": 1, "expiresAt": 99999999999999}\n')
     expect((await ask('GET', '/api/v1/kv', undefined, { accept: 'text/html' })).status).toBe(406)
     expect((await write()).status).toBe(200)
@@ -571,12 +563,7 @@ describe.each(deployments)('listing $where', ({ kind, api }) => {
     const { body } = await ask('GET', '/api/v1/kv')
     expect(body.items).toHaveLength(2)
     const rest = (await ask('GET', `/api/v1/kv?cursor=${body.cursor}`)).body
-    expect(
-      inKeyOrder(
-        kind,
-        [...body.items, ...rest.items].map(({ key }) => key),
-      ),
-    ).toEqual(['a', 'b', 'c'])
+    expect([...body.items, ...rest.items].map(({ key }) => key)).toEqual(['a', 'b', 'c'])
   })
 })
 

@@ -350,8 +350,18 @@ export const pageLimit = Type.Optional(
 export const ListQuery = Type.Object(
   {
     prefix: optionalText('Lists only the keys that start with these bytes.'),
+    gt: optionalText('Lists only the keys after these bytes.'),
+    gte: optionalText('Lists only the keys from these bytes on.'),
+    lt: optionalText('Lists only the keys before these bytes.'),
+    lte: optionalText('Lists only the keys up to and including these bytes.'),
+    reverse: optionalFlag('If true, the keys come in descending order. Default: false.'),
+    unordered: optionalFlag(
+      'If true, a whole multi-master bucket may come in any order, which is faster. Default: false, except with `slots`.',
+    ),
     limit: pageLimit,
-    cursor: optionalText('The `cursor` of the previous page.'),
+    cursor: optionalText(
+      'The `cursor` of the previous page. The other parameters, except `limit`, must stay the same.',
+    ),
     slots: optionalText(
       'A range `FIRST-LAST` within 0 to 16383, for listing a multi-master bucket in parallel. It selects the partitions ' +
         'whose first slot is in the range. `prefix` must be in that bucket, and may be omitted for the default bucket.',

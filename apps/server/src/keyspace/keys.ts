@@ -8,6 +8,7 @@ import {
   keyBytesMax,
   LimitError,
   prefixSuccessor,
+  slotOfKey,
 } from '@caskade/engine'
 import type { ListRange } from '@caskade/engine/internal'
 
@@ -78,6 +79,28 @@ export const intersection = (a: KeyRange, b: KeyRange): KeyRange => ({
   lt: a.lt === undefined || (b.lt !== undefined && compareBytes(b.lt, a.lt) < 0) ? b.lt : a.lt,
 })
 
+export const covers = (outer: KeyRange, { gte, lt }: KeyRange): boolean =>
+  compareBytes(outer.gte, gte) <= 0 && (outer.lt === undefined || (lt !== undefined && compareBytes(lt, outer.lt) <= 0))
+
+/** Returns the part of the range that a listing has left after the key `after`. An empty key is its start. */
+export function rangeAfter(range: KeyRange, after: Uint8Array | undefined, reverse = false): KeyRange {
+  if (!after?.length) return range
+  const rest = reverse ? { gte: range.gte, lt: after } : { gte: Buffer.concat([after, Buffer.of(0)]), lt: undefined }
+  return intersection(range, rest)
+}
+
+/** Returns the slot of all keys in the range, if they begin with the same text through a hash tag. */
+export function slotOfRange(range: KeyRange): number | undefined {
+  const { gte } = range
+  const open = gte.indexOf(0x7b)
+  const close = open < 0 ? -1 : gte.indexOf(0x7d, open)
+  if (close <= open + 1 || !covers(rangeUnder(gte.subarray(0, close + 1)), range)) return undefined
+  // An internal record belongs to the partition of another key.
+  return databaseOfKey(gte) < 0 || isHiddenKey(gte) || isReservedKey(gte, 0, gte.length)
+    ? undefined
+    : slotOfKey(gte, 0, close + 1)
+}
+
 /** The key ranges that make up database 0. */
 export const visibleRanges: readonly KeyRange[] = [
   { gte: new Uint8Array(), lt: databaseKeys.gte },
@@ -99,8 +122,10 @@ export const withoutDatabasePrefix = (database: number, key: Uint8Array): Uint8A
  * Returns the key after which an ordered scan continues, if its previous page ended at `key`. A scan of database 0
  * skips ahead past the keys of other databases and internal keys.
  */
-export const continuation = (database: number, key: Uint8Array): Uint8Array =>
-  database === 0 && (databaseOfKey(key) > 0 || isHiddenKey(key)) ? afterDatabases : key
+export function continuation(database: number, key: Uint8Array, reverse = false): Uint8Array {
+  if (database !== 0 || !(databaseOfKey(key) > 0 || isHiddenKey(key))) return key
+  return reverse ? databaseKeys.gte : afterDatabases
+}
 
 /** Returns 30 bits of a key's FNV-1a hash, which are a cheaper key of a `Map` than its `keyName`. */
 export function keyHash(source: Uint8Array, start: number, end: number): number {

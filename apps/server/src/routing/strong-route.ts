@@ -19,7 +19,14 @@ import type { LocalMember } from './member/local-member.js'
 import { relayedBytesMax } from './member/published-message-format.js'
 import type { BucketListing, EntryPage } from './multi-master/bucket-listing.js'
 import type { KeyObserver } from './request/key-observer.js'
-import { type CountedKeys, type KeySelection, type RangeWatcher, selectedRanges } from './request/key-selection.js'
+import {
+  boundsOf,
+  type CountedKeys,
+  type KeySelection,
+  partitionsOfRange,
+  type RangeWatcher,
+  selectedRanges,
+} from './request/key-selection.js'
 import { throwPartialClear } from './request/partition-error.js'
 import { type OperationsRequest, type Request, severalPartitions } from './request/request.js'
 import { Arrival, type Deadline } from './request/request-timeouts.js'
@@ -434,11 +441,13 @@ export class StrongRoute implements Route {
 
   async visit(range: ListedRange, visit: (entry: Entry) => boolean, deadline?: Deadline): Promise<void> {
     let pageDeadline = deadline
+    let { order } = range
     for (let after: Uint8Array | undefined = range.after ?? new Uint8Array(); after !== undefined;) {
-      const { entries, last }: EntryPage = await this.list({ ...range, after }, pageDeadline)
+      const page: EntryPage = await this.list({ ...range, after, order }, pageDeadline)
       pageDeadline = undefined
-      if (!entries.every((entry) => visit(entry))) return
-      after = last
+      if (!page.entries.every((entry) => visit(entry))) return
+      after = page.last
+      order = page.order
     }
   }
 
@@ -452,13 +461,14 @@ export class StrongRoute implements Route {
   }
 
   /** Throws if a partition has no leader, so that a bulk deletion is refused before it has deleted anything. */
-  async checkLeaders(deadline?: Deadline): Promise<void> {
+  async checkLeaders(keys: KeySelection, deadline?: Deadline): Promise<void> {
+    const partitions = partitionsOfRange(boundsOf(keys), this.#localMember.partitionCount, undefined)
     // List an empty range (no key sorts below a zero byte), only to contact every leader.
-    await this.#deps.scans.list({ lt: Uint8Array.of(0) }, deadline)
+    await this.#deps.scans.list({ lt: Uint8Array.of(0), ...(partitions && { partitions }) }, deadline)
   }
 
   async deleteKeys(keys: KeySelection, { isWanted, confirm, onProgress, deadline }: RangeWatcher): Promise<void> {
-    await this.checkLeaders(deadline)
+    await this.checkLeaders(keys, deadline)
     const ranges = selectedRanges(keys)
     await this.#jobs
       .total('clear', { action: { name: 'clear' }, ranges, isWanted, confirm }, onProgress)

@@ -39,14 +39,9 @@ export const bucketDifferences = {
     isRefused: true,
     reason: 'No node sees all writes of a key. Only the history has them, once they are published.',
   },
-  reverseListing: {
-    row: 'reverse listings without a limit',
-    isRefused: true,
-    reason: 'Keys are stored by partition, so all of them would have to be sorted in memory.',
-  },
-  listingOrder: {
-    row: 'order of other listings',
-    reason: 'Keys are stored by partition, and only a limited range can be sorted in bounded memory.',
+  wholeBucketOrder: {
+    row: '`SCAN`, `KEYS` and exports of a whole bucket',
+    reason: 'They need no order, and reading the records as they are stored is several times cheaper.',
   },
   versions: {
     row: 'versions',

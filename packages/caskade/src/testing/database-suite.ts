@@ -24,12 +24,6 @@ export function databaseSuite(
 ): void {
   const transactionTest = testUnlessRefused(kind, 'transactions')
   const watchTest = testUnlessRefused(kind, 'liveWatch')
-  /** Sorts a listing without a limit by its keys, if the bucket does not. */
-  async function listed<T>(results: { toArray(): Promise<T[]> }): Promise<T[]> {
-    const items = await results.toArray()
-    const keyOf = (item: unknown) => textBytes(Array.isArray(item) ? item[0] : ((item as { key?: string }).key ?? item))
-    return kind.differs('listingOrder') ? items.sort((a, b) => keyOf(a).compare(keyOf(b))) : items
-  }
   function expectNewer(version: number | undefined, earlier: number): void {
     expect(version).toBeGreaterThan(kind.differs('versions') ? 0 : earlier)
     expect(version).not.toBe(earlier)
@@ -483,6 +477,7 @@ export function databaseSuite(
         [{ gt: 'b', reverse: true, limit: 2 }, ['😀', '\uffff']],
         [{ reverse: true, limit: 2 }, ['😀', '\uffff']],
         [{ prefix: 'a', limit: 3 }, ['a', 'a:', 'a:1']],
+        [{ limit: 3 }, ['a', 'a:', 'a:1']],
         [{ gt: undefined, limit: 2 }, ['a', 'a:']],
         [{ gt: 'a:', lt: 'é', limit: 100 }, ['a:1', 'a:2', 'b']],
         [{ unordered: false, limit: 2 }, ['a', 'a:']],
@@ -490,26 +485,19 @@ export function databaseSuite(
         [{ gt: 'b', lt: 'a' }, []],
         [{ prefix: undefined, gte: undefined, limit: undefined, reverse: undefined } as object, all],
       ])('%j', async (options, expected) => {
-        const read =
-          options.limit === undefined ? listed : <T>(results: { toArray(): Promise<T[]> }) => results.toArray()
-        const check = async () => {
-          expect(await read(db.keys(options))).toEqual(expected)
-          const entries = await read(db.entries(options))
-          expect(entries).toEqual(expected.map((key) => [key, `value of ${key}`]))
-          const scanned = await read(db.scan(options))
-          expect(scanned.map(({ key, value }) => [key, value])).toEqual(entries)
-        }
-        await (options.reverse && options.limit === undefined ? kind.unlessRefused('reverseListing', check) : check())
+        expect(await db.keys(options).toArray()).toEqual(expected)
+        const entries = await db.entries(options).toArray()
+        expect(entries).toEqual(expected.map((key) => [key, `value of ${key}`]))
+        const scanned = await db.scan(options).toArray()
+        expect(scanned.map(({ key, value }) => [key, value])).toEqual(entries)
       })
 
-      test.each([{ limit: 3 }, { prefix: 'a', limit: 3, unordered: true }])(
-        '%j gives that many keys',
-        async (options) => {
-          const keys = await db.keys(options).toArray()
-          if (!kind.differs('listingOrder')) expect(keys).toEqual(all.slice(0, 3))
-          expect(all.filter((key) => keys.includes(key) && key.startsWith(options.prefix ?? ''))).toHaveLength(3)
-        },
-      )
+      test.each([{}, { prefix: 'a' }])('%j with `unordered` gives any of its keys, each once', async (range) => {
+        const matching = all.filter((key) => key.startsWith(range.prefix ?? ''))
+        const some = await db.keys({ ...range, limit: 3, unordered: true }).toArray()
+        expect(matching.filter((key) => some.includes(key))).toHaveLength(3)
+        expect((await db.keys({ ...range, unordered: true }).toArray()).sort()).toEqual(matching.toSorted())
+      })
 
       test.each([false, true])('paging with a limit gives each key once, with reverse: %s', async (reverse) => {
         const seen: string[] = []
@@ -525,24 +513,22 @@ export function databaseSuite(
 
       test('can be iterated more than once, and left early', async () => {
         const keys = db.keys()
-        const [first] = await keys.toArray()
+        expect(await keys.toArray()).toEqual(all)
         for await (const key of keys) {
-          expect(key).toBe(kind.differs('listingOrder') ? first : 'a')
+          expect(key).toBe('a')
           break
         }
         await db.del('a')
-        expect(await listed(keys)).toEqual(all.slice(1))
+        expect(await keys.toArray()).toEqual(all.slice(1))
       })
 
       test('of many records, in both directions', async () => {
         // Add keys that sort on both sides of a server's internal records, which scans must skip.
         const many = ['\0a', '\0caskade\0e', '\0z', ...Array.from({ length: 1100 }, (_, i) => `${1000 + i}`)]
         await Promise.all(many.map((key) => db.put(key, 1)))
-        expect(await listed(db.keys())).toEqual([...many, ...all])
+        expect(await db.keys().toArray()).toEqual([...many, ...all])
         expect(await db.keys({ prefix: '', limit: 2 }).toArray()).toEqual(many.slice(0, 2))
-        await kind.unlessRefused('reverseListing', async () =>
-          expect(await db.keys({ lt: 'a', reverse: true }).toArray()).toEqual(many.toReversed()),
-        )
+        expect(await db.keys({ lt: 'a', reverse: true }).toArray()).toEqual(many.toReversed())
         expect(await db.keys({ lt: 'a', reverse: true, limit: 2000 }).toArray()).toEqual(many.toReversed())
         expect(await db.keys({ gt: '\0z', limit: 1050 }).toArray()).toEqual(many.slice(3, 1053))
         expect(await db.getMany(many)).toEqual(many.map(() => 1))
@@ -550,7 +536,7 @@ export function databaseSuite(
 
       test('`clear` deletes a range', async () => {
         await db.clear({ prefix: 'a:', gt: 'a:' })
-        expect(await listed(db.keys({ lte: 'b' }))).toEqual(['a', 'a:', 'b'])
+        expect(await db.keys({ lte: 'b' }).toArray()).toEqual(['a', 'a:', 'b'])
         await db.clear()
         expect(await db.keys().toArray()).toEqual([])
       })
@@ -716,7 +702,7 @@ export function databaseSuite(
         await db.put('a', 1, { ttl: undefined, ifNotExists: false })
         await db.put('b', 1, undefined)
         await db.update('a', change, { ttl: undefined })
-        expect(await listed(db.keys({ limit: undefined, prefix: undefined }))).toEqual(['a', 'b'])
+        expect(await db.keys({ limit: undefined, prefix: undefined }).toArray()).toEqual(['a', 'b'])
         await db.clear({})
         expect(await db.keys(undefined).toArray()).toEqual([])
       })

@@ -1,6 +1,7 @@
 import { slotCount } from '@caskade/engine'
 import { cursorAfter, decodeCursor } from '../../http/data/list-cursor.js'
 import { comparePrefix } from '../../keyspace/bucket-table.js'
+import { decodeOrder, encodeOrder } from '../../keyspace/list-order-format.js'
 import type { BucketResponse } from '../../routing/buckets/bucket-schema.js'
 import type { HttpResponse } from '../client/node-client.js'
 import { linesOf, listPath, pageRecords } from '../records/record-pages.js'
@@ -44,8 +45,8 @@ function keyOfLine(line: Buffer): Buffer {
 
 /**
  * Reads the records of an export page by page for `exportFile`, prefetching the next page while the current one is
- * written. A multi-master bucket that spans several pages is split into hash slot ranges, which are read from all nodes
- * concurrently.
+ * written. A whole multi-master bucket that spans several pages is split into hash slot ranges, which are read from all
+ * nodes concurrently. An export with a limit, or of a part of a bucket, is in key order.
  */
 export class ExportPages {
   readonly #failover: Failover
@@ -65,7 +66,7 @@ export class ExportPages {
 
   async *from(start: ExportPosition | undefined): AsyncGenerator<ExportPage, undefined> {
     let cursor = start?.bucket === undefined ? start?.cursor : yield* this.#bucket(start.cursor, start.bucket)
-    let prefetch: Promise<HttpResponse> | undefined
+    let prefetch = cursor === undefined && this.#remaining === undefined ? this.#readUnordered() : undefined
     for (let limit = this.#limit; limit > 0; limit = this.#limit) {
       const response = await (prefetch ?? this.#read(listPath(this.#prefix, limit, cursor)))
       cursor = cursorOf(response)
@@ -75,6 +76,14 @@ export class ExportPages {
       yield { body: response.body, next: { cursor, bucket } }
       if (bucket !== undefined) cursor = yield* this.#bucket(cursor, bucket)
     }
+  }
+
+  /** Reads the first page in the cheaper order, which its cursor then keeps. */
+  async #readUnordered(): Promise<HttpResponse> {
+    const path = listPath(this.#prefix, pageRecords, undefined)
+    const response = await this.#read(`${path}&unordered=true`, undefined, [400])
+    // Release 0.6.0 has no other order, and refuses the parameter.
+    return response.status === 400 ? this.#read(path) : response
   }
 
   get #limit(): number {
@@ -88,6 +97,7 @@ export class ExportPages {
   async *#bucket(cursor: string, start: NonNullable<ExportPosition['bucket']>): AsyncGenerator<ExportPage, string> {
     const { prefix } = start
     const ranges = [...start.ranges]
+    const head = encodeOrder(decodeOrder(cursor)[0])
     this.#buckets ??= await this.#fetchBuckets()
     const read = (index: number) =>
       ranges[index]!.isDone
@@ -100,7 +110,7 @@ export class ExportPages {
       const next = cursorOf(response)
       const last = next === undefined ? linesOf(response.body).at(-1) : undefined
       ranges[index] = {
-        cursor: next ?? (last ? cursorAfter(keyOfLine(last)) : ranges[index]!.cursor),
+        cursor: next ?? (last ? head + cursorAfter(keyOfLine(last)) : ranges[index]!.cursor),
         isDone: next === undefined,
       }
       reads[index] = read(index)
@@ -117,12 +127,16 @@ export class ExportPages {
    * bucket, or if it must be read sequentially.
    */
   async #bucketAt(cursor: string): Promise<ExportPosition['bucket']> {
-    if (!this.#failover.isCluster || this.#remaining !== undefined || !cursor.startsWith('a')) return undefined
+    const [order, position] = decodeOrder(cursor)
+    if (!this.#failover.isCluster || this.#remaining !== undefined || order === 'key' || !position.startsWith('a'))
+      return undefined
     this.#buckets ??= await this.#fetchBuckets()
-    const key = decodeCursor(cursor)
+    const key = decodeCursor(position)
     // Of the prefixes that a key has, the longest sorts last.
     const bucket = this.#buckets.findLast(({ prefix }) => comparePrefix(key, 0, key.length, Buffer.from(prefix)) === 0)
     if (bucket?.kind !== 'multi-master' || this.#tried.has(bucket.prefix)) return undefined
+    // The key's bucket has changed since it was listed.
+    if (order !== 'store' && order !== Buffer.byteLength(bucket.prefix)) return undefined
     this.#tried.add(bucket.prefix)
     const prefix = this.#prefix?.startsWith(bucket.prefix) ? this.#prefix : bucket.prefix
     // Test whether the bucket can be read by hash slot range, by requesting one record. The bucket may have been
@@ -141,9 +155,9 @@ export class ExportPages {
     return `${listPath(prefix, limit, cursor)}&slots=${range * rangeSlots}-${(range + 1) * rangeSlots - 1}&nested=false`
   }
 
-  #read(path: string, slot?: number): Promise<HttpResponse> {
+  #read(path: string, slot?: number, accept?: number[]): Promise<HttpResponse> {
     const page = this.#failover.read(
-      { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' } },
+      { path: `${path}&databases=true`, headers: { accept: 'application/x-ndjson' }, accept },
       slot,
     )
     // Avoid an unhandled rejection. A failed prefetch is reported when it is awaited, after the preceding pages have

@@ -7,12 +7,12 @@ import type { Command, CommandContext } from '../command-context.js'
 import { CliError, type ExitCode, exitCode } from '../exit-code.js'
 import { Table } from '../output/table.js'
 import { printable } from '../output/terminal-text.js'
+import { boundFlags } from './record-pages.js'
 import { printRecords } from './scan.js'
 
 const pollMs = 200
 /** Maximum number of keys that `index check` lists for each kind of mismatch. */
 const shownMax = 20
-const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
 
 function pathOf({ args: [name] }: CommandContext): string {
   // Validate the index name here, because an invalid name would make the URL match no endpoint, or an unrelated one.

@@ -3,6 +3,8 @@ import { percentEncode } from '../../keyspace/percent-bytes.js'
 /** Maximum number of records that one request of a key scan fetches. */
 export const pageRecords = 1000
 
+export const boundFlags = ['gt', 'gte', 'lt', 'lte'] as const
+
 /** Returns the request path for one page of results of a key scan. */
 export function listPath(
   prefix: string | Buffer | undefined,

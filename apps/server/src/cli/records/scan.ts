@@ -1,3 +1,4 @@
+import { percentEncode } from '../../keyspace/percent-bytes.js'
 import { countOf } from '../../number-text.js'
 import { NodeClient } from '../client/node-client.js'
 import { type Command, type CommandContext, write } from '../command-context.js'
@@ -5,7 +6,7 @@ import { exitCode } from '../exit-code.js'
 import { pageText, recordText } from '../output/record-text.js'
 import { Table } from '../output/table.js'
 import { printable } from '../output/terminal-text.js'
-import { linesOf, listPath, pageRecords } from './record-pages.js'
+import { boundFlags, linesOf, listPath, pageRecords } from './record-pages.js'
 
 /** Builds the request path for a page of up to `limit` records after `cursor`. */
 type PagePath = (limit: number, cursor: string | undefined) => string
@@ -41,7 +42,12 @@ const seconds = (milliseconds: number) =>
 export const scan: Command = async (context) => {
   const { config } = context
   const keysOnly = config.boolean('keys-only')
-  const pagePath: PagePath = (limit, cursor) => listPath(config.optionalText('prefix'), limit, cursor, !keysOnly)
+  const bounds = boundFlags
+    .filter((name) => config.has(name))
+    .map((name) => `&${name}=${percentEncode(Buffer.from(config.text(name)))}`)
+  const range = bounds.join('') + (config.boolean('reverse') ? '&reverse=true' : '')
+  const pagePath: PagePath = (limit, cursor) =>
+    listPath(config.optionalText('prefix'), limit, cursor, !keysOnly) + range
   const client = await NodeClient.from(config)
   await printRecords(context, client, pagePath, keysOnly).finally(() => client.close())
   return exitCode.ok

@@ -124,6 +124,15 @@ test('a multi-master bucket needs more cores, memory and network, and keeps hint
   expect(bucket.backlogDiskBytes).toBe(bucket.cores * 2 ** 29)
 })
 
+test('the key index of a multi-master bucket needs disk space, but no memory', () => {
+  const needs = (kind: 'strong' | 'multi-master', keyBytes?: number) =>
+    machineRequirements({ ...small, keys: 9e8, recordBytes: 100, kind, keyBytes }, 10)
+  const [short, long] = [needs('multi-master'), needs('multi-master', 64)]
+  expect([long.diskBytes - short.diskBytes, long.memoryBytes]).toEqual([3e8 * 40 * 2.25, short.memoryBytes])
+  expect(short.diskBytes).toBe(3e8 * (171 + 24 + 16) * 2.25 + short.cores * 2 ** 30)
+  expect([needs('multi-master', 500), needs('strong', 64)]).toEqual([needs('multi-master', 100), needs('strong')])
+})
+
 const anyOfThree = { entryNodes: 3 }
 
 test('requests to any of three nodes cost what was measured, and more where more are forwarded', () => {

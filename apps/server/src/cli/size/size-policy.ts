@@ -51,6 +51,9 @@ const httpKeyBytes = 40
  * vector with one entry.
  */
 export const causalityBytes = 51
+/** Overhead of an entry of a multi-master bucket's key index, beyond the key. */
+const keyEntryBytes = 16
+const keyBytesDefault = 24
 /** Space amplification from the sorted runs above the last level, which hold newer versions of its records. */
 const tablesFactor = 1.25
 /** Disk space per byte of data in a large store: the SSTables, plus room for compactions and rebalancing. */
@@ -73,6 +76,8 @@ export interface Workload {
   readonly opsPerSecond: number
   /** Size of a key and its value together. */
   readonly recordBytes: number
+  /** The part of `recordBytes` that is the key. */
+  readonly keyBytes?: number | undefined
   /** Keys in each Redis pipeline or HTTP request. */
   readonly pipeline: number
   /** Defaults to `redis`. HTTP batches are assumed to be non-atomic. */
@@ -225,11 +230,13 @@ const recordOverheadOf = ({ kind }: Workload): number => (kind === 'multi-master
 const storedRecordBytesOf = (workload: Workload): number =>
   workload.recordBytes + storedBytes + recordOverheadOf(workload)
 
-function dataBytesOf(workload: Workload, machines: number): number {
+/** Key entries need disk space, but no memory. */
+const keyEntryBytesOf = ({ kind, recordBytes, keyBytes = keyBytesDefault }: Workload): number =>
+  kind === 'multi-master' ? Math.min(keyBytes, recordBytes) + keyEntryBytes : 0
+
+function dataBytesOf(workload: Workload, machines: number, bytesPerKey = storedRecordBytesOf(workload)): number {
   const { keys, replicas } = workload
-  return Math.ceil(
-    (keys * storedRecordBytesOf(workload) * replicas) / Math.max(replicas, machines - failuresOf(workload)),
-  )
+  return Math.ceil((keys * bytesPerKey * replicas) / Math.max(replicas, machines - failuresOf(workload)))
 }
 
 /** Returns the arguments to pass to `cpuUsPerOp` for a cluster of `machines` machines with `cores` nodes each. */
@@ -302,7 +309,7 @@ export function machineRequirements(workload: Workload, machines: number): Machi
   const { opsPerSecond, recordBytes, replicas } = workload
   const working = machines - failuresOf(workload)
   const cores = coresOf(workload, machines, nodesMax)
-  const dataBytes = dataBytesOf(workload, machines)
+  const dataBytes = dataBytesOf(workload, machines, storedRecordBytesOf(workload) + keyEntryBytesOf(workload))
   // For each replica besides the first, a write crosses the network once, and counts at both its sender and its
   // receiver.
   const replications = writeShare * (replicas - 1) * 2

@@ -101,6 +101,7 @@ export const size: Command = async ({ config, out }) => {
     keys: config.number('keys'),
     opsPerSecond: config.number('ops'),
     recordBytes: config.number('record-bytes'),
+    keyBytes: config.optionalNumber('key-bytes'),
     ...requestsOf(config),
     hottestShare,
     replicas: replicationFactorOf(config.optionalNumber('replicas')),

@@ -17,6 +17,7 @@ import type { EntryPage } from '../../routing/multi-master/bucket-listing.js'
 import type { BucketEntry } from '../../routing/multi-master/multi-master.js'
 import { pageBytesMax } from '../../routing/request/response-limits.js'
 import type { Router } from '../../routing/router.js'
+import type { ListedRange } from '../../routing/strong/cluster-scans.js'
 import { Type } from '../../schema-type.js'
 import { eventsType } from '../event-source.js'
 import { errorResponse } from '../http-error.js'
@@ -265,15 +266,15 @@ async function* snapshotRecords(
     atMajority: true,
   }
   let after: Uint8Array | undefined
+  let order: ListedRange['order'] = 'any'
   do {
-    const page = { ...range, ...(after && { after }) }
+    const page: ListedRange = { ...range, order, ...(after && { after }) }
     const { localMember } = router
     const skipsBuckets = !multiMaster && localMember?.buckets !== undefined
-    const { entries, last }: EntryPage = await (skipsBuckets
-      ? router.clusterParts!.scans.page(page)
-      : router.list(page))
-    yield entries.map(listedRecordOf)
-    after = last
+    const listed: EntryPage = await (skipsBuckets ? router.clusterParts!.scans.page(page) : router.list(page))
+    yield listed.entries.map(listedRecordOf)
+    after = listed.last
+    order = listed.order
   } while (after !== undefined)
 }
 

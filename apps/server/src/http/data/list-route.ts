@@ -1,12 +1,15 @@
-import { slotCount } from '@caskade/engine'
+import { keysWithin, scanRange, slotCount } from '@caskade/engine'
 import { describeValue } from '@caskade/engine/internal'
-import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
+import type { FastifyPluginAsyncTypebox, Static } from '@fastify/type-provider-typebox'
 import type { MultiMasterBucket } from '../../keyspace/bucket-table.js'
 import { rangeUnder } from '../../keyspace/keys.js'
+import { decodeOrder, encodeOrder, type ListOrder } from '../../keyspace/list-order-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
+import { ordersKeys } from '../../routing/multi-master/indexes/key-index.js'
 import { type BucketEntry, valueBytesOf } from '../../routing/multi-master/multi-master.js'
 import { pageBytesMax } from '../../routing/request/response-limits.js'
 import type { Router } from '../../routing/router.js'
+import type { ListedRange } from '../../routing/strong/cluster-scans.js'
 import { preferredType } from '../input/accept.js'
 import { jsonType, type KvContext, ndjsonType } from '../kv-context.js'
 import { ListQuery, ListResponse, listLimitDefault, RecordLine } from '../kv-schema.js'
@@ -50,6 +53,51 @@ function onlyBucketOf(
   return nested === false ? bucket : undefined
 }
 
+type Query = Static<typeof ListQuery>
+
+const bytesOf = (text: string | undefined): Buffer | undefined =>
+  text === undefined ? undefined : Buffer.from(text, 'latin1')
+
+/** Returns the order of a listing that has no cursor yet. */
+function firstOrder({ localMember }: Router, query: Query): ListOrder | 'any' {
+  const { gt, gte, lt, lte, reverse, unordered, slots } = query
+  if (slots !== undefined) return 'store'
+  if (reverse) return 'key'
+  if (unordered) return 'any'
+  // A node of release 0.6.0 may get the next page, unless it would refuse the parameters anyway.
+  return ordersKeys(localMember) || (gt ?? gte ?? lt ?? lte) !== undefined ? 'key' : 'store'
+}
+
+/** Collects the records of one response, and the cursor after them if more follow. */
+async function pageOf(
+  router: Router,
+  range: ListedRange,
+  limit: number,
+  only: MultiMasterBucket | undefined,
+): Promise<{ entries: BucketEntry[]; next?: string }> {
+  const entries: BucketEntry[] = []
+  let bytes = 0
+  let lastOrder: ListOrder = 'key'
+  for (let { after, order } = range; ;) {
+    // Fetch one extra record to find out whether another page follows.
+    const page = await router.list({ ...range, ...(after && { after }), order, limit: limit + 1 })
+    for (const entry of page.entries) {
+      if (only !== undefined && router.localMember!.buckets?.stored.of(entry.key)?.prefix !== only.prefix)
+        return { entries }
+      if (entries.length === limit || bytes >= pageBytesMax) {
+        const head = lastOrder === 'key' || ordersKeys(router.localMember) ? encodeOrder(lastOrder) : ''
+        return { entries, next: head + cursorAfter(entries.at(-1)!.key) }
+      }
+      entries.push(entry)
+      bytes += entry.key.length + valueBytesOf(entry)
+      lastOrder = page.order ?? 'key'
+    }
+    if (page.last === undefined) return { entries }
+    after = page.last
+    order = page.order
+  }
+}
+
 /** Registers `GET /api/v1/kv`, which lists records in key order, one page at a time. */
 export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
   return async (app) => {
@@ -61,8 +109,8 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
           tag: 'Records',
           summary: 'List records',
           description:
-            `Returns a page of up to \`limit\` records and about ${pageBytesMax / 2 ** 20} MiB, in bytewise key order except within a ` +
-            'multi-master bucket. A listing is not a snapshot: later pages reflect intervening writes.',
+            `Returns a page of up to \`limit\` records and about ${pageBytesMax / 2 ** 20} MiB, in bytewise key order, except in a ` +
+            '`bitcask` store. A listing is not a snapshot: later pages reflect intervening writes.',
           querystring: ListQuery,
           responses: {
             200: {
@@ -74,39 +122,35 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
         },
       },
       async (request, reply) => {
-        const { prefix, limit = listLimitDefault, cursor, slots, values = true, databases = false } = request.query
+        const { query } = request
+        const { limit = listLimitDefault, cursor, slots, reverse = false, values = true, databases = false } = query
         const type = preferredType(request.headers.accept, ['application/json', 'application/x-ndjson'])
-        const start = prefix === undefined ? undefined : Buffer.from(prefix, 'latin1')
-        if (slots === undefined && request.query.nested !== undefined) throw refuse('"nested" requires "slots"')
-        const only = slots === undefined ? undefined : onlyBucketOf(router, start ?? new Uint8Array(), request.query)
+        const [prefix, gt, gte, lt, lte] = [query.prefix, query.gt, query.gte, query.lt, query.lte].map(bytesOf)
+        if (slots === undefined && query.nested !== undefined) throw refuse('"nested" requires "slots"')
+        if (slots !== undefined && reverse) throw refuse('"slots" lists keys in no order, so it cannot have "reverse"')
+        const only = slots === undefined ? undefined : onlyBucketOf(router, prefix ?? new Uint8Array(), query)
+        const [order, position] = cursor === undefined ? [firstOrder(router, query)] : decodeOrder(cursor)
+        if (order === 'key' ? slots !== undefined : reverse)
+          throw refuse('"cursor" is from a listing with other parameters: pass the same ones, or omit it')
         const after =
-          cursor === undefined
+          position === undefined
             ? undefined
-            : await keyOfCursor(cursor, (long, visit) => router.visit({ prefix: long, limit: listLimitDefault }, visit))
-        const range = {
-          ...(start && { prefix: start }),
+            : await keyOfCursor(position, (long, visit) =>
+                router.visit({ prefix: long, order: 'any', limit: listLimitDefault }, visit),
+              )
+        const bounds = keysWithin(scanRange({ prefix, gt, gte, lt, lte }))
+        const range = bounds && {
+          gte: bounds.lower,
+          lt: bounds.upper,
           ...(after && { after }),
           ...(slots !== undefined && { partitions: partitionsIn(slots, router) }),
+          order,
+          reverse,
           database: databases ? undefined : 0,
-          // Fetch one extra record to find out whether another page follows.
-          limit: limit + 1,
           bytesMax: pageBytesMax,
           keysOnly: !values,
         }
-
-        const entries: BucketEntry[] = []
-        let bytes = 0
-        let more = false
-        await router.visit(range, (entry) => {
-          if (only !== undefined && router.localMember!.buckets?.stored.of(entry.key)?.prefix !== only.prefix)
-            return false
-          more = entries.length === limit || bytes >= pageBytesMax
-          if (more) return false
-          entries.push(entry)
-          bytes += entry.key.length + valueBytesOf(entry)
-          return true
-        })
-        const next = more ? cursorAfter(entries.at(-1)!.key) : undefined
+        const { entries, next } = range === undefined ? { entries: [] } : await pageOf(router, range, limit, only)
         reply.header('vary', 'accept')
         if (type === 'application/json') return reply.type(jsonType).send(pageJson(entries, values, { cursor: next }))
         if (next !== undefined) reply.header('caskade-cursor', next)

@@ -250,18 +250,19 @@ test('listings have each key once, and FLUSHALL deletes all', async () => {
   const keys = ['a:', 'l:', 'm:', 's:', 'z:'].flatMap((prefix) => numbered(prefix, prefix === 'l:' ? 200 : 12)).sort()
   await writePerPartition(...[...keys, 'l:gone'].map((key) => ({ key, value: 1 })), { type: 'delete', key: 'l:gone' })
   for (const limit of [7, 1000]) {
-    const listed = await b.keys(`limit=${limit}`)
+    expect(await b.keys(`limit=${limit}`)).toEqual(keys)
+    const listed = await b.keys(`limit=${limit}&unordered=true`)
     expect(listed.toSorted()).toEqual(keys)
     expect(listed.map(([first]) => first)).toEqual(keys.map(([first]) => first))
   }
   for (const prefix of ['l', 's:1', 'm'])
-    expect((await b.keys(`prefix=${prefix}`)).sort()).toEqual(keys.filter((key) => key.startsWith(prefix)))
+    expect(await b.keys(`prefix=${prefix}`)).toEqual(keys.filter((key) => key.startsWith(prefix)))
   expect((await last('KEYS *')).split(' ').slice(1).sort()).toEqual(keys)
   const range = { gte: Buffer.from('s:3'), lt: Buffer.from('s:6') }
   const { entries } = await b.node.clusterParts!.listing.page(range)
-  expect(entries.map(({ key }) => Buffer.from(key).toString()).sort()).toEqual(['s:3', 's:4', 's:5'])
-  await expect(b.node.clusterParts!.listing.page({ ...range, reverse: true })).rejects.toThrow(
-    'cannot be listed in reverse',
+  expect(entries.map(({ key }) => Buffer.from(key).toString())).toEqual(['s:3', 's:4', 's:5'])
+  await expect(b.node.clusterParts!.listing.page({ ...range, reverse: true, order: 'store' })).rejects.toThrow(
+    'cannot be reversed',
   )
   const scanned: string[] = []
   let cursor = '0'

@@ -1,9 +1,13 @@
-import { BucketRecords, clientKeyOf, type KeyPage } from '@caskade/cluster/internal'
+import { BucketRecords, clientKeyOf, type EntriesResponse, type KeyPage } from '@caskade/cluster/internal'
 import { CaskadeError } from '@caskade/engine'
+import { bytesOf } from '@caskade/engine/internal'
 import { bucketChangingError, bucketLabel, type MultiMasterBucket } from '../../keyspace/bucket-table.js'
+import { rangeAfter, rangeUnder } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import { type DeferrableRequest, retryUntilSorted } from '../member/deferrable-request.js'
 import type { LocalMember } from '../member/local-member.js'
+import { askReplica } from './indexes/entry-requests.js'
+import { keyEntriesRequest, ordersKeys } from './indexes/key-index.js'
 import type { MultiMaster } from './multi-master.js'
 
 /** A peer request for a page of a multi-master bucket's keys. `prefix` and `after` are base64. */
@@ -52,11 +56,47 @@ export class BucketKeys {
     deps.localMember.peers.handlers.set('bucket-keys', (request: BucketKeysRequest) => this.#handleRequest(request))
   }
 
-  /**
-   * Returns a key with the prefix that has a value on any node and that `accepts` confirms. All replicas must respond.
-   * Keys are in hash order, so this scans the whole bucket: as many partitions at a time as there are nodes.
-   */
+  /** Returns a key with the prefix that has a value on any node and that `accepts` confirms. All replicas must respond. */
   async find(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    accepts: (key: Uint8Array) => Promise<boolean>,
+  ): Promise<Uint8Array | undefined> {
+    let after: Uint8Array | undefined
+    do {
+      const page = await this.#fromKeyIndexes(bucket, prefix, after)
+      if (page === undefined) return this.#findByScan(bucket, prefix, accepts)
+      for (const key of page.keys) if (await accepts(key)) return key
+      after = page.last
+    } while (after !== undefined)
+    return undefined
+  }
+
+  /** Returns the next client keys with the prefix, or `undefined` unless every node answers from a complete key index. */
+  async #fromKeyIndexes(
+    bucket: MultiMasterBucket,
+    prefix: Uint8Array,
+    after: Uint8Array | undefined,
+  ): Promise<KeyPage | undefined> {
+    const localMember = this.#localMember
+    const { node, runtime } = localMember
+    if (!ordersKeys(localMember)) return undefined
+    const page = { reverse: false, limit: searchKeysMax, wallMs: this.#deps.multiMaster.clock.now() }
+    const members = [node.member, ...node.strong!.others]
+    const quorum = node.indexes!.quorum(bucket.replication.number, true)
+    const request = keyEntriesRequest(localMember, bucket, rangeAfter(rangeUnder(prefix), after), page)
+    await runtime.nextTurn()
+    const responses = await Promise.all(members.map((each) => askReplica<EntriesResponse>(localMember, each, request)))
+    for (const [i, response] of responses.entries()) {
+      if (response === undefined || response.unbuilt.length > 0 || response.refused.length > 0) return undefined
+      quorum.add(members[i]!, response)
+    }
+    const { keys, last } = quorum.candidates(searchKeysMax, false)
+    return { keys: keys.map(bytesOf), last: last === undefined ? undefined : bytesOf(last) }
+  }
+
+  /** Scans the whole bucket, as many partitions at a time as there are nodes. */
+  async #findByScan(
     bucket: MultiMasterBucket,
     prefix: Uint8Array,
     accepts: (key: Uint8Array) => Promise<boolean>,

@@ -1,37 +1,50 @@
 import type { PageRange } from '@caskade/cluster/internal'
 import { compareBytes } from '@caskade/engine'
-import { bucketLabel, type MultiMasterBucket, strongBucketAdvice } from '../../keyspace/bucket-table.js'
-import { hasKeys, intersection } from '../../keyspace/keys.js'
+import {
+  type BucketTable,
+  bucketLabel,
+  isMultiMaster,
+  type MultiMasterBucket,
+  storeLayoutOf,
+} from '../../keyspace/bucket-table.js'
+import { hasKeys, intersection, isInRange, type KeyRange, rangeAfter } from '../../keyspace/keys.js'
+import { type ListOrder, strongPlace } from '../../keyspace/list-order-format.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { LocalMember } from '../member/local-member.js'
-import { boundsOf, type KeySelection, rangeInBucket } from '../request/key-selection.js'
+import { boundsOf, type KeySelection, partitionsOfRange, rangeInBucket } from '../request/key-selection.js'
 import type { Deadline } from '../request/request-timeouts.js'
 import type { ClusterScans } from '../strong/cluster-scans.js'
 import { fullRange, type ListedRange } from '../strong/cluster-scans.js'
-import type { BucketPages } from './bucket-pages.js'
-import { type BucketEntry, entryOf } from './multi-master.js'
+import type { BucketPages, BucketRange } from './bucket-pages.js'
+import { ordersKeys, prefersKeyIndex } from './indexes/key-index.js'
+import { type BucketEntry, entryOf, valueBytesOf } from './multi-master.js'
 
 export interface EntryPage {
   readonly entries: BucketEntry[]
   /** The key after which the next page begins, or `undefined` if this is the last page. */
   readonly last: Uint8Array | undefined
+  /** The `order` with which the listing continues after `last`, or after one of the entries. Absent for `key`. */
+  readonly order?: ListOrder
 }
 
-type ListedPageRange = PageRange & Pick<ListedRange, 'atMajority' | 'within'>
+type ListedPageRange = PageRange & ListedRange
+
+/** Adjacent keys of one store. */
+interface StoreRange extends KeyRange {
+  /** `undefined` for the strong partitions. */
+  readonly bucket: MultiMasterBucket | undefined
+}
 
 const noBytes = new Uint8Array()
 const noEntries: EntryPage = { entries: [], last: undefined }
 
 interface BucketListingDeps {
-  readonly localMember: Pick<LocalMember, 'buckets' | 'partitionCount'>
+  readonly localMember: Pick<LocalMember, 'node' | 'buckets' | 'partitionCount'>
   readonly scans: Pick<ClusterScans, 'page'>
   readonly bucketPages: Pick<BucketPages, 'next'>
 }
 
-/**
- * Merges strong and multi-master buckets into one paginated scan. A multi-master bucket appears at its prefix's
- * position in key order, and so before the buckets nested in it. Its own keys are in hash order.
- */
+/** Merges strong and multi-master buckets into one paginated scan, in one of the orders of `ListOrder`. */
 export class BucketListing {
   readonly #deps: BucketListingDeps
   readonly #localMember: BucketListingDeps['localMember']
@@ -53,76 +66,115 @@ export class BucketListing {
 
   /** Returns the next page across all buckets. A page may be empty even if more pages follow. */
   async page(listed: ListedRange, deadline?: Deadline): Promise<EntryPage> {
-    if (listed.partitions?.size === 0) return { entries: [], last: undefined }
+    if (listed.partitions?.size === 0) return noEntries
+    const range = { ...fullRange, ...listed }
+    const order = range.order === 'any' ? this.#cheaperOrder(range) : (range.order ?? 'key')
+    if (order !== 'key') return this.#inStoreOrder(listed, order, deadline)
+    for (;;) {
+      const table = this.#localMember.buckets?.stored
+      const page = await this.#inKeyOrder(listed, table, deadline)
+      // If this node has learned of a new bucket only now, the page may lack keys that were acknowledged before it.
+      const latest = this.#localMember.buckets?.stored
+      if (latest === table || storeLayoutOf(latest) === storeLayoutOf(table)) return page
+    }
+  }
+
+  /** A whole bucket is cheaper to scan, and a part of one to find through its key index. */
+  #cheaperOrder(range: ListedPageRange): ListOrder {
+    const buckets = this.bucketsIn(range)
+    const prefersIndex = buckets.some((bucket) => prefersKeyIndex(this.#localMember, bucket, boundsOf(range)))
+    return prefersIndex || (buckets.length === 0 && ordersKeys(this.#localMember)) ? 'key' : 'store'
+  }
+
+  async #inKeyOrder(listed: ListedRange, table: BucketTable | undefined, deadline?: Deadline): Promise<EntryPage> {
+    if (this.bucketsIn(listed).length === 0) return this.#deps.scans.page(listed, deadline)
+    const range = { ...fullRange, ...listed }
+    const { reverse, needsKeyIndex } = range
+    const parts = storeRangesIn(table!, boundsOf(range), range.database === 0).filter((part) =>
+      hasKeys(rangeAfter(part, range.after, reverse)),
+    )
+    const entries: BucketEntry[] = []
+    let { limit, bytesMax } = range
+    for (const { bucket, ...part } of reverse ? parts.reverse() : parts) {
+      if (limit <= 0 || bytesMax <= 0) return { entries, last: entries.at(-1)!.key }
+      const next = { ...part, limit, bytesMax, after: isInRange(range.after, part) ? range.after : noBytes }
+      const keyOrder = reverse ? 'descending' : 'ascending'
+      const page = await (bucket === undefined
+        ? this.#deps.scans.page({ ...listed, ...next }, deadline)
+        : this.#read(bucket, range, { ...next, keyOrder, needsKeyIndex }, deadline))
+      for (const entry of page.entries) {
+        entries.push(entry)
+        limit--
+        bytesMax -= entry.key.length + valueBytesOf(entry)
+      }
+      if (page.last !== undefined) return { entries, last: page.last }
+    }
+    return { entries, last: undefined }
+  }
+
+  async #inStoreOrder(listed: ListedRange, order: Exclude<ListOrder, 'key'>, deadline?: Deadline): Promise<EntryPage> {
     const range = { ...fullRange, ...listed }
     const listStrong = (after: Uint8Array): Promise<EntryPage> => this.#deps.scans.page({ ...listed, after }, deadline)
     const buckets = range.only === 'strong' ? [] : this.bucketsIn(range)
     const skipsStrong = range.only === 'multi-master'
-    if (buckets.length === 0) return skipsStrong ? noEntries : listStrong(range.after)
+    // The prefix of the multi-master bucket that has listed `after`. That bucket may have been deleted since.
+    const table = this.#localMember.buckets?.stored
+    const place = order === 'store' ? (table?.multiMasterOf(range.after)?.bytes.length ?? strongPlace) : order
+    const prefix = place === strongPlace ? undefined : range.after.subarray(0, place)
+    const start = prefix ?? range.after
+    if (buckets.length === 0)
+      return { ...(skipsStrong ? noEntries : await listStrong(range.only ? range.after : start)), order: strongPlace }
     if (range.reverse)
       throw new RequestError(
         'CASKADE_WRONG_BUCKET_KIND',
-        `the multi-master ${bucketLabel(buckets[0]!)} cannot be listed in reverse, because its keys are not ` +
-          `sorted across partitions: with the package, pass a limit, or ${strongBucketAdvice}`,
+        `an unordered listing of the multi-master ${bucketLabel(buckets[0]!)} cannot be reversed: use a client ` +
+          'after 0.6.0 and run "caskade upgrade finish", or with the package, pass a limit',
       )
-    const table = this.#localMember.buckets!.stored
     const hasStrongKeys = !skipsStrong && this.hasStrongKeys(range)
-    const current = table.multiMasterOf(range.after)
     const pageOf = async (bucket: MultiMasterBucket, after?: Uint8Array): Promise<EntryPage | undefined> => {
-      const page = await this.#pageOf(bucket, range, after, deadline)
+      const page = { ...(await this.#scan(bucket, range, after, deadline)), order: bucket.bytes.length }
       if (page.last !== undefined || (!hasStrongKeys && bucket === buckets.at(-1))) return page
       // The bucket has ended, but other keys may follow.
       return page.entries.length === 0 ? undefined : { ...page, last: page.entries.at(-1)!.key }
     }
-    if (current !== undefined && buckets.includes(current)) {
+    const current = prefix && buckets.find(({ bytes }) => bytes.equals(prefix))
+    if (current !== undefined) {
       const page = await pageOf(current, range.after.length === 0 ? undefined : range.after)
       if (page !== undefined) return page
     }
-    for (let after: Uint8Array = current?.bytes ?? range.after; ;) {
+    for (let after = start; ;) {
       const { entries, last } = hasStrongKeys ? await listStrong(after) : noEntries
       for (const bucket of buckets) {
         if (compareBytes(bucket.bytes, after) <= 0) continue
         if (last !== undefined && compareBytes(bucket.bytes, last) > 0) break
         const before = entries.filter(({ key }) => compareBytes(key, bucket.bytes) < 0)
-        if (before.length > 0) return { entries: before, last: before.at(-1)!.key }
+        if (before.length > 0) return { entries: before, last: before.at(-1)!.key, order: strongPlace }
         const page = await pageOf(bucket)
         if (page !== undefined) return page
       }
-      // A strong page may end at a deleted key that now belongs to a multi-master bucket. As a cursor, that key would
-      // lead back into the bucket.
-      if (last === undefined || table.multiMasterOf(last) === undefined) return { entries, last }
-      if (entries.length > 0) return { entries, last: entries.at(-1)!.key }
+      // A strong page may end at a deleted key that now belongs to a multi-master bucket. As a cursor without its
+      // store, that key would lead back into the bucket.
+      if (last === undefined || table!.multiMasterOf(last) === undefined) return { entries, last, order: strongPlace }
+      if (entries.length > 0) return { entries, last: entries.at(-1)!.key, order: strongPlace }
       after = last
     }
   }
 
-  /** Returns the next page of one bucket. `last` is `undefined` if the bucket has no more keys. */
-  async #pageOf(
+  /** Returns the next page of one bucket in the order of its store. `last` is `undefined` if it has no more keys. */
+  async #scan(
     bucket: MultiMasterBucket,
     range: ListedPageRange,
     after: Uint8Array | undefined,
     deadline?: Deadline,
   ): Promise<EntryPage> {
-    const { limit, bytesMax, keysOnly, atMajority, within } = range
+    const { limit, bytesMax, within } = range
     // With a SCAN filter, scan the bucket without narrowing it to `range.prefix`, so that a page visits about COUNT
     // keys even if none matches. The caller filters the result.
     const bounds = rangeInBucket(range.filter === undefined ? range : { ...range, prefix: noBytes }, bucket.bytes)
     const narrowed = within === undefined ? bounds : intersection(bounds, within)
     if (within !== undefined && !hasKeys(narrowed)) return noEntries
-    const scanned = {
-      ...narrowed,
-      partitions: [...(range.partitions ?? Array(this.#localMember.partitionCount).keys())].sort((a, b) => a - b),
-      limit,
-      bytesMax,
-      detail: keysOnly ? 'metadata' : 'values',
-      atMajority,
-    } as const
     for (let from = after; ;) {
-      const { found, last } = await this.#deps.bucketPages.next(bucket, { ...scanned, after: from }, deadline)
-      const entries = found.map(({ key, result }) => {
-        const entry = entryOf(key, result!)!
-        return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
-      })
+      const { entries, last } = await this.#read(bucket, range, { ...narrowed, limit, bytesMax, after: from }, deadline)
       // The scan may end at the tombstone of a key that now belongs to a nested bucket, which is no cursor of this one.
       if (last === undefined || this.#localMember.buckets?.stored.of(last)?.prefix === bucket.prefix)
         return { entries, last }
@@ -130,4 +182,47 @@ export class BucketListing {
       from = last
     }
   }
+
+  async #read(
+    bucket: MultiMasterBucket,
+    range: ListedPageRange,
+    page: Omit<BucketRange, 'partitions' | 'detail'>,
+    deadline?: Deadline,
+  ): Promise<EntryPage> {
+    const { keysOnly, atMajority } = range
+    const { partitionCount } = this.#localMember
+    const selected = partitionsOfRange(boundsOf(range), partitionCount, range.partitions)
+    const partitions = [...(selected ?? Array(partitionCount).keys())].sort((a, b) => a - b)
+    if (partitions.length === 0) return noEntries
+    const detail = keysOnly ? 'metadata' : 'values'
+    const { found, last } = await this.#deps.bucketPages.next(
+      bucket,
+      { ...page, partitions, detail, atMajority },
+      deadline,
+    )
+    const entries = found.map(({ key, result }) => {
+      const entry = entryOf(key, result!)!
+      return keysOnly ? { ...entry, value: noBytes, siblings: undefined } : entry
+    })
+    return { entries, last }
+  }
+}
+
+/** Splits a range by the stores that have its keys, in ascending order. */
+function storeRangesIn(table: BucketTable, range: KeyRange, isDatabase0: boolean): StoreRange[] {
+  const parts: StoreRange[] = []
+  const addStrong = (gte: Uint8Array, lt: Uint8Array | undefined): void => {
+    if (isDatabase0 ? table.hasStrongKeysIn({ gte, lt }) : hasKeys({ gte, lt }))
+      parts.push({ gte, lt, bucket: undefined })
+  }
+  let from: Uint8Array | undefined = range.gte
+  for (const { gte, lt, bucket } of table.spansIn(range)) {
+    if (!isMultiMaster(bucket)) continue
+    addStrong(from!, gte)
+    // Only reserved keys lie between the two spans, and no bucket has those.
+    parts.push({ gte: parts.at(-1)?.bucket === bucket ? parts.pop()!.gte : gte, lt, bucket })
+    from = lt
+  }
+  if (from !== undefined) addStrong(from, range.lt)
+  return parts
 }

@@ -223,8 +223,10 @@ export class MultiMaster {
       const [first, deadlineMs] = [results.length, deadlineOf()]
       const roundBytesMax = Math.min(bytesMax - bytes, 2 * valuesBytesMax)
       let [end, expectedBytes] = [first, 0]
-      while (end < reads.length && end < first + keysMax && expectedBytes < roundBytesMax)
-        expectedBytes += this.#sizes.expectedIn(reads[end++]!.bucket)
+      while (end < reads.length && end < first + keysMax && expectedBytes < roundBytesMax) {
+        const { bucket, options } = reads[end++]!
+        if (options.isHeadOnly !== true) expectedBytes += this.#sizes.expectedIn(bucket)
+      }
       try {
         const waiting = lease.reserve(expectedBytes, deadlineMs)
         if (waiting !== undefined) await waiting

@@ -1,6 +1,7 @@
+import { partitionOfSlot } from '@caskade/cluster'
 import { databaseKeys, databasePrefixes } from '@caskade/engine'
 import { keysExcludedFrom } from '@caskade/engine/internal'
-import { hasKeys, intersection, type KeyRange, rangeUnder } from '../../keyspace/keys.js'
+import { hasKeys, intersection, type KeyRange, rangeUnder, slotOfRange } from '../../keyspace/keys.js'
 import { RequestError } from '../../keyspace/request-error.js'
 import type { Deadline } from './request-timeouts.js'
 
@@ -59,6 +60,18 @@ export const boundsOf = ({ prefix = noKey, gte = noKey, lt }: KeySelection): Key
 /** Returns the part of the selection that lies under the prefix `bucket`. */
 export const rangeInBucket = (keys: KeySelection, bucket: Uint8Array): KeyRange =>
   intersection(boundsOf(keys), rangeUnder(bucket))
+
+/** Narrows the `selected` partitions, by default all, to that of the range's hash tag, if it has one. */
+export function partitionsOfRange(
+  range: KeyRange,
+  partitionCount: number,
+  selected: ReadonlySet<number> | undefined,
+): ReadonlySet<number> | undefined {
+  const slot = slotOfRange(range)
+  if (slot === undefined) return selected
+  const partition = partitionOfSlot(slot, partitionCount)
+  return new Set(selected?.has(partition) === false ? [] : [partition])
+}
 
 /** Reports `count` more processed keys to the watcher. Throws if the watcher has cancelled the work. */
 export function reportTo({ isWanted, onProgress }: RangeWatcher, count: number): void {

@@ -3,7 +3,9 @@ import { databasePrefixes, type Entry } from '@caskade/engine'
 import { isListedIn, type RecordPurpose } from '@caskade/engine/internal'
 import { entryAt } from '../../keyspace/forwarded-command-format.js'
 import { continuation, type KeyRange } from '../../keyspace/keys.js'
+import type { ListOrder } from '../../keyspace/list-order-format.js'
 import type { LocalMember } from '../member/local-member.js'
+import { boundsOf, partitionsOfRange } from '../request/key-selection.js'
 import { partitionError } from '../request/partition-error.js'
 import type { Deadline } from '../request/request-timeouts.js'
 
@@ -14,7 +16,11 @@ export interface ListedRange extends Partial<PageRange> {
   readonly purpose?: RecordPurpose
   /** Whether multi-master buckets are read at a majority or more, as the snapshot of a change stream needs. */
   readonly atMajority?: boolean
-  /** Lists the keys of only one kind of bucket. */
+  /** Defaults to `key`. With `any`, the first page chooses the cheaper order. See `EntryPage.order`. */
+  readonly order?: ListOrder | 'any' | undefined
+  /** Fails with CASKADE_INDEX_NOT_READY instead of scanning a bucket whose key index is being built. */
+  readonly needsKeyIndex?: boolean
+  /** In the order of the stores, lists the keys of only one kind of bucket. */
   readonly only?: 'strong' | 'multi-master'
   /**
    * Leaves out the multi-master keys outside this range. Unlike the bounds, it may change between pages, because it does
@@ -33,7 +39,7 @@ export const fullRange: PageRange = {
   keysOnly: true,
 }
 
-type Member = Pick<LocalMember, 'node' | 'timeouts'>
+type Member = Pick<LocalMember, 'node' | 'timeouts' | 'partitionCount'>
 
 /** Reads pages of a key range from all strong partitions. `BucketListing` adds the multi-master buckets. */
 export class ClusterScans {
@@ -60,16 +66,21 @@ export class ClusterScans {
     { database, filter, ...range }: ListedRange,
     deadline: Deadline = this.#localMember.timeouts.deadline(),
   ): Promise<ListedPage> {
+    const partitions = partitionsOfRange(boundsOf(range), this.#localMember.partitionCount, range.partitions)
+    if (partitions?.size === 0) return { records: noBytes, last: undefined }
     const page = await this.#localMember.node.list(
       {
         ...fullRange,
         prefix: databasePrefixes[database ?? 0]!,
         ...range,
+        ...(partitions && { partitions }),
         ...(filter && { filter }),
       },
       deadline.timeoutMs,
     )
     if (page === undefined) throw partitionError('unavailable')
-    return database === undefined ? page : { ...page, last: page.last && continuation(database, page.last) }
+    return database === undefined
+      ? page
+      : { ...page, last: page.last && continuation(database, page.last, range.reverse) }
   }
 }

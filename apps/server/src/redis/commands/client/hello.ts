@@ -2,6 +2,7 @@ import { addressFrom, gates, protocolOf } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { asSeenAt } from '../../../routing/member/advertised-addresses.js'
 import { portsFor } from '../../../routing/member/client-ports.js'
+import { ordersKeys } from '../../../routing/multi-master/indexes/key-index.js'
 import type { ReplyWriter } from '../../reply-writer.js'
 import type { Session } from '../../sessions/session.js'
 
@@ -21,6 +22,7 @@ export function hello({ node, link, isTls }: Session, args: CommandArguments, ou
     epoch,
     hasMultiMaster,
     readsHeads: (hasMultiMaster && protocolOf(topology!) >= gates.headReads.protocol) || undefined,
+    ordersKeys: ordersKeys(node.localMember) || undefined,
     nodes: members
       .filter(({ state }) => state !== 'removed')
       .map(({ number, id, zone, clientAddresses }) => ({

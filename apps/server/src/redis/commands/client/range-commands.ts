@@ -1,6 +1,7 @@
 import { compareBytes, type Entry, keyBytesMax, keysWithin } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { type KeyRange, visibleRanges } from '../../../keyspace/keys.js'
+import { type KeyRange, keyName, visibleRanges } from '../../../keyspace/keys.js'
+import { decodeOrder, encodeOrder } from '../../../keyspace/list-order-format.js'
 import { leaseWaitMs } from '../../../routing/database/ranges/leased-work.js'
 import type { EntryPage } from '../../../routing/multi-master/bucket-listing.js'
 import { pageBytesMax } from '../../../routing/request/response-limits.js'
@@ -40,21 +41,32 @@ function rangesOf(args: CommandArguments): KeyRange[] {
 function scanOptions(
   { node }: Session,
   args: CommandArguments,
-): Pick<ListedRange, 'atMajority' | 'only' | 'partitions' | 'within'> {
+): Pick<ListedRange, 'atMajority' | 'order' | 'only' | 'partitions' | 'within'> {
   const atMajority = args.count > 7 && args.is(7, 'majority')
   const at = atMajority ? 8 : 7
-  if (args.count === at) return { atMajority }
-  if (args.count === at + 1 && args.is(at, 'strong')) return { atMajority, only: 'strong' }
+  if (args.count === at) return { atMajority, order: 'store' }
+  if (args.count === at + 1 && args.is(at, 'ordered')) return { atMajority, order: 'key' }
+  if (args.count === at + 1 && args.is(at, 'unordered')) return { atMajority, order: 'any' }
+  if (args.count === at + 1 && args.is(at, 'strong')) return { atMajority, order: 'store', only: 'strong' }
   if (args.count !== at + 4 || !args.is(at, 'multimaster') || node.router.strong === undefined)
     throw new RangeError(
-      'syntax error, the optional arguments of CASKADE.SCAN are [MAJORITY] [STRONG | MULTIMASTER digits gte lt], and MULTIMASTER needs a cluster',
+      'syntax error, the optional arguments of CASKADE.SCAN are [MAJORITY] [ORDERED | UNORDERED | STRONG | MULTIMASTER digits gte lt], and MULTIMASTER needs a cluster',
     )
   const [digits, gte, lt] = [1, 2, 3].map((i) => Buffer.from(args.view(at + i))) as [Buffer, Buffer, Buffer]
   const partitions = partitionsIn(digits, node.localMember!.partitionCount)
-  return { atMajority, only: 'multi-master', partitions, within: { gte, lt: lt.length > 0 ? lt : undefined } }
+  return {
+    atMajority,
+    order: 'store',
+    only: 'multi-master',
+    partitions,
+    within: { gte, lt: lt.length > 0 ? lt : undefined },
+  }
 }
 
-/** CASKADE.SCAN gte lt after limit forward|reverse keys|values [MAJORITY] [STRONG | MULTIMASTER digits gte lt] */
+/**
+ * CASKADE.SCAN gte lt cursor limit forward|reverse keys|values [MAJORITY]
+ * [ORDERED | UNORDERED | STRONG | MULTIMASTER digits gte lt]
+ */
 export const scan = (session: Session, args: CommandArguments): Promise<Reply> =>
   nextPage(session, args).catch((error: unknown) => failureReply(session.node, 'caskade.scan', error))
 
@@ -65,22 +77,29 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
   const options = { limit, reverse: args.is(5, 'reverse'), keysOnly: args.is(6, 'keys'), ...scanOptions(session, args) }
   const parts = rangesOf(args)
   const bounds = parts.length === 0 ? undefined : { database: 0, gte: parts[0]!.gte, lt: parts.at(-1)!.lt }
-  // The keys of a multi-master bucket have no order, and those of the default bucket lie in all parts.
-  const isUnordered =
+  // With ORDERED or UNORDERED, a cursor begins with its order. Otherwise it is only a key.
+  const hasOrder = options.order !== 'store'
+  const cursor = args.view(3)
+  const [resumed, key] = hasOrder && cursor.length > 0 ? decodeOrder(keyName(cursor)) : []
+  const after = key === undefined ? cursor : Buffer.from(key, 'latin1')
+  let order = resumed ?? (options.reverse && hasOrder ? 'key' : options.order)
+  // In the order of the stores, the keys of the default bucket lie in all parts.
+  const isWhole =
     bounds !== undefined &&
-    options.only !== 'strong' &&
-    (node.router.clusterParts?.listing.bucketsIn(bounds).length ?? 0) > 0
-  const ranges: KeyRange[] = isUnordered ? [bounds] : options.reverse ? parts.reverse() : parts
-  const after = args.view(3)
+    (hasOrder || (options.only !== 'strong' && (node.router.clusterParts?.listing.bucketsIn(bounds).length ?? 0) > 0))
+  const ranges: KeyRange[] = isWhole ? [bounds] : options.reverse ? parts.reverse() : parts
   const first =
-    after.length === 0 || isUnordered ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
-  if (first < 0 || after.length > keyBytesMax)
+    after.length === 0 || isWhole ? 0 : ranges.findIndex(({ gte }) => visibleRangeOf(gte) === visibleRangeOf(after))
+  if (first < 0 || after.length > keyBytesMax || resumed === 'store')
     throw new RangeError('invalid start key: pass the last key of the previous page of this range')
   const entries: Entry[] = []
   let last: Uint8Array | undefined
   for (let i = first; i < ranges.length && last === undefined; i++) {
-    const range = { ...options, ...ranges[i], ...(i === first && after.length > 0 && { after }) }
-    let page = await node.router.list({ ...range, bytesMax: pageBytesMax }, i === first ? session.deadline : undefined)
+    // A scan of a whole bucket could outlast the client's timeout, so the client does it in steps.
+    const range = { ...options, ...ranges[i], order, needsKeyIndex: true, bytesMax: pageBytesMax }
+    let page = await (i === first
+      ? node.router.list({ ...range, ...(after.length > 0 && { after }) }, session.deadline)
+      : node.router.list(range))
     // The reply includes the key after which the scan resumes. For a user with ACL restrictions, that key must lie
     // inside the requested range, or it could reveal a key that the user may not read.
     const endsOutside = ({ last }: EntryPage) =>
@@ -89,14 +108,16 @@ async function nextPage(session: Session, args: CommandArguments): Promise<Reply
       if (session.closed) throw new RangeError('the connection is closed')
       await session.node.router.runtime.nextTurn()
       // Few keys may lie in `within`, so look for any key of the range.
-      page = await node.router.list({ ...range, within: undefined, after: page.last, bytesMax: pageBytesMax })
+      page = await node.router.list({ ...range, within: undefined, after: page.last, order: page.order })
     }
     entries.push(...page.entries)
     last = endsOutside(page) ? page.entries.at(-1)!.key : page.last
+    if (hasOrder) order = page.order ?? 'key'
   }
+  const head = Buffer.from(hasOrder && order !== 'any' ? encodeOrder(order!) : '')
   return (out) => {
     out.array(1 + entries.length)
-    out.bulkBytes(last ?? noKey)
+    out.bulkBytes(last === undefined ? noKey : Buffer.concat([head, last]))
     for (const entry of entries) {
       out.array(2)
       out.bulkBytes(entry.key)
@@ -136,7 +157,7 @@ async function pollClear({ node, user, link, deadline }: Session, range: KeyRang
   const strong = node.router.strong!
   const polled = await strong.clientClears.longPoll(handle, clearPollMs)
   if (polled === undefined) {
-    await strong.checkLeaders(deadline)
+    await strong.checkLeaders(range, deadline)
     node.users.log.action(user.name, 'caskade.clear', link.address)
     const first = strong.clientClears.add(async ({ isValid, confirm }) => {
       // A non-empty `handle` identifies an earlier deletion job that this node does not know, and that may still be

@@ -29,7 +29,7 @@ function searchKeys(
     return !session.closed && (!matches(key) || visit(key))
   }
   const narrowed = node.store.capabilities.ordered && narrowedBy(database, pattern)
-  return node.router.visit({ database, partitions, ...narrowed }, visitEntry, session.deadline)
+  return node.router.visit({ database, partitions, order: 'any', ...narrowed }, visitEntry, session.deadline)
 }
 
 export async function findKeys(session: Session, search: KeySearch, limit = Number.POSITIVE_INFINITY): Promise<Reply> {

@@ -252,14 +252,19 @@ async function scanPartitions(session: Session, start: ScanOptions & { cursor: s
   const position = await positionInCluster(session, start.cursor)
   if (position === undefined) return (out) => out.error(unknownCursor)
   const limit = Math.min(start.count, scannedMax)
-  const { entries, last } = await node.router.list({
+  const {
+    entries,
+    last,
+    order = 'key',
+  } = await node.router.list({
     database,
     after: position.after,
+    order: position.order,
     limit,
     partitions: position.partitions,
     ...narrowed,
   })
-  const cursor = nextCursor(session, position, last)
+  const cursor = nextCursor(session, { ...position, order }, last)
   await sendCursorToLeader(node, cursor)
   return (out) => scanReply(session, start, entries, cursor, out)
 }
@@ -283,7 +288,7 @@ async function randomkeyInCluster({ node, database }: Session): Promise<Reply> {
   const first = starts[Math.floor(random() * starts.length)]
   for (const start of first === undefined ? [new Uint8Array()] : [first, new Uint8Array()])
     for (let after: Uint8Array | undefined = start; after !== undefined;) {
-      const { entries, last }: EntryPage = await router.list({ after, database, limit: randomChoices })
+      const { entries, last }: EntryPage = await router.list({ after, database, order: 'store', limit: randomChoices })
       const chosen = entries[Math.floor(random() * entries.length)]
       if (chosen !== undefined) return (out) => out.bulkBytes(withoutDatabasePrefix(database, chosen.key))
       after = last

@@ -50,7 +50,7 @@ describe.each(bucketKinds)('with a $name default bucket', (kind) => {
   })
   afterAll(() => cluster.close())
 
-  const inKeyOrder = (keys: string[]): string[] => (kind.differs('listingOrder') ? keys.toSorted() : keys)
+  const inKeyOrder = (keys: string[]): string[] => (kind.differs('wholeBucketOrder') ? keys.toSorted() : keys)
 
   test('a cursor of a node alone goes on at the nodes that join it', async () => {
     const first = await connect(cluster.node(1))

@@ -1,3 +1,4 @@
+import type { ListOrder } from '../../../keyspace/list-order-format.js'
 import type { KeylessContext } from '../../command-context.js'
 import { restartsMax, type ScanCursors } from '../../scan-cursors.js'
 import type { RespNode, Session } from '../../sessions/session.js'
@@ -11,6 +12,7 @@ import type { RespNode, Session } from '../../sessions/session.js'
 export interface ScanPosition {
   /** The stored key after which the scan resumes. Empty at the start. */
   readonly after: Uint8Array
+  readonly order: ListOrder | 'any'
   /**
    * The partitions to scan, or `undefined` for all. A Redis Cluster client scans only the partitions led by the node on
    * which its scan began.
@@ -33,8 +35,14 @@ export interface CursorRequest {
 export const handleCursorRequest = (cursors: ScanCursors, { cursor, place }: CursorRequest): string | undefined =>
   place === undefined ? cursors.find(cursor) : void cursors.store(cursor, place)
 
-/** The JSON form of a `ScanPosition`. The key is decoded as latin1. */
-type PositionJson = [database: number, after: string, restartsLeft: number, partitionBits: string | null]
+/** The JSON form of a `ScanPosition`. The key is decoded as latin1. Release 0.6.0 has no `order`. */
+type PositionJson = [
+  database: number,
+  after: string,
+  restartsLeft: number,
+  partitionBits: string | null,
+  order?: ListOrder,
+]
 
 function bitsOf(partitions: ReadonlySet<number>): string {
   const bits = Buffer.alloc((Math.max(0, ...partitions) >> 3) + 1)
@@ -66,6 +74,8 @@ export function nextCursor(
     Buffer.from(last).toString('latin1'),
     restartsLeft,
     partitions ? bitsOf(partitions) : null,
+    // Only a scan of the local store has chosen no order.
+    from.order === 'any' ? 'key' : from.order,
   ]
   return node.cursors.remember(JSON.stringify(fields), restartsLeft)
 }
@@ -75,12 +85,12 @@ export function nextCursor(
  * no restarts are left.
  */
 function positionOf(session: KeylessContext, cursor: string, known: string | undefined): ScanPosition | undefined {
-  const start = { after: new Uint8Array(), partitions: undefined }
+  const start = { after: new Uint8Array(), order: 'any', partitions: undefined } as const
   if (cursor === '0') return { ...start, restartsLeft: restartsMax }
   if (known !== undefined) {
-    const [database, after, restartsLeft, bits] = JSON.parse(known) as PositionJson
+    const [database, after, restartsLeft, bits, order = 'store'] = JSON.parse(known) as PositionJson
     const partitions = bits === null ? undefined : partitionsIn(bits)
-    if (database === session.database) return { after: Buffer.from(after, 'latin1'), partitions, restartsLeft }
+    if (database === session.database) return { after: Buffer.from(after, 'latin1'), order, partitions, restartsLeft }
   }
   const restartsLeft = session.node.cursors.restartsLeft(cursor) - 1
   return restartsLeft < 0 ? undefined : { ...start, restartsLeft }

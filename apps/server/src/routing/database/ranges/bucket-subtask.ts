@@ -25,7 +25,7 @@ const keyOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
  * Executes one node's share (a subtask) of a cluster-wide count or bulk deletion in a multi-master bucket. It processes
- * the keys of some partitions, one partition after another. `RangeJobs` creates it at the node that was assigned the
+ * the keys of some partitions, in key order or one partition after another. `RangeJobs` creates it at the node that was assigned the
  * subtask.
  */
 export class BucketSubtask {
@@ -70,6 +70,7 @@ export class BucketSubtask {
   }
 
   #cursorAt({ replication }: MultiMasterBucket, key: Uint8Array): string {
+    if (this.#request.bucket!.inKeyOrder) return keyName(key)
     const partition = this.#host.deps.localMember.partitionOf(key, 0, key.length)
     return String.fromCharCode(partition >>> 8, partition & 0xff) + keyName(storedKey(replication.number, key))
   }
@@ -77,10 +78,12 @@ export class BucketSubtask {
   #pageAfter(bucket: MultiMasterBucket, cursor: string): Promise<BucketPage> {
     const { action, ranges, partitions, bucket: bucketSpec } = this.#request
     const { gte, lt } = ranges[0]!
-    const { level, w } = bucketSpec!
+    const { level, w, inKeyOrder } = bucketSpec!
+    const keyAt = (bytes: Buffer): Uint8Array => (inKeyOrder ? bytes : clientKeyOf(bytes.subarray(partitionBytes)))
     return this.#host.deps.bucketPages.next(bucket, {
       partitions: partitions.toSorted((a, b) => a - b),
-      after: cursor === '' ? undefined : clientKeyOf(keyOf(cursor).subarray(partitionBytes)),
+      after: cursor === '' ? undefined : keyAt(keyOf(cursor)),
+      keyOrder: inKeyOrder ? 'ascending' : undefined,
       gte: keyOf(gte),
       lt: lt === undefined ? undefined : keyOf(lt),
       limit: Math.min(pageKeysMax, this.#host.limits.batchKeys),

@@ -36,6 +36,8 @@ export interface SubtaskBucket extends ClearQuorum {
    * not know the bucket yet.
    */
   readonly epoch: number
+  /** Whether the job follows the key index. Its cursors are then the clients' keys. */
+  readonly inKeyOrder?: boolean | undefined
 }
 
 /**

@@ -6,6 +6,8 @@ import { commandKind, encodeFailure } from '../../../keyspace/forwarded-command-
 import { type KeyRange, keyName } from '../../../keyspace/keys.js'
 import { RequestError } from '../../../keyspace/request-error.js'
 import type { LocalMember } from '../../member/local-member.js'
+import { prefersKeyIndex } from '../../multi-master/indexes/key-index.js'
+import { partitionsOfRange } from '../../request/key-selection.js'
 import { partitionError } from '../../request/partition-error.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import type { LeaderExecutor } from '../../strong/leader-executor.js'
@@ -184,7 +186,12 @@ export class RangeJobs implements SubtaskHost {
     const { localMember } = this.deps
     const { runtime, node } = localMember
     const { action } = job
-    const bucket = job.bucket && { prefix: keyName(job.bucket.bytes), epoch: node.topology!.epoch, ...job.quorum }
+    const bucket = job.bucket && {
+      prefix: keyName(job.bucket.bytes),
+      epoch: node.topology!.epoch,
+      inKeyOrder: prefersKeyIndex(localMember, job.bucket, job.ranges[0]!),
+      ...job.quorum,
+    }
     const beganMs = runtime.nowMs()
     const failureTimeoutMs =
       action.name === 'count'
@@ -195,10 +202,10 @@ export class RangeJobs implements SubtaskHost {
     if (!hasTopology() && !(await until(runtime, { timeoutMs: failureTimeoutMs, everyMs: retryMs }, hasTopology)))
       throw unavailable()
     const ranges = job.ranges.map(({ gte, lt }) => ({ gte: keyName(gte), lt: lt && keyName(lt) }))
-    const cursors = new RangeCursors(
-      job.partitions ?? Array(localMember.partitionCount).keys(),
-      job.after ? keyName(job.after) : '',
-    )
+    const all = new Set(job.partitions ?? Array(localMember.partitionCount).keys())
+    const partitions =
+      job.ranges.length === 1 ? partitionsOfRange(job.ranges[0]!, localMember.partitionCount, all)! : all
+    const cursors = new RangeCursors(partitions, job.after ? keyName(job.after) : '')
     const running = new Map<number, Promise<void>>()
     let isEnded = false
     const state: JobState = {

@@ -21,11 +21,12 @@ import {
 } from '@caskade/engine/internal'
 import { bucketLabel, type MultiMasterBucket } from '../../../keyspace/bucket-table.js'
 import { RequestError } from '../../../keyspace/request-error.js'
-import { type DeferrableRequest, retryUntilSorted } from '../../member/deferrable-request.js'
 import type { LocalMember } from '../../member/local-member.js'
 import type { Deadline } from '../../request/request-timeouts.js'
 import type { BucketPages } from '../bucket-pages.js'
 import { entryOf, type MultiMaster, valueBytesOf } from '../multi-master.js'
+import { askReplica, gatherEntries } from './entry-requests.js'
+import { prefersKeyIndex } from './key-index.js'
 
 export interface BucketIndexDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'partitionCount' | 'buckets' | 'peers' | 'timeouts'>
@@ -79,7 +80,8 @@ export class BucketIndex implements LeaderlessIndex {
     const { keys, last } = await this.#retry(async (timeoutMs) => {
       const quorum = this.#quorum(false)
       const request = this.#entriesRequest(range, quorum.shareOf(limit))
-      return (await this.#gather(quorum, request, timeoutMs)) ? quorum.candidates(limit, reverse) : undefined
+      const isComplete = await gatherEntries(this.#deps.localMember, quorum, request, timeoutMs)
+      return isComplete ? quorum.candidates(limit, reverse) : undefined
     })
     const candidates = keys.map((key) => bytesOf(entryPrefix + key))
     const lastKey = last === undefined ? undefined : bytesOf(entryPrefix + last)
@@ -108,7 +110,9 @@ export class BucketIndex implements LeaderlessIndex {
   async sample(limit: number): Promise<Entry[]> {
     const { localMember, bucketPages } = this.#deps
     const partitions = [...Array(localMember.partitionCount).keys()]
-    const range = { ...IndexShape.of(this.#index).keys, partitions, limit, bytesMax: pageBytesMax }
+    const { keys } = IndexShape.of(this.#index)
+    const keyOrder = prefersKeyIndex(localMember, this.#bucket, keys) ? 'ascending' : undefined
+    const range = { ...keys, keyOrder, partitions, limit, bytesMax: pageBytesMax } as const
     let after: Uint8Array | undefined
     for (let pages = 0; pages < samplePagesMax; pages++) {
       const { found, last } = await bucketPages.next(this.#bucket, { ...range, after, detail: 'values' })
@@ -122,7 +126,9 @@ export class BucketIndex implements LeaderlessIndex {
     const [built, possible] = [this.#quorum(true), this.#quorum(true)]
     const { n } = this.#bucket.replication
     const request = this.#entriesRequest({ gte: '', lt: '', reverse: false }, 0)
-    const responses = await Promise.all(built.members.map((member) => this.#call<EntriesResponse>(member, request)))
+    const responses = await Promise.all(
+      built.members.map((member) => askReplica<EntriesResponse>(this.#deps.localMember, member, request)),
+    )
     const nodes: NodeBuilds['nodes'][number][] = []
     let total = 0
     for (const [i, response] of responses.entries()) {
@@ -156,7 +162,7 @@ export class BucketIndex implements LeaderlessIndex {
       asked = member
       const from = member === first ? { partition: head!.readUInt16BE(4), after } : { partition: 0 }
       const request: CheckRequest = { about: 'index-check', ...this.#aboutIndex, ...from, members }
-      const response = await this.#call<CheckResponse>(member, request, timeoutMs)
+      const response = await askReplica<CheckResponse>(this.#deps.localMember, member, request, timeoutMs)
       if (response === undefined) return undefined
       const { records, entries, missing, extra, next } = response
       return {
@@ -211,30 +217,6 @@ export class BucketIndex implements LeaderlessIndex {
       'CASKADE_UNAVAILABLE',
       `too few replicas of the ${bucketLabel(this.#bucket)} responded with the index ${this.#index.name}: try again. ` +
         '"caskade index list" names the nodes that are building it',
-    )
-  }
-
-  /** Asks all live replicas at once, and resolves as soon as it is known whether their responses are enough. */
-  #gather(quorum: IndexQuorum, request: EntriesRequest, timeoutMs: number): Promise<boolean> {
-    return new Promise((resolve, reject) => {
-      let left = quorum.members.length
-      const onResponse = (member: number, response: EntriesResponse | undefined): void => {
-        if (left === 0) return
-        if (response !== undefined) quorum.add(member, response)
-        const { isComplete } = quorum
-        left = isComplete ? 0 : left - 1
-        if (left === 0) resolve(isComplete)
-      }
-      if (left === 0) resolve(false)
-      for (const member of quorum.members)
-        this.#call<EntriesResponse>(member, request, timeoutMs).then((response) => onResponse(member, response), reject)
-    })
-  }
-
-  #call<T>(member: number, request: EntriesRequest | CheckRequest, timeoutMs = timeoutMsMin): Promise<T | undefined> {
-    const { runtime, peers } = this.#deps.localMember
-    return retryUntilSorted(runtime, (canWait) =>
-      peers.callMember<T | null>(member, { ...request, canWait } as typeof request & DeferrableRequest, timeoutMs),
     )
   }
 }
