@@ -40,12 +40,19 @@ test('a repeated head gives the key, the body, the login and the headers that ha
   expect(repeated.headers).toEqual({ host: 'x', accept: '*/*', 'if-match': '"22"' })
 })
 
+test.each([0, 1, 9, 10, 2345, 6789, 65_536])('a repeated head may have a body of %i bytes', (bytes) => {
+  const send = connectionTo()
+  send(put('a', 'x'))
+  expect(send(put('a', 'y'.repeat(bytes)))?.body).toHaveLength(bytes)
+})
+
 test.each<[string, string, string]>([
   ['another method', get('a'), get('a').replace('GET', 'DELETE')],
   ['another route', get('a'), get('a').replace('/kv/', '/kw/')],
   ['another query', get('a?r=1'), get('a?r=2')],
   ['another host', get('a'), get('a').replace('x', 'y')],
   ['an unknown header with another value', get('a', 'Origin: a'), get('a', 'Origin: b')],
+  ['another value of a header that starts like a known one', get('a', 'Via-A: a'), get('a', 'Via-A: b')],
   ['one more header', get('a'), get('a', 'Via: b')],
   ['a bad escape', get('a'), get('%a')],
   ['a second request', get('a'), get('a') + get('a')],
