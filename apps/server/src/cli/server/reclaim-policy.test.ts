@@ -57,3 +57,12 @@ test('an idle process collects once after work or growth, and otherwise only tri
   expect(run((second) => (second < 15 ? 60 : 90), idle).collect).toEqual([20])
   expect(run(() => 90, idle).collect).toEqual([])
 })
+
+test('a lightly loaded process collects each time that it has grown by 32 MiB', () => {
+  const collectsAt = (share: number) =>
+    run(
+      (second) => 40 + (second > 15 ? 32 : 0) + (second > 25 ? 1 : 0),
+      (second) => share * second,
+    ).collect
+  expect([collectsAt(0.24), collectsAt(0.25)]).toEqual([[30], []])
+})

@@ -32,9 +32,14 @@ const [idleShare, periodMs] = [0.05, 10_000]
  * grown by `idleAfterBytes`.
  */
 const [idleAfterActiveMs, idleAfterBytes] = [5000, 8 << 20]
+/**
+ * A process that is busy for less than `lightShare` starts a GC once it has grown by `lightAfterBytes`. A member's
+ * heartbeats and a few requests are enough to keep it from being idle.
+ */
+const [lightShare, lightAfterBytes] = [0.25, 32 << 20]
 
 /**
- * Decides when a server returns unused memory to the operating system: under memory pressure and when idle, but never
+ * Decides when a server returns unused memory to the operating system: under memory pressure and at light load, but never
  * while it is busy and has headroom. It does no I/O: `reclaimMemory` feeds it samples and carries out its decisions.
  */
 export class ReclaimPolicy {
@@ -55,7 +60,8 @@ export class ReclaimPolicy {
     const { nowMs, anonymousBytes, heapBytes, activeMs } = sample
     const elapsedMs = nowMs - this.#periodStart.nowMs
     const endsPeriod = elapsedMs >= periodMs
-    const isIdle = endsPeriod && activeMs - this.#periodStart.activeMs < idleShare * elapsedMs
+    const busyShare = endsPeriod ? (activeMs - this.#periodStart.activeMs) / elapsedMs : 1
+    const isIdle = busyShare < idleShare
     if (endsPeriod) this.#periodStart = sample
     this.#lowBytes = Math.min(this.#lowBytes, anonymousBytes)
 
@@ -64,7 +70,7 @@ export class ReclaimPolicy {
     const growthBytesMax = Math.max(headroomShare * (this.#limitBytes - this.#lowBytes), growthShare * this.#limitBytes)
     const hasGarbage = isIdle
       ? grownBytes > idleAfterBytes || activeMs - this.#collected.activeMs > idleAfterActiveMs
-      : hasPressure && grownBytes > growthBytesMax
+      : (hasPressure && grownBytes > growthBytesMax) || (busyShare < lightShare && grownBytes > lightAfterBytes)
     const isUrgent = anonymousBytes > urgentShare * this.#limitBytes
     const pauseMs = (pauseMsPerHeapByte * heapBytes) / (isUrgent ? urgentFactor : 1)
     if (hasGarbage && nowMs - this.#collected.nowMs >= pauseMs) {
