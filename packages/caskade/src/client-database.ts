@@ -68,6 +68,7 @@ import {
   encodeValue,
   RecordDecoder,
   refuseCollection,
+  refuseSpread,
 } from './record-codec.js'
 import type { RemoteDatabase, RemoteOptions, RemoteSession, RequestOptions } from './remote-database.js'
 import { runTransaction, type TransactionKey } from './transaction.js'
@@ -258,7 +259,9 @@ class ClientDatabase<V, K extends Key> implements RemoteSession<V, K> {
             'the record has siblings, and update() would keep only one of them: pass the option "merge"',
           )
         refuseCollection('update', record)
-        const value = await change(this.#value(record) as T | undefined)
+        const old = this.#value(record) as T | undefined
+        const value = await change(old)
+        refuseSpread('update', old, value)
         try {
           const version = await this.#replace(record, { ...putOf(key, value), ttlMs }, options?.conditional)
           return version === undefined ? conflict : value

@@ -1,3 +1,5 @@
+import type { ExactNumber } from '@caskade/engine'
+
 /** A key of 1 to 65,535 bytes. A string is stored as UTF-8, and keys sort bytewise. */
 export type Key = string | Uint8Array
 
@@ -266,7 +268,7 @@ export interface Results<T> extends AsyncIterable<T> {
  * A value that an index can store. The ascending order is `null`, `false`, `true`, numbers, then strings by their UTF-8
  * bytes.
  */
-export type IndexValue = null | boolean | number | string
+export type IndexValue = null | boolean | number | bigint | ExactNumber | string
 
 /**
  * The dotted property paths of `T` that an index can use, such as `'customer.id'`. Each ends at a scalar or an array.
@@ -371,8 +373,8 @@ export interface QueryResults<T> extends Results<T> {
    */
   page(): Promise<{ entries: T[]; cursor: string | undefined }>
   /**
-   * Diagnoses a query that finds nothing or too much. Resolves to a human-readable hint if the index is empty or its
-   * values have another type than the query's, and otherwise to `undefined`.
+   * Diagnoses a query that finds nothing or too much. Resolves to a human-readable hint if records have no entry, or the
+   * index's values have another type than the query's, and otherwise to `undefined`.
    */
   explain(): Promise<string | undefined>
 }
@@ -387,6 +389,8 @@ export interface IndexState {
   paths: readonly string[]
   /** Whether all existing records are indexed. While this is `false`, queries fail with `CASKADE_INDEX_NOT_READY`. */
   isReady: boolean
+  /** Present while an index of release 0.6.0 or older awaits its upgrade, and still misses some records. */
+  isOutdated?: true
   /** Approximate number of records indexed so far. Present only while the index is being built. */
   scanned?: number
   /** The error that currently stalls the build, such as a full disk. */
@@ -397,9 +401,9 @@ export interface IndexState {
    */
   buildingNodes?: readonly { node: number; scanned: number; problem?: { code: string; message: string } }[]
   /**
-   * Numbers of records whose index entries are missing or incomplete. Each count stops at 10,000.
+   * Numbers of records that have no index entries, and that every query reads instead. Each count stops at 10,000.
    * - `longArrays`: an array has more than 1,000 distinct elements, or needs more than 256 KiB of entries.
-   * - `twoArrays`: two of the paths hold arrays.
+   * - `twoArrays`: several paths hold arrays, whose combinations exceed these limits.
    * - `longKeys`: the key is longer than 4,096 bytes.
    * - `unmatched`: the sampled records that `hint` describes, at most 100.
    */
@@ -452,9 +456,10 @@ export interface Transaction<V = unknown, K extends Key = string>
  * A key-value database, embedded or on a server, as `open` returns it. `V` is the type of its values, and `K` the type
  * in which it returns keys.
  *
- * A value is a string, a `Uint8Array` or JSON data: `null`, booleans, finite numbers, arrays and plain objects. Reads
- * return the type that was written, and bytes always as a `Buffer`. Writing any other value, such as `undefined`, a
- * `Date` or a `Map`, throws a `TypeError`.
+ * A value is a string, a `Uint8Array` or JSON data: `null`, booleans, finite numbers, `BigInt`s, arrays and plain
+ * objects. Reads return the type that was written, and bytes always as a `Buffer`. An integer returns as a `BigInt` only
+ * if a number would change its digits, and such a fraction as an `ExactNumber`. Writing any other value, such as
+ * `undefined`, a `Date` or a `Map`, throws a `TypeError`.
  *
  * Invalid arguments throw a `TypeError` or `RangeError`, and change nothing. Other failures throw a `CaskadeError` with
  * a `code`.

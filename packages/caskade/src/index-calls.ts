@@ -6,7 +6,7 @@ import {
   type StoreIndexes,
   sleep,
 } from '@caskade/engine'
-import { type DatabaseEnv, explainQuery, queryDirectly, yieldIfDue } from '@caskade/engine/internal'
+import { type DatabaseEnv, queryDirectly, yieldIfDue } from '@caskade/engine/internal'
 import { checkOptions } from './call-options.js'
 import type { Entry, IndexOptions, Key, QueryOptions, QueryResults } from './database.js'
 import { QuerySink } from './query-sink.js'
@@ -121,6 +121,6 @@ export class IndexResults<T, K extends Key> implements QueryResults<Entry<T, K>>
   }
 
   async explain(): Promise<string | undefined> {
-    return this.#yieldIfDue(await explainQuery(this.#indexes, this.#name, this.#query), 1)
+    return this.#yieldIfDue(await this.#indexes.explain(this.#name, this.#query), 1)
   }
 }

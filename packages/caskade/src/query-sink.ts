@@ -1,5 +1,5 @@
 import { type BorrowedRecord, copyBytes, textOf, valueTag, versionOf } from '@caskade/engine'
-import type { QueryStepSink } from '@caskade/engine/internal'
+import { parseJson, type QueryStepSink } from '@caskade/engine/internal'
 import type { Entry, Key } from './database.js'
 import type { Encodings, RecordDecoder } from './record-codec.js'
 
@@ -74,7 +74,7 @@ export class QuerySink<K extends Key> implements QueryStepSink {
     if (count === 0) return results
     json[0] = arrayOpen
     json[this.#jsonEnd] = arrayClose
-    const values: unknown[] = JSON.parse(textOf(json, 0, this.#jsonEnd + 1))
+    const values = parseJson(json, 0, this.#jsonEnd + 1) as unknown[]
     const text = textOf(keyBuffer, 0, this.#keysEnd)
     for (let i = 0, start = 0; i < count; start = keyEnds[i++]!) {
       const result = results[results.length - count + i]!

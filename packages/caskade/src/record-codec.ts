@@ -5,6 +5,7 @@ import {
   type BorrowedEntry,
   type BorrowedRecord,
   collectionTypeOf,
+  ExactNumber,
   isOfCollection,
   keptBuffer,
   type KeyRange as StoredRange,
@@ -12,7 +13,7 @@ import {
   valueTag,
   withoutHead,
 } from '@caskade/engine'
-import { typeError } from '@caskade/engine/internal'
+import { parseJson, stringifyJson, typeError } from '@caskade/engine/internal'
 import type { Change, Entry, Key, KeyRange } from './database.js'
 
 /** Maximum nesting depth of a value. This limit also rejects circular values. */
@@ -30,16 +31,21 @@ export function encodeValue(value: unknown): EncodedValue {
   if (isUint8Array(value)) return { data: value, tag: valueTag.binary }
   // A string with a lone surrogate has no UTF-8 encoding, so it is stored as JSON, which escapes the surrogate.
   if (typeof value === 'string' && value.isWellFormed()) return { data: value, tag: valueTag.text }
-  const violation = findJsonViolation(value, 0)
+  const seen = { hasBigInt: false }
+  const violation = findJsonViolation(value, 0, seen)
   if (violation !== undefined)
     throw new TypeError(
       `value${violation.path.slice(0, 200)} is ${violation.description}: a value must be a string, a ` +
-        'Uint8Array, or JSON data (null, booleans, finite numbers, arrays, plain objects)',
+        'Uint8Array, or JSON data (null, booleans, finite numbers, BigInts, arrays, plain objects)',
     )
-  return { data: JSON.stringify(value), tag: valueTag.json }
+  return { data: seen.hasBigInt ? stringifyJson(value) : JSON.stringify(value), tag: valueTag.json }
 }
 
-export const isStorable = (value: unknown): boolean => isUint8Array(value) || findJsonViolation(value, 0) === undefined
+/** Returns whether a value comes back with all its types. A small `BigInt` would come back as a number. */
+export function isStorable(value: unknown): boolean {
+  const seen = { hasBigInt: false }
+  return isUint8Array(value) || (findJsonViolation(value, 0, seen) === undefined && !seen.hasBigInt)
+}
 
 interface JsonViolation {
   path: string
@@ -47,19 +53,24 @@ interface JsonViolation {
 }
 
 /** Finds the first part of a value that JSON would drop or change. Properties that are `undefined` count as absent. */
-function findJsonViolation(value: unknown, depth: number): JsonViolation | undefined {
+function findJsonViolation(value: unknown, depth: number, seen: { hasBigInt: boolean }): JsonViolation | undefined {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return undefined
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : { path: '', description: String(value) }
+  if (typeof value === 'bigint') {
+    seen.hasBigInt = true
+    return undefined
+  }
   if (typeof value !== 'object')
     return { path: '', description: value === undefined ? 'undefined' : `a ${typeof value}` }
   if (depth === depthMax) return { path: '', description: `more than ${depthMax} levels deep, or contains itself` }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const violation = findJsonViolation(value[i], depth + 1)
+      const violation = findJsonViolation(value[i], depth + 1, seen)
       if (violation !== undefined) return { path: `[${i}]${violation.path}`, description: violation.description }
     }
     return undefined
   }
+  if (value instanceof ExactNumber) return undefined
   if (isDate(value)) return { path: '', description: 'a Date (store its toISOString() or getTime())' }
   const prototype = Object.getPrototypeOf(value)
   // Check the length of the prototype chain, because plain objects from a `vm` context have their own
@@ -68,7 +79,7 @@ function findJsonViolation(value: unknown, depth: number): JsonViolation | undef
     return { path: '', description: `an instance of ${prototype.constructor?.name}` }
   for (const name in value) {
     const property = (value as Record<string, unknown>)[name]
-    const violation = property === undefined ? undefined : findJsonViolation(property, depth + 1)
+    const violation = property === undefined ? undefined : findJsonViolation(property, depth + 1, seen)
     if (violation !== undefined) return { path: `.${name}${violation.path}`, description: violation.description }
   }
   return undefined
@@ -80,10 +91,11 @@ function findJsonViolation(value: unknown, depth: number): JsonViolation | undef
  */
 function decodeValue(bytes: Uint8Array, start: number, end: number, tag: number): unknown {
   if (tag === valueTag.binary) return keptBuffer(bytes, start, end)
+  if (tag === valueTag.json) return parseJson(bytes, start, end)
   const text = textOf(bytes, start, end)
   // For a Redis collection (hash, list and so on), the caller has already replaced the stored value with a JSON
   // representation.
-  if (tag === valueTag.json || collectionTypeOf(tag) !== undefined) return JSON.parse(text)
+  if (collectionTypeOf(tag) !== undefined) return JSON.parse(text)
   // Redis clients can store arbitrary bytes, so return a string only if the value is valid UTF-8.
   return isLossless(text, bytes, start, end) ? text : keptBuffer(bytes, start, end)
 }
@@ -126,6 +138,29 @@ export function refuseCollection(call: string, record: { readonly tag: number } 
   const type = record && collectionTypeOf(record.tag)
   if (type !== undefined)
     throw new TypeError(`this key holds a ${type}, which ${call} cannot change: use Redis commands`)
+}
+
+/**
+ * Throws if `next` is the result of spreading `old`, which is a string or bytes. The caller has mistaken it for an object
+ * or an array, probably because another client stored JSON as a string.
+ */
+export function refuseSpread(call: string, old: unknown, next: unknown): void {
+  if (typeof next !== 'object' || next === null || (typeof old !== 'string' && !isUint8Array(old))) return
+  if (old.length === 0 || isUint8Array(next) || !isSpread(old, next)) return
+  throw new TypeError(
+    `this key holds ${typeof old === 'string' ? 'a string' : 'bytes'}, which ${call} would replace with its spread ` +
+      'characters: if it is JSON text, as from a Redis client, pass it to JSON.parse first',
+  )
+}
+
+function isSpread(old: string | Uint8Array, next: object): boolean {
+  if (!Array.isArray(next)) return Array.prototype.every.call(old, (each, i) => next[i as never] === each)
+  // Splitting other text is probably meant.
+  if (typeof old !== 'string' || !/^\s*\[.*\]\s*$/s.test(old)) return false
+  return next
+    .map((each) => (typeof each === 'string' && each.length <= 2 && each !== old ? each : '\0'))
+    .join('')
+    .includes(old)
 }
 
 /** Options that make a database return keys or values as bytes instead of decoding them. */

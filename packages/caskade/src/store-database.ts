@@ -88,6 +88,7 @@ import {
   encodeValue,
   RecordDecoder,
   refuseCollection,
+  refuseSpread,
 } from './record-codec.js'
 import { notWritten, putDirectly } from './record-writer.js'
 import { pagesUnder, StoreResults } from './store-results.js'
@@ -309,7 +310,8 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
         refuseCollection('update', record)
         const version = versionOf(record)
         const expiresAt = record?.expiresAt ?? 0
-        const changed = change(record && (this.#decoder.value(record) as T))
+        const old = record && (this.#decoder.value(record) as T)
+        const changed = change(old)
         let value: T
         if (isThenable(changed)) {
           turn ??= this.#turns.begin(key)
@@ -321,6 +323,7 @@ export class StoreDatabase<V, K extends Key> implements EmbeddedDatabase<V, K> {
             continue
           }
         } else value = changed as T
+        refuseSpread('update', old, value)
         this.#write(key, value, options?.ttl === undefined ? expiresAt : this.#expiryAfter(options.ttl))
         return this.#acknowledge(value, 1)
       }

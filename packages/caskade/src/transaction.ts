@@ -1,7 +1,8 @@
 import type { StoredRecord } from '@caskade/client'
+import { valueTag } from '@caskade/engine'
 import { checkFunction, checkGetMany, checkOptions } from './call-options.js'
 import type { AsBytes, Entry, Key, PutOptions, Transaction } from './database.js'
-import { encodeKey, encodeValue } from './record-codec.js'
+import { encodeKey, encodeValue, refuseSpread } from './record-codec.js'
 
 /** An element of a transaction's read set or write set. `record` is `undefined` for a missing key or a deletion. */
 export interface TransactionKey {
@@ -94,6 +95,9 @@ class BufferedTransaction<V, K extends Key> implements Transaction<V, K> {
     checkOptions('tx.put', options)
     const { name, bytes } = this.#prepareKey(key)
     const { data, tag } = encodeValue(value)
+    const read = this.#reads.get(name)?.record
+    if (tag === valueTag.json && read !== undefined && read.tag !== valueTag.json)
+      refuseSpread('a transaction', this.#backend.entry(read, undefined).value, value)
     const expiresAt = this.#backend.expiryAfter(options?.ttl)
     this.#writes.set(name, { key: bytes, record: { key: bytes, value: Buffer.from(data), tag, version: 0, expiresAt } })
   }

@@ -6,18 +6,29 @@ import {
   type IndexQuery,
   type StoreIndexes,
 } from '@caskade/engine'
+import { stringifyJson } from '@caskade/engine/internal'
 import { recordOf } from './records.js'
 import type { Argument, Reply } from './resp.js'
 
 /** Sends a command to any node. The command may be retried, so it must be idempotent. */
 type SendCommand = (args: readonly Argument[]) => Promise<Reply>
 
+/** A node of 0.6.0 sends no `unindexed`. */
+type CheckReply = [
+  cursor: Buffer,
+  records: number,
+  entries: number,
+  missing: Buffer[],
+  extra: Buffer[],
+  unindexed?: Buffer,
+]
+
 const pageRecordsMax = 1000
 const cursorOf = (reply: Buffer) => (reply.length === 0 ? {} : { cursor: reply.toString() })
 
 function queryArguments({ eq = [], reverse, limit = pageRecordsMax, cursor, ...bounds }: IndexQuery): Argument[] {
-  const args: Argument[] = eq.flatMap((value) => ['EQ', JSON.stringify(value)])
-  for (const [name, value] of Object.entries(bounds)) if (value !== undefined) args.push(name, JSON.stringify(value))
+  const args: Argument[] = eq.flatMap((value) => ['EQ', stringifyJson(value)])
+  for (const [name, value] of Object.entries(bounds)) if (value !== undefined) args.push(name, stringifyJson(value))
   if (reverse === true) args.push('REV')
   if (cursor !== undefined) args.push('CURSOR', cursor)
   return [...args, 'LIMIT', Math.min(limit, pageRecordsMax)]
@@ -47,10 +58,15 @@ export const indexRequests = (send: SendCommand): StoreIndexes => ({
     ]
     return { entries: entries.map(entryOf), ...cursorOf(cursor) }
   },
+  async explain(name, query = {}) {
+    checkIndexName(name)
+    checkIndexQuery(query)
+    return String(await send(['CASKADE.QUERY', name, ...queryArguments(query), 'EXPLAIN'])) || undefined
+  },
   async check(name, from) {
     checkIndexName(name)
     const reply = await send(['CASKADE.INDEX', 'CHECK', name, ...(from === undefined ? [] : [from])])
-    const [cursor, records, entries, missing, extra] = reply as [Buffer, number, number, Buffer[], Buffer[]]
-    return { records, entries, missing, extra, ...cursorOf(cursor) }
+    const [cursor, records, entries, missing, extra, unindexed] = reply as CheckReply
+    return { records, entries, missing, extra, unindexed: JSON.parse(String(unindexed ?? '{}')), ...cursorOf(cursor) }
   },
 })

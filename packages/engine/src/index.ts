@@ -128,4 +128,5 @@ export {
   kindOf,
 } from './tools/argument-types.js'
 export { EventTurn } from './tools/event-turn.js'
+export { ExactNumber } from './tools/json-numbers.js'
 export { sleep } from './tools/real-timers.js'

@@ -16,9 +16,9 @@ export const bucketIndexBugs = [
   },
   {
     title: 'a candidate is not checked against its record',
-    file: 'indexes/indexes.js',
-    text: 'page.isOfOneMoment === true &&',
-    instead: '',
+    file: 'indexes/query-run.js',
+    text: 'page.isOfOneMoment === true',
+    instead: 'true',
     seed: 5,
   },
   {

@@ -100,7 +100,16 @@ export class IndexLoad {
   async check(): Promise<string[]> {
     const world = this.#world
     const untilMs = world.nowMs + 120_000
-    while (this.#unfinished() !== undefined && world.nowMs < untilMs) await world.run(world.nowMs + 500)
+    const settle = async (): Promise<void> => {
+      while (this.#unfinished() !== undefined && world.nowMs < untilMs) await world.run(world.nowMs + 500)
+    }
+    await settle()
+    if (world.strongLog.lost.size > 0) {
+      // Listing the indexes starts the rebuild of those that a loss has marked.
+      this.#stayingServer().use(({ indexes }) => indexes.list())
+      await world.run(world.nowMs + 10_000)
+      await settle()
+    }
     const unfinished = this.#unfinished()
     this.#isOver = true
     if (unfinished !== undefined) return [unfinished]
@@ -125,7 +134,12 @@ export class IndexLoad {
     return undefined
   }
 
-  /** Also at those that have got their records by a snapshot. */
+  #stayingServer() {
+    const staying = this.#world.topology!.members.filter(({ state }) => state === 'up')
+    return this.#world.nodeOf(this.#random.pick(staying).id).process!.server!
+  }
+
+  /** Also at those that have got their records by a snapshot, and after a loss. */
   #wrongAtReplicas(): string | undefined {
     const { topology, strongLog, nodes } = this.#world
     for (const { identity, strongDisk } of nodes) {
@@ -136,9 +150,12 @@ export class IndexLoad {
       for (const { keyBytes, bytes, expiresAt } of store.records.borrowRange({ keysOnly: false }))
         partitions[store.partitionOf(keyBytes, 0)]!.set(textOf(keyBytes), { value: textOf(bytes), expiresAt })
       for (const [partition, records] of partitions.entries()) {
-        if (strongLog.lost.has(partition) || !topology!.rows[partition]!.at(-1)!.owners.includes(member.number))
-          continue
-        const wrong = wrongEntry(records, this.#indexes, wallMsOf(strongLog.lastTime[partition]!))
+        if (!topology!.rows[partition]!.at(-1)!.owners.includes(member.number)) continue
+        // The log does not know the time of a lost partition, but all records with an expiry are gone by now.
+        const nowMs = strongLog.lost.has(partition)
+          ? Number.POSITIVE_INFINITY
+          : wallMsOf(strongLog.lastTime[partition]!)
+        const wrong = wrongEntry(records, this.#indexes, nowMs)
         if (wrong !== undefined) return `at owner ${member.number} of partition ${partition}, ${wrong}`
       }
     }
@@ -150,8 +167,7 @@ export class IndexLoad {
     const world = this.#world
     const { lost, lastTime } = world.strongLog
     const index = this.#random.pick(this.#indexes)
-    const staying = world.topology!.members.filter(({ state }) => state === 'up')
-    const server = world.nodeOf(this.#random.pick(staying).id).process!.server!
+    const server = this.#stayingServer()
     const query = { reverse: this.#random.chance(0.5), limit: this.#random.pick([7, 1000]) }
     const found: string[] = []
     const readAll = async () => {

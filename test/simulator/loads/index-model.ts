@@ -13,6 +13,7 @@ export type ModelRecords = Map<string, ModelRecord>
 
 const numberAt = hiddenPrefix(32).length
 const valuesAt = numberAt + 8
+const lossMarker = '\x04'
 
 export const hasExpired = ({ expiresAt }: { readonly expiresAt: number }, nowMs: number): boolean =>
   expiresAt !== 0 && expiresAt <= nowMs
@@ -28,7 +29,7 @@ export function valuesOf({ paths }: CatalogIndex, value: string): string[] {
 
 /** docs/internals/engine/indexes.md#index-key-format. `undefined`: it is another key. */
 export function readEntryKey(key: string): { number: number; values: string; record: string } | undefined {
-  if (!isIndexKey(bytesOf(key), 0, key.length)) return undefined
+  if (!isIndexKey(bytesOf(key), 0, key.length) || key[valuesAt] === lossMarker) return undefined
   const number = [...key.slice(numberAt, valuesAt)].reduce((sum, digit) => 64 * sum + digit.charCodeAt(0) - 0x30, 0)
   const values = key
     .slice(valuesAt + 1, key.indexOf('{', valuesAt) - 1)

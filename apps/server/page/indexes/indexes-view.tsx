@@ -47,7 +47,9 @@ export function IndexesView({ live }: { live: LiveState }) {
                       <VisibleText text={prefix} />*
                     </code>
                   )}
-                  .{incomplete > 0 && ` Because of a limit, entries are missing for ${countOf(incomplete, 'record')}.`}
+                  .
+                  {incomplete > 0 &&
+                    ` Because of a limit, each query reads ${countOf(incomplete, 'record')} without entries.`}
                 </p>
                 {buildingNodes?.map((each) => (
                   <p key={each.node} class="hint">

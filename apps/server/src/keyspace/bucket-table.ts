@@ -166,7 +166,7 @@ export const strongBucketAdvice =
   'give such keys a strong bucket with "caskade bucket put PREFIX --kind strong", for a prefix that has no keys yet'
 
 /** The other way out for Redis clients. The package and HTTP reach only database 0. */
-export const databaseAdvice = 'use one of the Redis databases 1 to 15, which are always strong'
+export const databaseAdvice = 'use one of the Redis databases 1 to 15, which are always strong, but have no indexes'
 /** The same for a script, which without a hash tag would run as a much slower transaction. */
 export const scriptAdvice = `${databaseAdvice}. Either way, give the script's keys one hash tag, such as BullMQ's option prefix: '{mail}' with the bucket '{mail}:'`
 /** The other way out of a request with the consistency level `strong`. */

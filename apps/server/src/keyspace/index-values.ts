@@ -1,3 +1,4 @@
+import { parseJson } from '@caskade/engine/internal'
 import { RequestError } from './request-error.js'
 
 /**
@@ -6,7 +7,7 @@ import { RequestError } from './request-error.js'
  */
 export function parseIndexValue<T>(name: string, json: Buffer): T {
   try {
-    return JSON.parse(json.toString())
+    return parseJson(json) as T
   } catch {
     throw new RequestError(
       'CASKADE_BAD_REQUEST',

@@ -5,10 +5,12 @@ import {
   databasePrefixes,
   type Entry,
   type RecordLoader,
+  valueTag,
   type WriteOptions,
 } from '@caskade/engine'
-import { type Batches, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
+import { type Batches, bufferOf, prefetchPrefixed, tagIs } from '@caskade/engine/internal'
 import { type BucketTable, bucketChangingError, type MultiMasterBucket } from './bucket-table.js'
+import { isJson } from './json-scanner.js'
 import { keyName, storedKey } from './keys.js'
 
 export interface KeyAccess {
@@ -31,8 +33,11 @@ export interface KeyAccessRecorder {
   readonly readsBeforePut: boolean
 }
 
-export interface WriteCounter {
+/** What a script has done so far. */
+export interface ScriptRecord {
   writtenBytes: number
+  /** The stored keys at which it has read JSON, as latin1 strings. Valid JSON that it writes there stays JSON. */
+  readonly jsonKeys: Set<string>
 }
 
 /** Estimated memory overhead per write, in addition to its key and value. */
@@ -40,17 +45,17 @@ const writeBytes = 16
 
 /**
  * Wraps the store on which a command runs, whether standalone, at a leader or in a multi-master bucket. This wrapper (a
- * view) can add the database prefix to keys, apply a bucket's default TTL, count written bytes, and record accesses for
+ * view) can add the database prefix to keys, apply a bucket's default TTL, follow a script's reads and writes, and record accesses for
  * keyspace events.
  *
- * `inDatabase`, `inBuckets`, `withWriteCounter` and `withRecorder` each return a new view with one of these features
+ * `inDatabase`, `inBuckets`, `inScript` and `withRecorder` each return a new view with one of these features
  * added. Views never nest: a view of a view copies its settings and wraps the underlying store directly.
  */
 class KeyView implements PartitionStore {
   readonly store: CommandStore
   database = 0
   buckets: BucketTable | undefined
-  counter: WriteCounter | undefined
+  script: ScriptRecord | undefined
   recorder: KeyAccessRecorder | undefined
 
   constructor(base: CommandStore) {
@@ -58,7 +63,7 @@ class KeyView implements PartitionStore {
     if (!(base instanceof KeyView)) return
     this.database = base.database
     this.buckets = base.buckets
-    this.counter = base.counter
+    this.script = base.script
     this.recorder = base.recorder
   }
 
@@ -73,6 +78,7 @@ class KeyView implements PartitionStore {
     this.#checkBucket(source, start, end)
     const record = this.store.borrow(source, start, end)
     if (record === undefined) this.#recordAccess('miss', source, start, end)
+    else if (record.tag === valueTag.json) this.script?.jsonKeys.add(keyName(source, start, end))
     return record
   }
 
@@ -104,13 +110,19 @@ class KeyView implements PartitionStore {
     const keyStart = key === source ? start : 0
     const keyEnd = key === source ? end : key.length
     const ttlMs = this.#checkBucket(key, keyStart, keyEnd)
-    if (this.counter !== undefined) this.counter.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
+    if (this.script !== undefined) this.script.writtenBytes += writeBytes + keyEnd - keyStart + valueEnd - valueStart
     if (this.recorder !== undefined && tagIs.listed(tag)) {
       const isNew = this.recorder.readsBeforePut && this.#isMissing(key, keyStart, keyEnd)
       this.#recordAccess(isNew ? 'create' : 'put', key, keyStart, keyEnd, expiresAt)
     }
     const expiry = expiresAt === 0 && ttlMs !== 0 ? this.nowMs + ttlMs : expiresAt
-    return this.store.putFrom(key, keyStart, keyEnd, value, valueStart, valueEnd, expiry, tag, stamp)
+    const staysJson =
+      this.script?.jsonKeys.size &&
+      tag === valueTag.raw &&
+      this.script.jsonKeys.has(keyName(key, keyStart, keyEnd)) &&
+      isJson(bufferOf(value, valueStart, valueEnd))
+    const storedTag = staysJson ? valueTag.json : tag
+    return this.store.putFrom(key, keyStart, keyEnd, value, valueStart, valueEnd, expiry, storedTag, stamp)
   }
 
   putSync(key: Uint8Array, value: Uint8Array, { expiresAt = 0, tag = 0, writtenAt = 0 }: WriteOptions = {}): number {
@@ -125,7 +137,7 @@ class KeyView implements PartitionStore {
 
   #delete(source: Uint8Array, start: number, end: number): number {
     this.#checkBucket(source, start, end)
-    if (this.counter !== undefined) this.counter.writtenBytes += writeBytes + end - start
+    if (this.script !== undefined) this.script.writtenBytes += writeBytes + end - start
     if (this.recorder !== undefined && !this.#isMissing(source, start, end))
       this.#recordAccess('delete', source, start, end)
     return this.store.deleteFrom(source, start, end)
@@ -234,7 +246,7 @@ export function inBuckets(store: PartitionStore, buckets: BucketTable | undefine
  */
 export function hiddenViewOf(store: CommandStore): CommandStore {
   if (!(store instanceof KeyView)) return store
-  return store.counter === undefined ? store.store : withWriteCounter(store.store, store.counter)
+  return store.script === undefined ? store.store : inScript(store.store, store.script)
 }
 
 export function recordEvent(store: CommandStore, letter: string, name: string, key: Uint8Array): void {
@@ -247,9 +259,9 @@ export function recordEvent(store: CommandStore, letter: string, name: string, k
   })
 }
 
-export function withWriteCounter(store: CommandStore, counter: WriteCounter): CommandStore {
+export function inScript(store: CommandStore, script: ScriptRecord): CommandStore {
   const view = new KeyView(store)
-  view.counter = counter
+  view.script = script
   return view
 }
 

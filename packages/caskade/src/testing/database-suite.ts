@@ -104,7 +104,6 @@ export function databaseSuite(
         ['value is undefined', undefined],
         ['value is a function', () => {}],
         ['value is a symbol', Symbol('a')],
-        ['value is a bigint', 1n],
         ['value is NaN', Number.NaN],
         ['value is a Date', new Date()],
         ['value is an instance of Map', new Map()],
@@ -121,6 +120,16 @@ export function databaseSuite(
         await expect(db.batch([{ type: 'put', key: 'a', value: 1 }, put('b', value)])).rejects.toThrow(TypeError)
         await expect(db.update('key', () => value)).rejects.toThrow(TypeError)
         expect(await db.keys().toArray()).toEqual([])
+      })
+
+      test('`update` keeps long integers, and does not replace a string with its spread characters', async () => {
+        const addField = () => db.update<object>('key', (old) => ({ ...old, n: 1 }))
+        await db.put('key', { id: 1541815603606036481n })
+        await addField()
+        expect(await db.get('key')).toEqual({ id: 1541815603606036481n, n: 1 })
+        await db.put('key', '{"id":1}')
+        await expect(addField()).rejects.toThrow('spread characters')
+        expect(await db.get('key')).toBe('{"id":1}')
       })
 
       test('a property that is undefined counts as absent', async () => {

@@ -1,3 +1,5 @@
+import { ExactNumber } from '@caskade/engine'
+import { stringifyJson } from '@caskade/engine/internal'
 import { SeededRandom } from '@caskade/engine/testing'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Database, QueryOptions } from '../database.js'
@@ -82,8 +84,8 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       const ordered = [null, false, true, -1e300, 0, 2, 10, '', '10', 'z', '{', 'é']
       await putAll(Object.fromEntries(ordered.map((v, i) => [`k${i}`, { v }])))
       await putAll({
-        text: '{"v":1}',
-        bytes: Buffer.from('{"v":1}'),
+        text: '{"v":1',
+        bytes: Buffer.from('{"v":"\xff"}', 'latin1'),
         object: { v: {} },
         lacks: { w: 1 },
         list: [1],
@@ -91,25 +93,92 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       })
       expect(await keys()).toEqual(ordered.map((_, i) => `k${i}`))
       expect(await keys({ eq: [null] })).toEqual(['k0'])
-      expect(await db.get('text')).toBe('{"v":1}')
+      expect(await db.get('text')).toBe('{"v":1')
     })
 
-    test('has an entry for each different element of an array, and counts what exceeds a limit', async () => {
+    test('goes by the bytes of a record, and returns it with its type', async () => {
+      await db.createIndex('i', { paths: ['v'] })
+      const values = [
+        { v: 0 },
+        '{"v":1}',
+        Buffer.from(' {"v":2}'),
+        '\ufeff{"v":3}',
+        '{"w":NaN,"v":[-Infinity,4,Infinity]}',
+      ]
+      await putAll({ ...values, 5: '{"v":NaN}' })
+      expect((await db.query('i').toArray()).map(({ value }) => value)).toEqual(values)
+      expect(await db.query('i').explain()).toContain('v is NaN or Infinity (1 of 6 sampled records)')
+    })
+
+    test('finds a field with a dot in its name', async () => {
+      await db.createIndex('i', { paths: ['a.b.c', 'No.'] })
+      const shapes = [{ a: { b: { c: 0 } } }, { 'a.b.c': 1 }, { 'a.b': { c: 2 } }, { a: { 'b.c': 3 } }]
+      const both = [
+        { 'a.b.c': 4, a: { b: { c: -1 } } },
+        { 'a.b': { d: 0 }, a: { b: { c: 5 } } },
+      ]
+      await putAll({ ...[...shapes, ...both].map((each) => ({ ...each, 'No.': 1 })) })
+      expect(await keys()).toEqual(['0', '1', '2', '3', '4', '5'])
+    })
+
+    test('compares and orders all digits of a number', async () => {
+      await db.createIndex('i', { paths: ['v', 'n'] })
+      const id = 1541815603606036481n
+      const exact = (text: string) => new ExactNumber(text)
+      const huge = 10n ** 400n
+      const ordered = [
+        -huge,
+        -id - 1n,
+        -id,
+        exact('-1e-400'),
+        0,
+        exact('1e-400'),
+        exact('0.099999999999999999999'),
+        0.1,
+      ]
+      ordered.push(
+        exact('0.100000000000000000001'),
+        id,
+        id + 1n,
+        1541815603606036500,
+        id + 20n,
+        huge + 10n ** 99n + 1n,
+        huge + 10n ** 99n + 2n,
+      )
+      const all = ordered.map((_, i) => `k${i}`)
+      await putAll(Object.fromEntries(ordered.map((v, i) => [`k${i}`, { v, n: -i }])))
+      expect((await db.query('i').toArray()).map(({ value }) => stringifyJson(value))).toEqual(
+        ordered.map((v, i) => stringifyJson({ v, n: 0 - i })),
+      )
+      for (const [i, v] of ordered.entries()) {
+        expect(await keys({ eq: [v] })).toEqual([all[i]])
+        expect([await keys({ lt: v }), await keys({ gte: v })]).toEqual([all.slice(0, i), all.slice(i)])
+        expect([await keys({ lte: v }), await keys({ gt: v })]).toEqual([all.slice(0, i + 1), all.slice(i + 1)])
+      }
+      expect(await keys({ eq: [0n, exact('-4.0')] })).toEqual(['k4'])
+      expect(await db.query('i', { eq: [String(id)] }).explain()).toContain(`ask for the number ${id}, without quotes`)
+    })
+
+    test('has an entry for each different element of an array, and reads and counts what exceeds a limit', async () => {
       await db.createIndex('i', { paths: ['tags', 'n'] })
       const many = Array.from({ length: 1001 }, (_, i) => i)
       await putAll({
         a: { tags: ['x', 'y', 'x', ['z'], {}], n: 1 },
         b: { tags: 'y', n: 0 },
-        two: { tags: ['x'], n: [1] },
+        two: { tags: ['x'], n: [0] },
         many: { tags: many, n: 1 },
+        grid: { tags: many.slice(960), n: many.slice(0, 40) },
       })
-      await db.put('k'.repeat(4097), { tags: 'x', n: 1 })
-      expect(await keys({ eq: ['x'] })).toEqual(['a'])
-      expect(await keys({ gte: 'x' })).toEqual(['a', 'b', 'a'])
-      expect(await keys({ gte: 999, lt: '' })).toEqual(['many'])
+      const long = 'k'.repeat(4097)
+      await db.put(long, { tags: 'x', n: 2 })
+      expect(await keys({ eq: ['x'] })).toEqual(['two', 'a', long])
+      expect(await keys({ gte: 'x' })).toEqual(['two', 'a', long, 'b', 'a'])
+      expect(await keys({ gte: 958, lt: 960 })).toEqual(['many', 'many'])
+      expect(await keys({ eq: [1000], lt: 3 })).toEqual(['grid', expect.any(String), expect.any(String), 'grid'])
+      expect(await keys({ lt: '' })).toHaveLength(1001 + 41 * 40)
       expect((await db.indexes())[0]!.skipped).toEqual({ longArrays: 1, twoArrays: 1, longKeys: 1 })
       await db.put('a', { tags: ['y', 'w'], n: 1 })
-      await Promise.all(['two', 'many', 'k'.repeat(4097)].map((key) => db.del(key)))
+      await Promise.all(['two', 'many', 'grid', long].map((key) => db.del(key)))
       expect(await keys()).toEqual(['a', 'b', 'a'])
       expect(await db.indexes()).toEqual([
         {
@@ -152,7 +221,7 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       [{ items: { SKU: 'tea' } }, 'items.sku is missing'],
       [{ items: { sku: {} } }, 'items.sku is an object'],
       [{ items: { sku: [{}] } }, 'items.sku is an array without'],
-      ['{"items":{"sku":"tea"}}', 'stored as a string'],
+      ['{"items":{"sku":"tea"}', 'not a JSON object'],
       [[1], 'not a JSON object'],
     ])('says why it has no entry for %j, until it has one', async (value, reason) => {
       await db.put('a', value)
@@ -161,6 +230,7 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       expect(await db.query('i', { eq: ['tea'] }).explain()).toContain(reason)
       await db.put('b', { items: { sku: 'tea' } })
       expect((await db.indexes())[0]).not.toHaveProperty('hint')
+      expect(await db.query('i', { eq: ['tea'] }).explain()).toMatch(new RegExp(`${reason}.* \\(1 of 2 sampled`))
     })
 
     test('compares all of a long string', async () => {
@@ -171,6 +241,31 @@ export function indexSuite(name: string, open: () => Promise<Database>, kind: Su
       expect(await keys({ startsWith: `${long}b` })).toEqual(['b'])
       expect(await keys({ gt: long, lt: `${long}b` })).toEqual(['a'])
     })
+
+    test.each([300, 3000])(
+      'orders strings that share %i bytes, also in pages whose records are then deleted',
+      async (length) => {
+        await db.createIndex('i', { paths: ['s'] })
+        const all = Array.from({ length: 12 }, (_, i) => `k${10 + i}`)
+        for (const [reverse, deletes] of [
+          [false, false],
+          [true, false],
+          [false, true],
+          [true, true],
+        ]) {
+          await putAll(Object.fromEntries(all.map((key) => [key, { s: 'z'.repeat(length) + key }])))
+          const found: string[] = []
+          let cursor: string | undefined
+          do {
+            const page = await db.query('i', { reverse, limit: 5, cursor }).page()
+            found.push(...page.entries.map(({ key }) => key))
+            if (deletes) await Promise.all(page.entries.map(({ key }) => db.del(key)))
+            cursor = page.cursor
+          } while (cursor !== undefined)
+          expect(found).toEqual(reverse ? all.toReversed() : all)
+        }
+      },
+    )
 
     test('gives pages that follow each other, in both directions', async () => {
       const all = Array.from({ length: 1200 }, (_, i) => `k${i}`)

@@ -48,6 +48,11 @@ export const gates = {
   headReads: { protocol: 12, text: 'Multi-master reads that need no values, such as EXISTS, fetch none.' },
   /** Each multi-master bucket has a key index, and listings have cursors that name their order. */
   keyOrder: { protocol: 12, text: 'Multi-master keys are listed in key order, and a range costs only what it finds.' },
+  /** The catalog may have indexes of version 2, and upgrades the others. */
+  exactIndexes: {
+    protocol: 12,
+    text: 'Indexes find records whichever client wrote them, and compare long values exactly.',
+  },
 } as const
 
 /** A fix or feature that operators get when the cluster reaches `protocol`. */

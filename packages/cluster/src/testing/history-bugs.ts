@@ -16,5 +16,5 @@ export const historyBugs = {
   'unlock has history of its own': steps('view.discardHistory()', ''),
   'unlock gives the records its own time': steps('expiresAt, tag, stamp);', 'expiresAt, tag, 0);'),
   'a leader does not tell where its history begins': reader('{ since, latest', '{ since: 1, latest'),
-  'a loss is no reset': inFile('leader-role.js')('this.#view.historyResetWrites(replica, time)', 'noWrites'),
+  'a loss is no reset': inFile('leader-role.js')('this.#view.lossWrites(replica, time, isDamaged)', 'noWrites'),
 } satisfies Record<string, StrongBug>

@@ -15,3 +15,6 @@ export const indexBugs = {
 
 /** Deliberate bug: a transaction's lock is released after only the first batch of its writes has been applied. */
 export const unlockBug: StrongBug = inFile('transaction-steps.js')('view.isUnfinished = true;', '')
+
+/** Deliberate bug: a leader that has lost records does not mark its indexes. */
+export const unmarkedLossBug: StrongBug = view('if (isDamaged)', 'if (false)')

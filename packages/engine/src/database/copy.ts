@@ -3,6 +3,7 @@ import type { Catalog } from '../interface/catalog.js'
 import type { Store } from '../interface/store.js'
 import type { StoreHistory } from '../interface/store-history.js'
 import type { IndexStatus, StoreIndexes } from '../interface/store-indexes.js'
+import { listedIndexes } from './indexes/index-policy.js'
 
 /*
  * Defines which metadata each way of copying a database preserves: see
@@ -88,7 +89,7 @@ export function refuseUnfinishedRestore(directory: string, catalog: Catalog | un
 export const indexDefinitionsIn = (
   catalog: Catalog | undefined,
 ): { name: string; prefix: string; paths: readonly string[] }[] =>
-  (catalog?.indexes ?? []).map(({ name, prefix, paths }) => ({ name, prefix, paths }))
+  listedIndexes(catalog).map(({ name, prefix, paths }) => ({ name, prefix, paths }))
 
 /** The destination of a copy: a store, or the subset of a store that the copy method needs. */
 export interface CopyTarget extends Partial<Pick<Store, 'bareCatalog'>> {

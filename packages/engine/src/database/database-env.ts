@@ -96,8 +96,8 @@ export interface NodeBuilds {
 export interface LeaderlessIndex {
   /** Like `DatabaseEnv.list`, for a range of the index's entries. A record may no longer match its entry. */
   list(range: PageRange): Promise<Page>
-  /** Returns up to `limit` of the records that the index covers. */
-  sample(limit: number): Promise<Entry[]>
+  /** Yields pages of up to `limit` records that the index covers. It may end early if it finds none for a while. */
+  sample(limit: number): AsyncIterable<Pick<Page, 'entries'>>
   builds(): Promise<NodeBuilds>
   /** Runs the step of a check at `position`, or the first one. `next` is absent after the last. */
   check(position: Uint8Array | undefined): Promise<Omit<IndexCheck, 'cursor'> & { next?: Uint8Array | undefined }>
@@ -160,6 +160,8 @@ export interface DatabaseEnv {
   has(key: Uint8Array): Promise<boolean>
   /** Returns the index if its keys are in a multi-master bucket. */
   leaderless?(index: CatalogIndex): LeaderlessIndex | undefined
+  /** Returns whether nodes that know only indexes of version 1 may be in the cluster. */
+  hasOldNodes?(): boolean
 
   // Each of the following methods runs on the partition leader for the keys that it affects, where its reads and writes
   // are atomic.

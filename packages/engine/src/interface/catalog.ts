@@ -66,6 +66,11 @@ export interface CatalogIndex {
    */
   readonly number: number
   /**
+   * The rules by which records get entries. Without it, the index has version 1, which leaves out values that are stored
+   * as strings or bytes, and rounds long numbers. Such an index is upgraded in the background.
+   */
+  readonly version?: 2 | undefined
+  /**
    * Progress of the index build, absent once the index is ready. `after` is the last indexed key in base64, and
    * `scanned` counts the records scanned so far.
    */
@@ -131,6 +136,7 @@ export interface Catalog {
    * a new id.
    */
   readonly id: string
+  /** While an index is upgraded, its successor follows it under the same name. */
   readonly indexes?: readonly CatalogIndex[] | undefined
   /** Counter from which each new or rebuilt index gets its unique `CatalogIndex.number`. */
   readonly indexCount?: number

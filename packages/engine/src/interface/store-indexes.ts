@@ -1,11 +1,12 @@
 import type { ErrorCode } from '../errors/errors.js'
+import type { ExactNumber } from '../tools/json-numbers.js'
 import type { Entry } from './store.js'
 
 /**
  * A value that can be indexed. Values sort in this order: `null`, `false`, `true`, numbers, then strings by their UTF-8
  * bytes.
  */
-export type IndexValue = null | boolean | number | string
+export type IndexValue = null | boolean | number | bigint | ExactNumber | string
 
 /** Defines which records a secondary index covers, and which of their JSON fields it orders them by. */
 export interface IndexDefinition {
@@ -14,7 +15,7 @@ export interface IndexDefinition {
    * @default '' (all keys)
    */
   readonly prefix?: string | undefined
-  /** One to four JSON fields to index, in sort order. Use dots for nested fields, as in `customer.id`. */
+  /** One to four JSON fields to index, in sort order. Use dots for nested fields, as in `customer.id`, which also finds a field with that name. */
   readonly paths: readonly string[]
 }
 
@@ -72,6 +73,8 @@ export interface IndexStatus {
   readonly paths: readonly string[]
   /** Whether the index is fully built. Until then, queries fail with `CASKADE_INDEX_NOT_READY`. */
   readonly isReady: boolean
+  /** Present while an index of release 0.6.0 or older awaits its upgrade, and still misses some records. */
+  readonly isOutdated?: true
   /** Approximate number of existing records indexed so far. Present only while the index is being built. */
   readonly scanned?: number
   /** The error that currently blocks the build, such as a full disk. */
@@ -86,18 +89,15 @@ export interface IndexStatus {
     readonly problem?: { readonly code: ErrorCode; readonly message: string }
   }[]
   /**
-   * Counts of records that are missing index entries because of a limit. Each count is capped at 10,000, and is 0 until
-   * the index is ready.
+   * Counts of records that have no index entries because of a limit, and that every query reads instead. Each count is
+   * capped at 10,000, and is 0 until the index is ready.
    */
   readonly skipped: {
-    /**
-     * Number of records in which an indexed JSON field holds an array that is only partly indexed, because it exceeds
-     * 1,000 distinct elements or 256 KiB of index entries.
-     */
+    /** Number of records with an array that exceeds 1,000 distinct elements or 256 KiB of index entries. */
     readonly longArrays: number
-    /** Number of records that are not indexed because two of the indexed JSON fields hold arrays. */
+    /** Number of records with several arrays whose combinations exceed these limits. */
     readonly twoArrays: number
-    /** Records that are not indexed because their keys exceed 4,096 bytes. */
+    /** Number of records whose keys exceed 4,096 bytes. */
     readonly longKeys: number
     /**
      * Number of records, at most 100, that were sampled to explain why the index is empty. None of them has an index
@@ -119,14 +119,16 @@ export interface IndexCheck {
   readonly missing: Uint8Array[]
   /** Keys of the records that have an index entry which does not match their value. */
   readonly extra: Uint8Array[]
+  /** By human-readable reason, the number of this step's records that are not meant to have an entry. */
+  readonly unindexed: Readonly<Record<string, number>>
   /** Cursor to pass to the next `check` call, absent after the last step. */
   readonly cursor?: string | undefined
 }
 
 /**
  * Secondary indexes on the fields of JSON values, updated atomically with every write. Get them with
- * `indexesOf(store)`. Values are indexed if their tag is `valueTag.json`, or `valueTag.raw` (the default) and they are
- * valid JSON. Invalid arguments throw a `TypeError` or `RangeError`. See docs/guides/indexes.md.
+ * `indexesOf(store)`. A value is indexed if its bytes are a JSON object, whether it was stored as JSON, text or
+ * bytes. Invalid arguments throw a `TypeError` or `RangeError`. See docs/guides/indexes.md.
  */
 export interface StoreIndexes {
   /**
@@ -179,6 +181,7 @@ export interface StoreIndexes {
    * @throws `CASKADE_INDEX_NOT_READY` if the index is still being built.
    * @throws `CASKADE_BAD_CURSOR` if the cursor belongs to another query.
    * @throws `CASKADE_WRONG_STORE` for a Bitcask store, or a cluster member's directory that was opened directly.
+   * @throws `CASKADE_TOO_LARGE` if the query would have to read too many skipped records, or sort too many long values.
    * @throws `RangeError` if the query has conditions for more paths than the index has.
    * @example
    * ```ts
@@ -192,6 +195,19 @@ export interface StoreIndexes {
    * ```
    */
   query(name: string, query?: IndexQuery): Promise<IndexPage>
+  /**
+   * Resolves to a human-readable hint why a query may find too little or too much: records without an entry, or values
+   * of another type than the query's. Resolves to `undefined` if it finds no cause. It throws like `query`.
+   *
+   * @example
+   * ```ts
+   * import { indexesOf } from '@caskade/engine'
+   *
+   * const indexes = indexesOf(store)
+   * for (const { name, isReady } of await indexes.list()) if (isReady) console.log(await indexes.explain(name))
+   * ```
+   */
+  explain(name: string, query?: IndexQuery): Promise<string | undefined>
   /**
    * Runs one step of a consistency check between an index and its records. Repeat the call with the returned `cursor`
    * until that is absent. Writes may continue during the check.

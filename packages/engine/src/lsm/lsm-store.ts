@@ -341,7 +341,8 @@ export class LsmStore extends LogStore<Memtable> implements Store {
 
   #persistCatalog(catalog: CatalogState, isUrgent: boolean): Promise<void> {
     const append = () => {
-      this.live.raiseFormat()
+      // A release that does not know an index's version would maintain its entries wrongly.
+      this.live.raiseFormat(catalog.value.indexes?.some(({ version }) => version !== undefined) ? 8 : 2)
       this.live.manifest.append({ catalog })
     }
     try {

@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer'
+
 /** Default limit on the nesting depth of arrays and objects in one JSON value. */
 export const jsonDepthMax = 64
 /** Limit on the nesting depth of JSON values that the `caskade` package stores. */
@@ -68,6 +70,8 @@ const openBrackets = new Uint8Array(storedDepthMax)
  */
 export class JsonScanner {
   readonly bytes: Buffer
+  /** Whether to accept `NaN`, `Infinity` and `-Infinity`, which Python writes. */
+  allowsNonFinite = false
   readonly #end: number
   #at: number
 
@@ -261,6 +265,8 @@ export class JsonScanner {
     else if (byte === 0x74) this.#skipWord('true')
     else if (byte === 0x66) this.#skipWord('false')
     else if (byte === 0x6e) this.#skipWord('null')
+    else if (this.allowsNonFinite && (byte === 0x4e || byte === 0x49))
+      this.#skipWord(byte === 0x4e ? 'NaN' : 'Infinity')
     else this.fail('a value')
   }
 
@@ -328,6 +334,7 @@ export class JsonScanner {
   #skipNumber(): void {
     if (this.#byte() === 0x2d) this.#at++
     if (this.#byte() === 0x30) this.#at++
+    else if (this.allowsNonFinite && this.#byte() === 0x49) return void this.#skipWord('Infinity')
     else this.#skipDigits()
     if (this.#byte() === 0x2e) {
       this.#at++
@@ -340,6 +347,18 @@ export class JsonScanner {
       if (sign === 0x2b || sign === 0x2d) this.#at++
       this.#skipDigits()
     }
+  }
+}
+
+/** Returns whether the bytes are one JSON value that can be stored as JSON. */
+export function isJson(bytes: Buffer): boolean {
+  try {
+    const scanner = new JsonScanner(bytes)
+    scanner.value(storedDepthMax)
+    scanner.finish()
+    return isUtf8(bytes)
+  } catch {
+    return false
   }
 }
 

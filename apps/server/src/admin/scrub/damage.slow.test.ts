@@ -61,13 +61,13 @@ async function wrongKeys(node: TestClusterNode, how: 'redis' | 'eventual' = 'red
 }
 
 /** Flips a bit in a block of the largest table. */
-function flip(directory: string, part = 0.25) {
+function flip(directory: string, part: number | ((bytes: Buffer) => number) = 0.25) {
   const [path] = readdirSync(directory)
     .filter((name) => name.endsWith('.sst'))
     .map((name) => join(directory, name))
     .sort((a, b) => statSync(b).size - statSync(a).size)
   const bytes = readFileSync(path!)
-  const at = Math.floor(bytes.length * part)
+  const at = typeof part === 'number' ? Math.floor(bytes.length * part) : part(bytes)
   const file = openSync(path!, 'r+')
   writeSync(file, Buffer.of(bytes[at]! ^ 1), 0, 1, at)
   closeSync(file)
@@ -424,3 +424,43 @@ test.each(['lsm', 'bitcask'] as const)('a node alone with the store %s verifies 
   })
   expect(await caskade(['check', '--cluster', './data'])).toMatchObject({ code: 2 })
 })
+
+test.each([
+  ['an entry', 'indexOf'],
+  ['a record', 'lastIndexOf'],
+] as const)(
+  'an index is rebuilt after all replicas have lost %s, and never answers wrongly',
+  async (_what, find) => {
+    const cluster = await filled()
+    const run = (...args: string[]) => caskade([...args, '--url', cluster.node(1).url])
+    const client = await redisClient(cluster.node(1).server)
+    expect((await run('index', 'put', 'by-text', 'text', '--prefix', 'z:')).code).toBe(0)
+    await client.all(...keysOf('z:', 600).map((key) => `SET ${key} ${JSON.stringify({ text: textOf(key) })}`))
+    // Later writes trim the journals, from which the replicas would otherwise heal.
+    for (let i = 0; i < 100; i++) await client.last(`SET key:${i % 30} ${'x'.repeat(200_000)}`)
+    const members = cluster.nodes.map(({ server }) => server.partitions!.node)
+    await expect
+      .poll(() => Promise.all(members.map(({ files }) => files!.canJournalShrink())), pollOptions)
+      .not.toContain(true)
+    const numberOf = () => cluster.node(1).server.partitions!.node.topology!.catalog!.value.indexes![0]!.number
+    const before = numberOf()
+    for (const { server } of cluster.nodes) await server.store.compactRange()
+    const directories = cluster.nodes.map(({ server }) => server.store.directory)
+    await Promise.all(cluster.nodes.map(({ number }) => cluster.stop(number)))
+    // The text is in the entry's key, which sorts first, and in the record.
+    const text = textOf('z:300').slice(20, 40)
+    for (const directory of directories) flip(directory, (bytes) => bytes[find](text))
+    await Promise.all(cluster.nodes.map(({ number }) => cluster.restart(number)))
+
+    const keysIn = (out: string) => out.match(/"key": "z:\d+"/g)!.sort()
+    const firstAnswer = await vi.waitFor(async () => {
+      const { code, out, err } = await run('query', 'by-text', '-o', 'ndjson', '--limit', '10000')
+      expect(code, err).toBe(0)
+      return keysIn(out)
+    }, pollOptions)
+    expect(firstAnswer).toEqual(keysIn((await run('export', '--prefix', 'z:')).out))
+    expect([cluster.hasLoss(), numberOf() > before]).toEqual([true, true])
+    expect(await run('index', 'check', 'by-text')).toMatchObject({ code: 0 })
+  },
+  300_000,
+)

@@ -134,7 +134,7 @@ export class Scrub {
           const fields = { partition, nodes, keyCount, ...(showsKeys && { keys }), kept }
           if (unresolved !== undefined) return log('copies-not-replaced', { ...fields, reason: unresolved })
           log('copies-differ', fields)
-          if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'its replicas differ' })
+          if (mayLoseWrites) cluster?.node.strong?.noteLoss(partition, { reason: 'its replicas differ' }, true)
         },
       },
       options.isPaced ? Math.min(intervalMs, 5000) : 100,

@@ -22,10 +22,15 @@ export interface Dialect {
 }
 
 const quote = 0x22
+const backslash = 0x5c
 const lf = 0x0a
 const cr = 0x0d
 /** Maximum number of cells in a row. For comparison, an Excel sheet has 16,384 columns. */
 const cellsMax = 100_000
+
+const backslashCause =
+  'the cell escapes a quote with a backslash, but CSV writes it twice: export the file again, in cqlsh with COPY … ' +
+  `WITH ESCAPE='"', or with dsbulk unload -c json`
 
 /** Scanner state of the current row. Offsets are relative to the row's first byte. */
 class PartialRow {
@@ -120,13 +125,16 @@ export class RowReader {
         row.cellStart = at + 1 - from
         row.state = 'plain'
       } else if (row.state === 'closed') {
+        if (byte !== quote && bytes[at - 2] === backslash) return backslashCause
         if (byte !== quote)
           return 'the cell continues after its closing quote: write each quote inside a cell twice, and close each cell'
         row.doubledQuotes++
         row.state = 'quoted'
       } else if (byte === quote) {
         if (from + row.cellStart < at && this.#plainCell(from + row.cellStart, at) !== '')
-          return 'the cell has a quote inside: put the whole cell in quotes, and write each quote in it twice'
+          return bytes[at - 1] === backslash
+            ? backslashCause
+            : 'the cell has a quote inside: put the whole cell in quotes, and write each quote in it twice'
         row.cellStart = at - from
         row.state = 'quoted'
       }
@@ -141,7 +149,9 @@ export class RowReader {
         `the row is longer than ${bytesText(this.#rowBytesMax)}: ` +
         `a ${state === 'plain' ? 'line break' : 'closing quote'} may be missing`
       )
-    return isLast && state === 'quoted' ? 'the quote that opens the cell is never closed' : undefined
+    if (!isLast || state !== 'quoted') return undefined
+    const isEscaped = this.#bytes.subarray(this.#from, this.#from + scanned).includes('\\""')
+    return isEscaped ? backslashCause : 'the quote that opens the cell is never closed'
   }
 
   #plainCell(start: number, end: number): string {

@@ -8,6 +8,18 @@ export const isDynamoItem = ([first, ...others]: readonly JsonMember[]): boolean
   others.length === 0 &&
   /^\{\s*"[^"]*"\s*:\s*\{\s*"(?:[SNB]S?|M|L|BOOL|NULL)"/.test(first.json)
 
+/** Whether a file begins like the response to a scan or a query. */
+export const isDynamoScan = (head: string): boolean =>
+  /^\s*\{\s*"Items"\s*:\s*\[\s*\{\s*"[^"]*"\s*:\s*\{\s*"(?:[SNB]S?|M|L|BOOL|NULL)"/.test(head)
+
+export const isDynamoKey = (json: string): boolean =>
+  /^\{\s*"[SNB]"\s*:\s*"(?:[^"\\]|\\.)*"\s*\}$/.test(json.slice(0, 8192))
+
+/** `items` is the jq filter that yields the file's items. */
+export const dynamoAdvice = (items: string): string =>
+  'import a full export to S3 in DynamoDB JSON ("aws dynamodb export-table-to-point-in-time"), or convert this file ' +
+  `to that format with: jq -c '{Item: ${items}}'`
+
 function rawString(scanner: JsonScanner): string {
   const { start, end } = scanner.stringSlice()
   return scanner.bytes.toString('utf8', start, end)

@@ -1,11 +1,11 @@
 // Reads records, documents and DynamoDB items from JSON.
 
 import { isUtf8 } from 'node:buffer'
-import { nearestName } from '@caskade/engine/internal'
+import { findField, nearestName } from '@caskade/engine/internal'
 import { operationMembers, readLine } from '../../http/input/write-decoder.js'
 import { JsonScanner, JsonSyntaxError, storedDepthMax } from '../../keyspace/json-scanner.js'
 import { type CollectionChunk, collectionChunkOf, hasItems } from './collection-import.js'
-import { isDynamoItem, plainDocument } from './dynamodb-item.js'
+import { dynamoAdvice, isDynamoItem, isDynamoKey, isDynamoScan, plainDocument } from './dynamodb-item.js'
 import { decodeHeader, type ExportHeader, headerMember } from './export-header-format.js'
 import type { InputText } from './input-text.js'
 import { badLine, firstNotUtf8 } from './json-errors.js'
@@ -61,14 +61,13 @@ export function membersOf(bytes: Buffer): JsonMember[] {
 }
 
 /**
- * Returns the top-level members of a JSON document. A member's value is included only if one of `fields` begins with
- * the member's name, as `a.b` does for `a`. Other members serve only for error messages: they have no value, and are
- * omitted once there are `membersMax` members.
+ * Returns the top-level members of a JSON document. Only those named in `fields` have their value. The others serve only
+ * for error messages, and are omitted once there are `membersMax` members.
  */
 function selectMembers(bytes: Buffer, fields: readonly string[] = []): JsonMember[] {
   const members = new Map<string, JsonMember>()
   eachMember(bytes, (name, at, end) => {
-    const isSelected = fields.some((field) => field.startsWith(name))
+    const isSelected = fields.includes(name)
     if (isSelected || members.size < membersMax)
       members.set(name, { name, json: isSelected ? oneLine(bytes.subarray(at, end)) : '', at })
   })
@@ -93,6 +92,7 @@ const namesOf = (members: readonly JsonMember[]) =>
 function keyText({ name, json, at }: JsonMember): string {
   if (json.startsWith('"')) return JSON.parse(json) as string
   if (/^-?\d+(?:\.\d*[1-9])?$/.test(json)) return json
+  if (isDynamoKey(json)) throw new RecordError(at, `the key field "${name}" has a DynamoDB type: ${dynamoAdvice('.')}`)
   const [inner] = json.startsWith('{') ? selectMembers(Buffer.from(json)) : []
   const advice = inner === undefined ? '' : `; --key ${name}.${inner.name} names a field inside`
   throw new RecordError(
@@ -137,25 +137,14 @@ function recordMembers(members: readonly JsonMember[]): JsonMember[] {
   })
 }
 
-/** Finds a document's field, given its name or a dotted path to a nested field. */
-function fieldOf(members: readonly JsonMember[], field: string): JsonMember | undefined {
-  const found = members.findLast(({ name }) => name === field)
-  if (found !== undefined) return found
-  const outer = members.findLast(({ name, json }) => field.startsWith(`${name}.`) && json.startsWith('{'))
-  if (outer === undefined) return undefined
-  const rest = field.slice(outer.name.length + 1)
-  const inner = fieldOf(selectMembers(Buffer.from(outer.json), [rest]), rest)
-  return inner && { name: field, json: inner.json, at: outer.at }
-}
-
 function documentMembers(bytes: Buffer, fields: readonly string[]): JsonMember[] {
-  const members = selectMembers(bytes, fields)
-  const parts = fields.map((field) => {
-    const found = fieldOf(members, field)
-    if (found !== undefined) return found
+  const members = selectMembers(bytes)
+  const parts = fields.map((name): JsonMember => {
+    const found = findField(bytes, name)
+    if (found !== undefined) return { name, json: oneLine(bytes.subarray(found.start, found.end)), at: found.start }
     throw new RecordError(
       0,
-      `the document has no field "${field}" (--key): its fields are ${namesOf(members) || 'none at all'}`,
+      `the document has no field "${name}" (--key): its fields are ${namesOf(members) || 'none at all'}`,
     )
   })
   const value = bytes.subarray(bytes.indexOf('{'), bytes.lastIndexOf('}') + 1)
@@ -242,6 +231,10 @@ export async function* jsonRecords(
   rules: ImportRules,
   isDynamo: boolean | undefined,
 ): RecordReader<CollectionChunk | HeaderLine> {
+  if (isDynamoScan(text.head)) {
+    const cause = `this is the output of "aws dynamodb scan" or "query": ${dynamoAdvice('.Items[]')}`
+    return yield [{ line: 1, column: '1', cause, isFatal: true }]
+  }
   const splitter = itemSplitter(text.head, rules.recordBytesMax)
   const { keyFields } = rules
 

@@ -44,11 +44,13 @@ function showProgress({ err }: CommandContext, line: string): void {
 function indexTable(indexes: readonly IndexStatus[]): string {
   const columns = ['NAME', 'PREFIX', 'PATHS', 'STATE', 'SKIPPED'].map((title) => ({ title }))
   const table = new Table(columns, Number.POSITIVE_INFINITY)
-  const rows = indexes.map(({ name, prefix, paths, isReady, scanned = 0, problem, skipped }) => [
+  const rows = indexes.map(({ name, prefix, paths, isReady, isOutdated, scanned = 0, problem, skipped }) => [
     name,
     printable(prefix || '(all)'),
     printable(paths.join(' ')),
-    isReady ? 'ready' : `building: ${problem?.message ?? countOf(scanned, 'record')}`,
+    isReady
+      ? `ready${isOutdated ? ', awaits its upgrade' : ''}`
+      : `building: ${problem?.message ?? countOf(scanned, 'record')}`,
     Object.entries({
       'long arrays': skipped.longArrays,
       'two arrays': skipped.twoArrays,
@@ -104,15 +106,19 @@ interface CheckStep {
   entries: number
   missing: unknown[]
   extra: unknown[]
+  unindexed?: Record<string, number>
   cursor?: string
 }
 
 export const check: Command = withClient(async (context, client) => {
   const all = { records: 0, entries: 0, missing: 0, extra: 0, missingKeys: [] as unknown[], extraKeys: [] as unknown[] }
+  const unindexed: Record<string, number> = {}
   for (let query: string | undefined = ''; query !== undefined;) {
     const step: CheckStep = await client.json(`${pathOf(context)}/check${query}`)
     all.records += step.records
     all.entries += step.entries
+    for (const [reason, count] of Object.entries(step.unindexed ?? {}))
+      unindexed[reason] = (unindexed[reason] ?? 0) + count
     for (const kind of ['missing', 'extra'] as const) {
       all[`${kind}Keys`].push(...step[kind].slice(0, Math.max(0, shownMax - all[kind])))
       all[kind] += step[kind].length
@@ -124,13 +130,16 @@ export const check: Command = withClient(async (context, client) => {
   const isIntact = all.missing + all.extra === 0
   const lines = [
     `Records: ${countText(all.records)}. Entries: ${countText(all.entries)}.`,
+    ...Object.entries(unindexed).map(
+      ([reason, count]) => `${countOf(count, 'record')} without an entry: ${printable(reason)}`,
+    ),
     ...all.missingKeys.map((key) => `lacks an entry: ${JSON.stringify(key)}`),
     ...all.extraKeys.map((key) => `has a wrong entry: ${JSON.stringify(key)}`),
     isIntact
       ? 'The index matches the records.'
       : `Missing entries: ${all.missing}. Wrong entries: ${all.extra}. Drop the index, and create it again.`,
   ]
-  print(context, all, `${lines.join('\n')}\n`)
+  print(context, { ...all, unindexed }, `${lines.join('\n')}\n`)
   return isIntact ? exitCode.ok : exitCode.failed
 })
 

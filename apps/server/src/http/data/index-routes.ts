@@ -1,5 +1,4 @@
 import type { IndexQuery, IndexValue, StoreIndexes } from '@caskade/engine'
-import { explainQuery } from '@caskade/engine/internal'
 import type { FastifyPluginAsyncTypebox } from '@fastify/type-provider-typebox'
 import type { Static } from 'typebox'
 import { parseIndexValue } from '../../keyspace/index-values.js'
@@ -42,6 +41,11 @@ const Status = Type.Object(
     prefix: Type.String({ description: 'The key prefix of the indexed records.' }),
     paths: Definition.properties.paths,
     isReady: Type.Boolean({ description: 'Whether the index is fully built. Until then, queries fail.' }),
+    isOutdated: Type.Optional(
+      Type.Boolean({
+        description: 'True while an index of release 0.6.0 or older awaits its upgrade, and still misses some records.',
+      }),
+    ),
     scanned: Type.Optional(count('The approximate number of records indexed so far. Present only during the build.')),
     problem: Type.Optional(ErrorDetail),
     buildingNodes: Type.Optional(
@@ -59,14 +63,15 @@ const Status = Type.Object(
     ),
     skipped: Type.Object(
       {
-        longArrays: count(
-          'Records with an array that is only partly indexed, because it has over 1,000 distinct elements or 256 KiB of entries.',
-        ),
-        twoArrays: count('Records that are not indexed, because they have arrays at two paths.'),
-        longKeys: count('Records that are not indexed, because their keys exceed 4,096 bytes.'),
+        longArrays: count('Records with an array that has over 1,000 distinct elements or 256 KiB of entries.'),
+        twoArrays: count('Records with several arrays, whose combinations exceed these limits.'),
+        longKeys: count('Records whose keys exceed 4,096 bytes.'),
         unmatched: Type.Optional(count('Records that were sampled for `hint`, at most 100. None has an index entry.')),
       },
-      { title: 'SkippedRecords', description: 'The numbers of records that lack index entries.' },
+      {
+        title: 'SkippedRecords',
+        description: 'The numbers of records that have no entries, and that every query reads.',
+      },
     ),
     hint: optionalText('Why the index is empty, although there are records with its prefix.'),
   },
@@ -96,7 +101,7 @@ const RecordsResponse = Type.Object(
   {
     ...ListResponse.properties,
     hint: optionalText(
-      'With `explain`: a note that the index is empty, or has values of a different type than the query.',
+      'With `explain`: a note that records have no entry, or that the index has values of a different type than the query.',
     ),
   },
   { title: 'IndexPage' },
@@ -108,6 +113,14 @@ const CheckResponse = Type.Object(
     entries: count('The number of index entries that this step has checked.'),
     missing: Type.Array(Key, { description: 'The keys of records that lack an index entry.' }),
     extra: Type.Array(Key, { description: 'The keys of records with an index entry that does not match their value.' }),
+    unindexed: Type.Object(
+      {},
+      {
+        title: 'UnindexedRecords',
+        additionalProperties: Type.Integer({ format: 'int64' }),
+        description: 'By reason, the number of records of this step that are not meant to have an entry.',
+      },
+    ),
     cursor: optionalText('The `cursor` for the next step. Absent after the last step.'),
   },
   { title: 'IndexCheck' },
@@ -231,6 +244,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
             },
             404: notFound,
             409: notReady,
+            413: 'The query would have to read too many skipped records, or sort too many long values.',
           },
         },
       },
@@ -243,7 +257,7 @@ export function indexRoutes(indexes: StoreIndexes): FastifyPluginAsyncTypebox {
           if (cursor !== undefined) reply.header('caskade-cursor', cursor)
           return reply.type(ndjsonType).send(pageLines(entries, true))
         }
-        const hint = request.query.explain ? await explainQuery(indexes, nameOf(request), query) : undefined
+        const hint = request.query.explain ? await indexes.explain(nameOf(request), query) : undefined
         return reply.type(jsonType).send(pageJson(entries, true, { cursor, hint }))
       },
     )

@@ -1,4 +1,4 @@
-import { valueTag } from '@caskade/engine'
+import { type BorrowedRecord, valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { keyPermission } from '../acl-checks.js'
 import { valueLimitReply } from '../caskade-limits.js'
@@ -48,10 +48,15 @@ function putBytes(
   value: Uint8Array,
   end: number,
   expiresAt: number,
+  tag: number = valueTag.raw,
 ): void {
   const { store, now } = context
-  store.putFrom(args.bytes, args.start(1), args.end(1), value, 0, end, expiresAt, valueTag.raw, now)
+  store.putFrom(args.bytes, args.start(1), args.end(1), value, 0, end, expiresAt, tag, now)
 }
+
+/** A counter that was stored as JSON stays a number for the other clients. */
+const counterTag = (record: BorrowedRecord | undefined): number =>
+  record?.tag === valueTag.json ? valueTag.json : valueTag.raw
 
 function exists(context: CommandContext, args: CommandArguments, key: number): boolean {
   return context.store.borrow(args.bytes, args.start(key), args.end(key)) !== undefined
@@ -375,7 +380,7 @@ function increment(context: CommandContext, args: CommandArguments, out: ReplyWr
       return
     }
   }
-  putBytes(context, args, digits, digits.write(String(sum), 0, 'latin1'), expiresAt)
+  putBytes(context, args, digits, digits.write(String(sum), 0, 'latin1'), expiresAt, counterTag(record))
   out.integer(sum)
 }
 
@@ -413,7 +418,7 @@ function incrbyfloat(context: CommandContext, args: CommandArguments, out: Reply
     return
   }
   const value = Buffer.from(writeLongDouble(sum), 'latin1')
-  putBytes(context, args, value, value.length, expiresAt)
+  putBytes(context, args, value, value.length, expiresAt, counterTag(record))
   out.bulkBytes(value)
 }
 

@@ -1,6 +1,6 @@
 import type { PartitionStore } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
-import { baseStoreOf, databaseOf, inDatabase, withWriteCounter } from '../../keyspace/key-view.js'
+import { baseStoreOf, databaseOf, inDatabase, inScript } from '../../keyspace/key-view.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
 import { OneKeyStore } from '../../routing/multi-master/conditions/one-key-store.js'
 import { limitReply } from '../caskade-limits.js'
@@ -85,7 +85,7 @@ export class ScriptClient {
   readonly #keys = new CommandRequest()
   #request!: ScriptRequest
   #context!: CommandContext
-  readonly #counter = { writtenBytes: 0 }
+  readonly #record = { writtenBytes: 0, jsonKeys: new Set<string>() }
   /** The script's declared keys, decoded as latin1. Built on first use. */
   #declaredKeys: Set<string> | undefined
   readonly #clock = () => this.#context.now
@@ -100,8 +100,9 @@ export class ScriptClient {
   /** Resets the client for a new script, whose commands all run at the time `now`. */
   begin(request: ScriptRequest, now: number): void {
     const { valueBytesMax, counters, scripts, collections, partition } = request.context
-    const store = withWriteCounter(inDatabase(request.context.store, 0), this.#counter)
-    this.#counter.writtenBytes = 0
+    const store = inScript(inDatabase(request.context.store, 0), this.#record)
+    this.#record.writtenBytes = 0
+    if (this.#record.jsonKeys.size > 0) this.#record.jsonKeys.clear()
     const clock = this.#clock
     this.#request = request
     this.#context = { store, clock, now, valueBytesMax, counters, scripts, collections, partition }
@@ -136,7 +137,7 @@ export class ScriptClient {
     else runOnKeys(node, command!, this.#context, this.#caller.database, args, out, node.lastMonotonicMs)
     if (group.isOpen && group.isFull) group.write()
     const bytesMax = node.limits.transactionBytesMax
-    if (this.#counter.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
+    if (this.#record.writtenBytes > bytesMax) throw new ScriptLimitError(`it writes more than ${bytesMax} bytes`)
   }
 
   /** Returns whether the script's user has permission to run a command. */
@@ -162,7 +163,7 @@ export class ScriptClient {
     // A command that Caskade rejects but Redis would run normally aborts the script and rolls it back. The exception is
     // RANDOMKEY before the script's first write, whose error the script may catch. Nothing needs rolling back then, and
     // no script can rely on getting a particular key.
-    const mayCatch = command.name === 'randomkey' && this.#counter.writtenBytes === 0
+    const mayCatch = command.name === 'randomkey' && this.#record.writtenBytes === 0
     if (limit !== undefined && !this.needsTransaction && !mayCatch) limitReply(this.out, limit)
     return limit
   }

@@ -1,4 +1,4 @@
-import { type ClusterHistory, sortedByPartition, WriteCursor } from '@caskade/cluster/internal'
+import { type ClusterHistory, gates, protocolOf, sortedByPartition, WriteCursor } from '@caskade/cluster/internal'
 import type { Catalog, CatalogIndex, Entry, IndexWork, Store } from '@caskade/engine'
 import type {
   CatalogEdit,
@@ -134,6 +134,11 @@ export class ClusterEnv implements DatabaseEnv {
 
   leaderless(index: CatalogIndex, deadline?: Deadline): LeaderlessIndex | undefined {
     return this.#deps.bucketIndexes.of(index, deadline)
+  }
+
+  hasOldNodes(): boolean {
+    const { topology } = this.#localMember.node
+    return topology !== undefined && protocolOf(topology) < gates.exactIndexes.protocol
   }
 
   async work(work: IndexWork): Promise<Uint8Array[]> {

@@ -14,6 +14,7 @@ const requestCodes: ReadonlySet<string> = new Set<RequestErrorCode>([
   'CASKADE_HISTORY_OFF',
   'CASKADE_INDEX_EXISTS',
   'CASKADE_INDEX_NOT_READY',
+  'CASKADE_TOO_LARGE',
   'CASKADE_TOO_OLD',
   'CASKADE_UNAVAILABLE',
   'CASKADE_UNCERTAIN',
@@ -90,6 +91,7 @@ export class NodeEnv implements DatabaseEnv {
   readonly spread: DatabaseEnv['spread'] = () => this.#current.spread()
   readonly has: DatabaseEnv['has'] = (key) => this.#current.has(key)
   readonly leaderless: NonNullable<DatabaseEnv['leaderless']> = (index) => this.cluster?.leaderless(index)
+  readonly hasOldNodes = (): boolean => this.cluster?.hasOldNodes() === true
   readonly collect: DatabaseEnv['collect'] = (step) => this.#current.collect(step)
   readonly sync: DatabaseEnv['sync'] = () => this.#current.sync()
   readonly list: DatabaseEnv['list'] = (range) => this.#retryAfterSwitch((env) => env.list(range))

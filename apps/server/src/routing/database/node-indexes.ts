@@ -72,6 +72,10 @@ export class NodeIndexes implements StoreIndexes {
     return this.#within(deadline).query(name, query).catch(asRequestError)
   }
 
+  explain(name: string, query?: IndexQuery): Promise<string | undefined> {
+    return this.#indexes.explain(name, query).catch(asRequestError)
+  }
+
   check(name: string, cursor?: string, deadline?: Deadline): Promise<IndexCheck> {
     return this.#within(deadline).check(name, cursor).catch(asRequestError)
   }

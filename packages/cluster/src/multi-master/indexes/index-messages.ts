@@ -59,6 +59,8 @@ export interface CheckResponse {
   /** The clients' keys of the records that lack an entry, or have a wrong one. */
   readonly missing: readonly string[]
   readonly extra: readonly string[]
+  /** By reason, the counted records that are not meant to have an entry. A node of 0.6.0 sends none. */
+  readonly unindexed?: Readonly<Record<string, number>>
   /** Absent if the node has compared everything. */
   readonly next?: CheckPosition | undefined
 }

@@ -1,7 +1,7 @@
 import { recordKeyOf } from '@caskade/engine'
-import { bufferOf, bytesOf, skipMarker, valuesOf } from '@caskade/engine/internal'
+import { bufferOf, bytesOf, IndexShape, skipMarker, valuesOf } from '@caskade/engine/internal'
 import { entriesPartition, newSkipBudget } from '../../store/replica-store.js'
-import { hasVisibleSibling } from '../record/read-record.js'
+import { visibleSiblings } from '../record/read-record.js'
 import { decodeExpiry, entriesOf, type RecordEntries } from '../replication/index-entry-format.js'
 import type { MultiMasterDeps } from '../replication/multi-master-deps.js'
 import { coversKey, type LocalIndex } from '../replication/replica-indexes.js'
@@ -41,15 +41,22 @@ function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckReq
   const { shape } = index
   const skips = newSkipBudget()
   const missing: string[] = []
+  const unindexed: Record<string, number> = {}
   let [records, lookups, bytes] = [0, 0, 0]
   let { partition } = request
   let after: Uint8Array | undefined = request.after === undefined ? undefined : bytesOf(request.after)
   for (const end = Math.min(partition + partitionsMax, routes.topology.partitions); partition < end; partition++) {
     const found: [key: Uint8Array, entries: RecordEntries][] = []
-    const weight = Number(isCounted(deps, index, request, partition))
+    const isCountedHere = isCounted(deps, index, request, partition)
     const visitor = (key: Uint8Array, record: Uint8Array): boolean => {
       const entries = coversKey(index, key) ? entriesOf(shape, key, record) : undefined
-      if (entries !== undefined && hasVisibleSibling(record, request.wallMs)) records += weight
+      const [latest] = entries !== undefined && isCountedHere ? visibleSiblings(record, request.wallMs) : []
+      if (latest !== undefined) records++
+      const reason =
+        latest !== undefined && shape instanceof IndexShape
+          ? shape.reasonForNoEntry(clientKeyOf(key).length, bufferOf(latest.value, 1), latest.value[0]!)
+          : undefined
+      if (reason !== undefined) unindexed[reason] = (unindexed[reason] ?? 0) + 1
       if (entries?.size) found.push([Buffer.from(clientKeyOf(key)), entries])
       lookups += entries?.size || 1
       bytes += record.length
@@ -67,7 +74,7 @@ function findMissing(deps: MultiMasterDeps, index: LocalIndex, request: CheckReq
     if (after !== undefined) break
   }
   if (partition >= routes.topology.partitions) partition = entriesPartition
-  return { records, entries: 0, missing, extra: [], next: { partition, after: after && textOf(after) } }
+  return { records, entries: 0, missing, extra: [], unindexed, next: { partition, after: after && textOf(after) } }
 }
 
 function findExtra(deps: MultiMasterDeps, index: LocalIndex, request: CheckRequest): CheckResponse {
@@ -87,7 +94,7 @@ function findExtra(deps: MultiMasterDeps, index: LocalIndex, request: CheckReque
     const key = storedKey(index.bucket, recordKeyOf(entry))
     const partition = partitionOf(key, routes.topology.partitions)
     if (expiresAt > request.wallMs && isCounted(deps, index, request, partition)) entries++
-    // The marker of a long key has only a hash of that key.
+    // The marker of a long key may have only a hash of that key.
     if (values === skipMarker.longKeys) continue
     const record = readRecords(deps, partition, () => store.borrow(partition, key))
     if (!entriesOf(shape, key, record).has(values)) extra.push(textOf(clientKeyOf(key)))

@@ -410,15 +410,17 @@ describe('with a catalog', () => {
     view.derive()
     expect(namesOf(sealed(view))).toEqual(names)
     const reset = hasHistory ? ['history'] : []
-    expect(namesOf(view.historyResetWrites(replica, startTime))).toEqual(reset)
+    const markers = hasIndexes ? ['index'] : reset
+    expect(namesOf(view.lossWrites(replica, startTime, false))).toEqual(reset)
+    expect(namesOf(view.lossWrites(replica, startTime, true))).toEqual(markers)
     begin()
-    view.resetHistory()
-    expect(namesOf(sealed(view))).toEqual(reset)
+    view.markLoss()
+    expect(namesOf(sealed(view))).toEqual(markers)
   })
 
-  test('a history record belongs to the partition of its command', () => {
-    const { view, replica } = withCatalog({ history })
-    const writes = view.historyResetWrites(Object.assign(replica, { partition: 3 }), startTime)
+  test.each([{ history }, { indexes: [index] }])('the marker of a loss belongs to its partition: %j', (catalog) => {
+    const { view, replica } = withCatalog(catalog)
+    const writes = view.lossWrites(Object.assign(replica, { partition: 3 }), startTime, true)
     const cursor = new WriteCursor().begin(writes)
     cursor.next()
     expect(slotOfKey(writes, cursor.keyStart, cursor.keyEnd)).toBe(3 * 4096)

@@ -298,19 +298,21 @@ export class CommandView implements PartitionStore {
   }
 
   /**
-   * Writes a marker to the change history that tells change stream readers to reread all records. The command must
-   * write nothing else.
+   * Writes the markers of a loss, which tell change stream readers to reread all records, and have the indexes rebuilt.
+   * The command must write nothing else.
    */
-  resetHistory(): void {
+  markLoss(): void {
+    this.#derived?.indexes.markLoss(this.#markOf(this.#replica!))
     if (this.hasHistory) this.#derived!.reset(this.version, this.#markOf(this.#replica!))
   }
 
   /**
-   * Returns a write list with one change history record, which tells change stream readers to reread all records. The
-   * leader puts it into an entry that belongs to no command.
+   * Returns the writes of `markLoss`, which the leader puts into an entry that belongs to no command. Only damage
+   * separates records from their index entries: a power loss takes whole commits.
    */
-  historyResetWrites(replica: Replica, time: number): Uint8Array {
+  lossWrites(replica: Replica, time: number, isDamaged: boolean): Uint8Array {
     this.clear()
+    if (isDamaged) this.#derived?.indexes.markLoss(this.#markOf(replica))
     if (this.hasHistory) this.#derived!.reset(time, this.#markOf(replica))
     return this.#writes.take()
   }

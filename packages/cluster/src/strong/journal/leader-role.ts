@@ -280,11 +280,7 @@ export class LeaderRole {
    * Starts leading by appending the term's first entry (strong.md, rule 15). The entry is empty or, if writes may have
    * been lost, tells change stream readers to reread all records.
    */
-  becomeLeader(
-    replica: Replica,
-    leaderState: LeaderState,
-    hasLost = leaderState.lostAfter !== undefined || leaderState.hasAdoptedDamage,
-  ): void {
+  becomeLeader(replica: Replica, leaderState: LeaderState, isDamaged = leaderState.hasAdoptedDamage): void {
     invariant(
       !replica.partial && !replica.damaged,
       'partition %s: the leader of term %s must have complete records',
@@ -292,7 +288,8 @@ export class LeaderRole {
       leaderState.term,
     )
     const time = Math.max(replica.time + 1, hybridTimeOf(this.#deps.now.wallMs))
-    const writes = hasLost ? this.#view.historyResetWrites(replica, time) : noWrites
+    const hasLost = isDamaged || leaderState.lostAfter !== undefined
+    const writes = hasLost ? this.#view.lossWrites(replica, time, isDamaged) : noWrites
     this.#data.append(replica, { term: leaderState.term, time, writes })
     // Invalidate cached data: since this node last led, its entries may have been replaced and its records refetched.
     this.#view.batches.invalidateAll()

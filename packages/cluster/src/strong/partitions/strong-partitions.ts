@@ -197,8 +197,7 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
         },
         mayHaveLost: (partition, number) => this.noteLoss(partition, { after: number, reason: lossReasons.forgotten }),
         hasLost: (partition, why) => {
-          this.noteLoss(partition, { reason: lossReasons[why] })
-          if (why === 'overwritten') this.#transactions.resets.add(partition)
+          this.noteLoss(partition, { reason: lossReasons[why] }, why === 'overwritten')
         },
         damaged: (where, willHeal) => {
           event(willHeal ? 'store-damaged' : 'only-copy-damaged', { where })
@@ -300,6 +299,7 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
     this.#node.adoptCatalog(topology.catalog?.value, topology.rows.length)
     this.#history.catalog = topology.catalog
     this.#transactions.steps.hasHistory = topology.catalog?.value.history !== undefined
+    this.#transactions.hasIndexes = (topology.catalog?.value.indexes?.length ?? 0) > 0
     const buckets = Buffer.from(
       JSON.stringify(
         (topology.prefixes ?? []).map(({ prefix, multiMaster, state, ttlMs }) => [
@@ -588,8 +588,12 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
     }
   }
 
-  /** Records that acknowledged writes of a partition may have been lost, and emits the `writes-may-be-lost` event. */
-  noteLoss(partition: number, details: Readonly<Record<string, string | number>>): void {
+  /**
+   * Records that acknowledged writes of a partition may have been lost, and emits the `writes-may-be-lost` event. With
+   * `isUnmarked`, the partition's leader does not know of the loss, and is asked to write its markers.
+   */
+  noteLoss(partition: number, details: Readonly<Record<string, string | number>>, isUnmarked = false): void {
+    if (isUnmarked) this.#transactions.resets.add(partition)
     this.#losses.add(partition)
     this.#options.event('writes-may-be-lost', { partition, ...details })
   }

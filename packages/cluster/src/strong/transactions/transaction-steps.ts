@@ -92,7 +92,7 @@ function runAny(
   if (step.kind === 'fetch') return fetchRecords(view, step)
   if (step.kind === 'stage') for (const write of writesIn(step.writes)) apply(view, write)
   if (step.kind === 'unlock') unlock(view, step, unlockBytes)
-  else if (step.kind === 'reset') view.resetHistory()
+  else if (step.kind === 'reset') view.markLoss()
   else if (step.kind === 'resolve') return resolveAttempt(view, step)
   return writeResult('done')
 }

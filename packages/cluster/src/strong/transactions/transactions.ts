@@ -201,10 +201,11 @@ export class Transactions {
   readonly steps: StepSender
   readonly long: LongAttempts
   /**
-   * Partitions that have lost writes. Each one's leader is asked, until it succeeds, to write a marker into the change
-   * history that tells change stream readers of the loss.
+   * Partitions that have lost writes. Each one's leader is asked, until it succeeds, to write the markers that tell
+   * change stream readers and indexes of the loss.
    */
   readonly resets = new Set<number>()
+  hasIndexes = false
   readonly #large: LargeCommands
   readonly #router: CommandRouter
   readonly #strong: StrongNode
@@ -290,7 +291,7 @@ export class Transactions {
 
   #reset(partition: number): void {
     this.resets.delete(partition)
-    if (!this.steps.hasHistory) return
+    if (!this.steps.hasHistory && !this.hasIndexes) return
     this.steps.send(partition, { kind: 'reset' }, this.#now.monotonicMs + cleanupTimeoutMs, (outcome) => {
       if (outcome !== 'ok') this.resets.add(partition)
     })

@@ -1,6 +1,7 @@
 import { type QueryStepSink, queryStep } from '../../interface/query-step.js'
 import type { IndexQuery } from '../../interface/store-indexes.js'
 import { type DatabaseEnv, pageBytesMax } from '../database-env.js'
+import { stringBytesMax } from './index-key-format.js'
 import { indexNamed } from './index-policy.js'
 import { IndexRange } from './index-query.js'
 
@@ -23,12 +24,32 @@ export function queryDirectly(
   if (index === undefined || index.building !== undefined || limit === 0) return undefined
   env.admit()
   const range = new IndexRange(index, query)
-  if (range.isInexact) return undefined
-  const after = cursor === undefined ? undefined : range.keyOf(cursor)
+  const position = cursor === undefined ? undefined : range.positionOf(cursor)
+  if (range.isInexact || position?.group !== undefined) return undefined
+  // Markers and truncated values need the records that `QueryRun` reads and sorts.
+  const found = { isSpecial: false }
+  const markerSink: QueryStepSink = {
+    wants() {
+      found.isSpecial = true
+      return false
+    },
+    take() {},
+  }
+  const { markers, isExact } = range.shape
+  const markerRange = { gte: markers.gte, lt: markers.lt, after: undefined, reverse: false, limit: 1, bytesMax: 1 }
+  if (isExact && (queryStep(env.store, markerRange, markerSink) === undefined || found.isSpecial)) return undefined
+  const after = position && range.keyOf(position.rank)
   const step = queryStep(
     env.store,
     { gte: range.gte, lt: range.lt, after, reverse, limit, bytesMax: pageBytesMax },
-    sink,
+    {
+      take(keys, entryStart, keyStart, end, record) {
+        if (keyStart - entryStart > stringBytesMax)
+          found.isSpecial ||= range.groupOf(range.rankOf(keys.subarray(entryStart, keyStart))) !== undefined
+        if (!found.isSpecial) sink.take(keys, entryStart, keyStart, end, record)
+      },
+    },
   )
-  return step && (() => step.last && range.cursorAfter(step.last))
+  if (step === undefined || found.isSpecial) return undefined
+  return () => step.last && range.cursorAt(range.rankOf(step.last))
 }

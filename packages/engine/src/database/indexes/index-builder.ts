@@ -6,7 +6,7 @@ import { type Runtime, realRuntime } from '../../tools/runtime.js'
 import { type BuildProgress, type DatabaseEnv, type PageRange, pagesOf } from '../database-env.js'
 import { type TaskHandle, type TaskRound, Tasks } from '../tasks.js'
 import { bufferOf, bytesOf, indexedKeyBytesMax, indexPrefix } from './index-key-format.js'
-import { numbersPerCount, withProgress } from './index-policy.js'
+import { listedIndexes, nextToUpgrade, numbersPerCount, withProgress, withSuccessor } from './index-policy.js'
 import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
 
@@ -38,8 +38,8 @@ export function buildProblem(tasks: Tasks): IndexStatus['problem'] {
 }
 
 /**
- * Background task that backfills new indexes from existing records, and deletes the entries of dropped indexes. It runs
- * in a standalone store, and in a cluster at the first partition's leader.
+ * Background task that backfills new indexes from existing records, deletes the entries of dropped indexes, and
+ * upgrades those of version 1. It runs in a standalone store, and in a cluster at the first partition's leader.
  *
  * A backfill starts only once all writes maintain the index. Its progress is saved in the catalog after the entries are
  * durable, so a build resumes after a crash. See docs/internals/engine/indexes.md.
@@ -85,16 +85,26 @@ export class IndexBuilder {
     const source = this.#source
     const { catalog } = source
     if (catalog?.indexCount === undefined) return undefined
-    const index = catalog.indexes?.find(
-      (each) => each.building !== undefined && ('pause' in source || source.leaderless?.(each) === undefined),
-    )
+    const index = this.#unbuiltOf(listedIndexes(catalog))
     if (index !== undefined) return (round) => this.#build(index, round)
     const state = `${catalog.indexCount} ${numbersOf(catalog)}`
-    if (state === this.#swept) return undefined
-    return async (round) => {
-      await deleteDroppedEntries(this.#source, catalog, round)
-      this.#swept = state
-    }
+    if (state !== this.#swept)
+      return async (round) => {
+        await deleteDroppedEntries(this.#source, catalog, round)
+        this.#swept = state
+      }
+    const successor = this.#unbuiltOf(catalog.indexes ?? [])
+    if (successor !== undefined) return (round) => this.#build(successor, round)
+    if (nextToUpgrade(catalog) === undefined || (!('pause' in source) && source.hasOldNodes?.())) return undefined
+    const random = this.#tasks.runtime.random()
+    return () => source.change((latest) => withSuccessor(latest, random))
+  }
+
+  #unbuiltOf(indexes: readonly CatalogIndex[]): CatalogIndex | undefined {
+    const source = this.#source
+    return indexes.find(
+      (each) => each.building !== undefined && ('pause' in source || source.leaderless?.(each) === undefined),
+    )
   }
 
   /**
@@ -125,7 +135,7 @@ export class IndexBuilder {
 
   /**
    * Indexes the records in a range, and yields the progress. Stops early if the index is dropped or another process
-   * completes it.
+   * completes it. An upgrade also gives way to the build of a new index.
    */
   async *#addEntries(
     index: CatalogIndex,
@@ -134,8 +144,10 @@ export class IndexBuilder {
   ): AsyncGenerator<BuildProgress, undefined> {
     const source = this.#source
     const shape = IndexShape.of(index)
+    const isSuccessor = listedIndexes(source.catalog).every(({ number }) => number !== index.number)
     const isBuilding = () =>
-      source.catalog?.indexes?.some(({ number, building }) => number === index.number && building)
+      source.catalog?.indexes?.some(({ number, building }) => number === index.number && building) &&
+      !(isSuccessor && this.#unbuiltOf(listedIndexes(source.catalog)))
     if (!('pause' in source) && source.build !== undefined)
       for await (const progress of source.build(index, range)) {
         await round.pause(0)

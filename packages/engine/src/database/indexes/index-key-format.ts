@@ -11,6 +11,7 @@ import {
   slotMarkBytes,
   writeSlotMark,
 } from '../../keys/hidden-key-format.js'
+import { isDouble, sortableDecimal } from '../../tools/json-numbers.js'
 
 /*
  * Key format of index entries. See docs/internals/engine/indexes.md#index-key-format.
@@ -28,12 +29,17 @@ export const stringBytesMax = 256
  * records that it was not indexed.
  */
 export const indexedKeyBytesMax = 4096
+/** A marker has so many bytes of its record's key, and then a hash of a longer key. */
+export const markedKeyBytesMax = 32_768
+const keyHashBytes = 32
 
 /**
  * Markers that take the place of the indexed values in an index entry's key, to record why a record was not fully
  * indexed. They sort before all real values.
  */
 export const skipMarker = { longArrays: '\x01', twoArrays: '\x02', longKeys: '\x03' } as const
+/** The marker that a partition's leader writes after a loss of records or entries. It has no record. */
+export const lossMarker = '\x04'
 export const lowestValue = '\x10'
 const [isFalse, isTrue, numberType, stringType] = ['\x11', '\x12', '\x13', '\x14']
 /**
@@ -59,10 +65,12 @@ export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 export const bufferOf = (bytes: Uint8Array, start = 0, end: number = bytes.length): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start)
 
-export function encodeValue(value: IndexValue, bytesMax: number): string {
+/** Unless `isExact`, a number that is no double is encoded as the nearest one. */
+export function encodeValue(value: IndexValue, bytesMax: number, isExact = true): string {
   if (typeof value === 'string') return encodeString(utf8Of(value), bytesMax)
   if (typeof value === 'number') return encodeNumber(value)
-  return value === null ? lowestValue : value ? isTrue : isFalse
+  if (value === null || typeof value === 'boolean') return value === null ? lowestValue : value ? isTrue : isFalse
+  return encodeNumberText(String(value), bytesMax, isExact)
 }
 
 /** Returns the UTF-8 encoding of a text as a latin1 string, with one character per byte. */
@@ -97,6 +105,50 @@ function encodeNumber(number: number): string {
   return numberType + sevenBitsEach(high) + sevenBitsEach(low)
 }
 
+/**
+ * Encodes a JSON number. One that is no double follows the double below it: after that come `upperSentinel`, and its
+ * digits as a string.
+ */
+export function encodeNumberText(text: string, bytesMax: number, isExact: boolean): string {
+  const nearest = Number(text)
+  if (!isExact || isDouble(text, nearest)) return encodeNumber(nearest)
+  const decimal = sortableDecimal(text)
+  const isAbove = Number.isFinite(nearest) ? decimal > sortableDecimal(String(nearest)) : nearest < 0
+  return encodeNumber(isAbove ? nearest : doubleBelow(nearest)) + upperSentinel + encodeString(decimal, bytesMax)
+}
+
+function doubleBelow(number: number): number {
+  if (number === 0) return -Number.MIN_VALUE
+  double.setFloat64(0, number)
+  double.setBigUint64(0, double.getBigUint64(0) + (number > 0 ? -1n : 1n))
+  return double.getFloat64(0)
+}
+
+const encodedNumberBytes = 11
+
+/**
+ * Returns the length of an entry's values up to the end of the first that may be truncated, or 0 if none may be. The
+ * first `skipped` values do not count. Anything may follow the values.
+ */
+export function truncatedLength(values: string, skipped: number): number {
+  for (let at = 0, count = 0; values[at]! >= lowestValue && values[at]! <= stringType; count++) {
+    if (values[at] === numberType) {
+      at += encodedNumberBytes
+      if (values[at] !== upperSentinel) continue
+      at++
+    } else if (values[at] !== stringType) {
+      at++
+      continue
+    }
+    let bytes = 0
+    for (at++; at < values.length && values[at] !== '\x00'; bytes++)
+      at += values[at] === '\x01' || values[at] === 'z' ? 2 : 1
+    at++
+    if (bytes >= stringBytesMax && count >= skipped) return at
+  }
+  return 0
+}
+
 const sevenBitsEach = (word: number) =>
   String.fromCharCode(
     0x80 | (word >>> 28),
@@ -106,9 +158,9 @@ const sevenBitsEach = (word: number) =>
     0x80 | (word & 0x7f),
   )
 
-/** Allocates a buffer for the longest possible index key: four strings in which every byte is escaped. */
+/** Allocates a buffer for the longest possible index key, which is the marker of a long key. */
 export const newIndexKey = (): Buffer =>
-  Buffer.allocUnsafeSlow(valuesAt + 4 * (2 * stringBytesMax + 2) + slotMarkBytes + indexedKeyBytesMax)
+  Buffer.allocUnsafeSlow(valuesAt + 1 + slotMarkBytes + markedKeyBytesMax + keyHashBytes)
 
 /** The buffer in which entries' keys are composed. */
 export const entryKey: Buffer = newIndexKey()
@@ -121,6 +173,13 @@ export function writeIndexKey(target: Buffer, prefix: string, values: string, ke
   at = writeSlotMark(target, at, slotMark(slotOfKey(key, 0, key.length)))
   target.set(name, at)
   return at + name.length
+}
+
+/** Returns the key of an index's `lossMarker` in the partition of this slot mark. */
+export function lossMarkerKey(number: number, mark: number): Uint8Array {
+  const key = Buffer.alloc(valuesAt + lossMarker.length + slotMarkBytes)
+  writeSlotMark(key, key.write(indexPrefix(number) + lossMarker, 'latin1'), mark)
+  return key
 }
 
 /** Returns whether the key `bytes[start, end)` belongs to an index entry. */

@@ -63,12 +63,16 @@ function checkPath(path: string): void {
   if (path.length > pathLengthMax)
     throw new RangeError(`a path must have at most ${pathLengthMax} characters, got ${path.length}`)
   const names = path.split('.')
-  if (names.includes('') || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
+  if (/^\.?$|\.\./.test(path) || names[0] === '$' || /[[\]*]/.test(path) || loneSurrogate.test(path))
     throw new RangeError(
       `${JSON.stringify(path)} is not a valid path: use field names separated by dots, as in "customer.id". ` +
         'Only the last field may be an array, and it is written without brackets',
     )
 }
+
+/** Returns the indexes that users see. While an index is upgraded, its successor follows it under the same name. */
+export const listedIndexes = (catalog: Catalog | undefined): CatalogIndex[] =>
+  catalog?.indexes?.filter((index) => indexNamed(catalog, index.name) === index) ?? []
 
 export const indexNamed = (catalog: Catalog | undefined, name: string): CatalogIndex | undefined =>
   catalog?.indexes?.find((index) => index.name === name)
@@ -80,7 +84,7 @@ export const indexNamed = (catalog: Catalog | undefined, name: string): CatalogI
 export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = '', paths }: IndexDefinition): boolean {
   const existing = indexNamed(catalog, name)
   if (existing === undefined) {
-    if ((catalog?.indexes?.length ?? 0) < indexesMax) return false
+    if (listedIndexes(catalog).length < indexesMax) return false
     throw new RangeError(`a database can have at most ${indexesMax} indexes: drop one first`)
   }
   if (existing.prefix === prefix && JSON.stringify(existing.paths) === JSON.stringify(paths)) return true
@@ -91,12 +95,40 @@ export function hasIndex(catalog: Catalog | undefined, name: string, { prefix = 
 }
 
 /** Adds an unbuilt index to the catalog, unless it already exists. `random` is a number in [0, 1). */
-export function withIndex(catalog: Catalog, name: string, definition: IndexDefinition, random: number): Catalog {
+export function withIndex(
+  catalog: Catalog,
+  name: string,
+  definition: IndexDefinition,
+  random: number,
+  isExact: boolean,
+): Catalog {
   if (hasIndex(catalog, name, definition)) return catalog
   const { prefix = '', paths } = definition
   const indexCount = (catalog.indexCount ?? 0) + 1
-  const index = { name, prefix, paths: [...paths], ...unbuiltState(indexCount, random) }
+  const index = { name, prefix, paths: [...paths], ...(isExact && exact), ...unbuiltState(indexCount, random) }
   return { ...catalog, indexCount, indexes: [...(catalog.indexes ?? []), index] }
+}
+
+const exact = { version: 2 } as const
+
+/** Returns the index to upgrade next. Only one is upgraded at a time, because it needs space for its entries twice. */
+export function nextToUpgrade(catalog: Catalog): CatalogIndex | undefined {
+  const listed = listedIndexes(catalog)
+  if (listed.length !== catalog.indexes?.length) return undefined
+  return listed.find(({ version, building }) => version === undefined && building === undefined)
+}
+
+/** Adds an unbuilt successor of `nextToUpgrade`, which replaces that index once it is ready. */
+export function withSuccessor(catalog: Catalog, random: number): Catalog {
+  const old = nextToUpgrade(catalog)
+  if (old === undefined) return catalog
+  const indexCount = catalog.indexCount! + 1
+  const successor = { ...old, ...exact, ...unbuiltState(indexCount, random) }
+  return {
+    ...catalog,
+    indexCount,
+    indexes: catalog.indexes!.flatMap((each) => (each === old ? [old, successor] : each)),
+  }
 }
 
 const unbuiltState = (count: number, random: number) => ({
@@ -111,13 +143,15 @@ export const withoutIndex = (catalog: Catalog, name: string): Catalog => ({
 
 /**
  * Schedules a rebuild of the indexes that cover any key from `first` to `last`, or of all indexes if no keys are given.
- * Each gets a new `number`, which prefixes the keys of its entries, and therefore starts empty.
  */
-export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog {
-  const isStale = (index: CatalogIndex) => {
+export const withIndexesReset = (catalog: Catalog, random: number, first?: Uint8Array, last?: Uint8Array): Catalog =>
+  withReset(catalog, random, (index) => {
     const { gte, lt } = IndexShape.of(index).keys
     return !first || !last || (compareBytes(gte, last) <= 0 && (lt === undefined || compareBytes(first, lt) < 0))
-  }
+  })
+
+/** Gives each stale index a new `number`, which prefixes the keys of its entries, so that it starts empty. */
+export function withReset(catalog: Catalog, random: number, isStale: (index: CatalogIndex) => boolean): Catalog {
   if (catalog.indexes?.some(isStale) !== true) return catalog
   let indexCount = catalog.indexCount!
   const indexes = catalog.indexes.map((index) =>
@@ -128,16 +162,19 @@ export function withIndexesReset(catalog: Catalog, random: number, first?: Uint8
 
 /**
  * Records an index's build progress, or marks the index as ready if `building` is `undefined`. An index that is already
- * ready is left unchanged.
+ * ready is left unchanged. A successor that becomes ready replaces its predecessor.
  */
-export const withProgress = (catalog: Catalog, number: number, building: CatalogIndex['building']): Catalog => ({
-  ...catalog,
-  indexes: catalog.indexes?.map((index) => {
-    if (index.number !== number || index.building === undefined) return index
-    const { building: _, ...ready } = index
-    return building === undefined ? ready : { ...ready, building }
-  }),
-})
+export function withProgress(catalog: Catalog, number: number, building: CatalogIndex['building']): Catalog {
+  const index = catalog.indexes?.find((each) => each.number === number)
+  if (index?.building === undefined) return catalog
+  const { building: _, ...ready } = index
+  const replaced = building === undefined ? indexNamed(catalog, index.name) : undefined
+  const next = building === undefined ? ready : { ...ready, building }
+  return {
+    ...catalog,
+    indexes: catalog.indexes!.flatMap((each) => (each === index ? next : each === replaced ? [] : each)),
+  }
+}
 
 /**
  * Returns whether a metadata change drops an index or restarts its build, so that writes stop maintaining its existing

@@ -1,12 +1,12 @@
 import { compareBytes, prefixSuccessor, sameSlices } from '../../bytes/bytes.js'
 import { noBytes, ownedCopy } from '../../bytes/copy-bytes.js'
-import type { Catalog } from '../../interface/catalog.js'
+import type { Catalog, CatalogIndex } from '../../interface/catalog.js'
 import type { BorrowedRecord, Store } from '../../interface/store.js'
 import { valueTag } from '../../interface/value-tag.js'
 import { databaseKeys } from '../../keys/database-key-format.js'
 import type { PlainWrites } from '../../store-parts/store-features.js'
 import type { IndexWork } from '../database-env.js'
-import { bufferOf, bytesOf, entryKey, recordKeyOf, skipMarker, valuesOf } from './index-key-format.js'
+import { bufferOf, bytesOf, entryKey, lossMarkerKey, recordKeyOf, skipMarker, valuesOf } from './index-key-format.js'
 import { IndexShape } from './index-shape.js'
 
 /**
@@ -45,6 +45,7 @@ function putEntry(target: IndexTarget, shape: IndexShape, values: string, key: U
  */
 export class IndexWrites {
   readonly #target: IndexTarget
+  #indexes: readonly CatalogIndex[] = []
   #shapes: readonly IndexShape[] = []
 
   constructor(target: IndexTarget) {
@@ -52,7 +53,16 @@ export class IndexWrites {
   }
 
   set catalog(catalog: Catalog | undefined) {
-    this.#shapes = catalog?.indexes?.map(IndexShape.of) ?? []
+    this.#indexes = catalog?.indexes ?? []
+    this.#shapes = this.#indexes.map(IndexShape.of)
+  }
+
+  /** Marks all indexes as wrong in the partition of this slot mark. Whoever reads the marker starts a rebuild. */
+  markLoss(slotMark: number): void {
+    for (const { number } of this.#indexes) {
+      const key = lossMarkerKey(number, slotMark)
+      this.#target.putFrom(key, 0, key.length, noBytes, 0, 0, 0, valueTag.derived, 0)
+    }
   }
 
   /**
@@ -202,7 +212,7 @@ export function workOnIndex(target: IndexTarget, { action, index, keys }: IndexW
 
 /**
  * Returns whether an index entry exists although its record does not produce it. Returns `false` for a marker entry
- * that says the record's key is too long to index: the marker does not contain that key, so it cannot be checked.
+ * that says the record's key is too long to index: the marker may not contain that key, so it cannot be checked.
  */
 function isExtra(target: IndexTarget, entry: Uint8Array, expected: readonly string[]): boolean {
   const values = valuesOf(entry)

@@ -1,7 +1,7 @@
 import { prefixSuccessor } from '../../bytes/bytes.js'
 import { CaskadeError } from '../../errors/errors.js'
 import type { CatalogIndex } from '../../interface/catalog.js'
-import type { Entry, Store } from '../../interface/store.js'
+import type { Store } from '../../interface/store.js'
 import type {
   IndexCheck,
   IndexDefinition,
@@ -11,20 +11,28 @@ import type {
   StoreIndexes,
 } from '../../interface/store-indexes.js'
 import { realRuntime } from '../../tools/runtime.js'
-import { type DatabaseEnv, pageBytesMax, pagesOf } from '../database-env.js'
-import { diagnoseEmptyIndex } from './empty-index.js'
-import { bytesOf, recordKeyOf, skipMarker } from './index-key-format.js'
-import { checkIndexDefinition, checkIndexName, hasIndex, indexNamed, withIndex, withoutIndex } from './index-policy.js'
-import { checkIndexQuery, decodeCursor, encodeCursor, IndexRange } from './index-query.js'
+import type { DatabaseEnv } from '../database-env.js'
+import { bytesOf, skipMarker } from './index-key-format.js'
+import {
+  checkIndexDefinition,
+  checkIndexName,
+  hasIndex,
+  indexNamed,
+  listedIndexes,
+  withIndex,
+  withoutIndex,
+  withReset,
+} from './index-policy.js'
+import { checkIndexQuery, IndexRange } from './index-query.js'
 import { IndexShape } from './index-shape.js'
 import type { IndexSource } from './index-source.js'
+import { decodeCursor, encodeCursor } from './query-cursor-format.js'
+import { explainQuery } from './query-hint.js'
+import { QueryRun } from './query-run.js'
+import { type Lister, type Markers, readMarkers, skippedMax } from './skipped-records.js'
+import { countUnindexed, describeUnindexed, diagnoseEmptyIndex } from './unindexed-records.js'
 
 type Source = Omit<IndexSource, 'pause'> & Partial<DatabaseEnv>
-
-const pageRecordsMax = 1000
-/** Maximum number of `list` calls for one query page. After that, the page is returned even if it is not full. */
-const listingsMax = 16
-const countedMax = 10_000
 
 /**
  * Creates, drops, lists, queries and checks a database's secondary indexes. The same class serves a standalone store
@@ -48,10 +56,15 @@ export class Indexes implements StoreIndexes {
     const catchingUp = this.#admit()
     if (catchingUp !== undefined) await catchingUp
     const isNew = !hasIndex(source.catalog, name, definition)
-    const random = (source.runtime ?? realRuntime).random()
-    if (isNew) await source.change((catalog) => withIndex(catalog, name, definition, random))
+    const random = this.#random()
+    const isExact = source.hasOldNodes?.() !== true
+    if (isNew) await source.change((catalog) => withIndex(catalog, name, definition, random, isExact))
     await source.spread?.()
     return isNew
+  }
+
+  #random(): number {
+    return (this.#source.runtime ?? realRuntime).random()
   }
 
   async drop(name: string): Promise<boolean> {
@@ -76,8 +89,8 @@ export class Indexes implements StoreIndexes {
 
   async list(): Promise<IndexStatus[]> {
     await this.#admit()
-    const statuses = (this.#source.catalog?.indexes ?? []).map((index) =>
-      this.#statusOf(index).catch((error: CaskadeError) => {
+    const statuses = listedIndexes(this.#source.catalog).map((index) =>
+      this.#throughUpgrade(index, (each) => this.#statusOf(each)).catch((error: CaskadeError) => {
         // The index was dropped meanwhile.
         if (error.code === 'CASKADE_UNKNOWN_INDEX') return []
         throw error
@@ -87,7 +100,7 @@ export class Indexes implements StoreIndexes {
   }
 
   async #statusOf(index: CatalogIndex): Promise<IndexStatus> {
-    const { name, prefix, paths, building } = index
+    const { name, prefix, paths, building, version } = index
     const leaderless = this.#source.leaderless?.(index)
     const source = leaderless ?? this.#source
     const builds = await leaderless?.builds()
@@ -97,6 +110,7 @@ export class Indexes implements StoreIndexes {
       prefix,
       paths: [...paths],
       isReady: !building,
+      ...(version === undefined && { isOutdated: true }),
       ...(building && { scanned: (builds ?? building).scanned, ...(problem && { problem }) }),
       ...(builds !== undefined && builds.nodes.length > 0 && { buildingNodes: builds.nodes }),
       skipped: { longArrays: 0, twoArrays: 0, longKeys: 0 },
@@ -104,9 +118,11 @@ export class Indexes implements StoreIndexes {
     // Count skipped records only once the index is ready. Earlier counts would be incomplete, and waiting callers poll
     // often. An index that too few nodes have is listed too, to show their builds.
     if (building !== undefined || builds?.hasQuorum === false) return status
+    const { counts, hasLoss } = await this.#readMarkers(source, index)
+    if (hasLoss) return { ...status, isReady: false, scanned: 0 }
     const skipped = { ...status.skipped }
     for (const [reason, marker] of Object.entries(skipMarker))
-      skipped[reason as keyof typeof skipMarker] = await this.#count(source, IndexShape.of(index).entryPrefix + marker)
+      skipped[reason as keyof typeof skipMarker] = Math.min(counts.get(marker) ?? 0, skippedMax)
     const empty = await diagnoseEmptyIndex(source, index)
     return {
       ...status,
@@ -115,14 +131,34 @@ export class Indexes implements StoreIndexes {
     }
   }
 
-  async #count(source: Pick<DatabaseEnv, 'list'>, prefix: string): Promise<number> {
-    const gte = bytesOf(prefix)
-    let count = 0
-    for await (const { entries } of pagesOf(source, { gte, lt: prefixSuccessor(gte) })) {
-      count += entries.length
-      if (count >= countedMax) return countedMax
+  /** Reads an index's markers. If one reports a loss, this starts a rebuild. */
+  async #readMarkers(source: Lister, index: CatalogIndex): Promise<Markers> {
+    const markers = await readMarkers(source, IndexShape.of(index))
+    if (!markers.hasLoss) return markers
+    const random = this.#random()
+    await this.#source.change((catalog) => withReset(catalog, random, ({ number }) => number === index.number))
+    return markers
+  }
+
+  /** Like `#readMarkers`, but throws after a loss. */
+  async #requireMarkers(source: Lister, index: CatalogIndex): Promise<Markers> {
+    const markers = await this.#readMarkers(source, index)
+    if (!markers.hasLoss) return markers
+    throw new CaskadeError(
+      'CASKADE_INDEX_NOT_READY',
+      `the index ${index.name} is being rebuilt, because records may have been lost: try again later`,
+    )
+  }
+
+  /** Runs a read of an index, and repeats it if the index's successor has replaced it meanwhile. */
+  async #throughUpgrade<T>(index: CatalogIndex, read: (index: CatalogIndex) => Promise<T>): Promise<T> {
+    try {
+      return await read(index)
+    } catch (error) {
+      const latest = indexNamed(this.#source.catalog, index.name)
+      if (index.version !== undefined || latest?.version === undefined || latest.building !== undefined) throw error
+      return read(latest)
     }
-    return count
   }
 
   #isReady(name: string): boolean {
@@ -136,7 +172,9 @@ export class Indexes implements StoreIndexes {
     const index = indexNamed(catalog, name)
     if (index === undefined) {
       checkIndexName(name)
-      const names = catalog?.indexes?.map((each) => each.name).join(', ')
+      const names = listedIndexes(catalog)
+        .map((each) => each.name)
+        .join(', ')
       throw new CaskadeError(
         'CASKADE_UNKNOWN_INDEX',
         `there is no index ${name}: ${names ? `the indexes are ${names}` : 'create it first'}`,
@@ -156,37 +194,21 @@ export class Indexes implements StoreIndexes {
   async query(name: string, query: IndexQuery = {}): Promise<IndexPage> {
     checkIndexQuery(query)
     if (!this.#isReady(name)) await this.#admit()
-    const index = this.#requireReady(name)
-    const range = new IndexRange(index, query)
-    const { gte, lt } = range
-    const { reverse, cursor } = query
-    const limit = Math.min(query.limit ?? pageRecordsMax, pageRecordsMax)
-    let after = cursor === undefined ? undefined : range.keyOf(cursor)
-    const entries: Entry[] = []
-    if (range.isEmpty || limit === 0) return { entries }
-    const source = this.#source.leaderless?.(index) ?? this.#source
-    let bytes = 0
-    for (let listings = 0; listings < listingsMax && entries.length < limit && bytes < pageBytesMax; listings++) {
-      const page = await source.list({
-        gte,
-        lt,
-        after,
-        reverse,
-        limit: limit - entries.length,
-        withRecords: true,
-      })
-      const skipsRecheck = page.isOfOneMoment === true && !range.isInexact
-      for (const entry of page.entries) {
-        bytes += entry.value.length
-        if (!skipsRecheck && !range.matches(entry)) continue
-        entry.key = recordKeyOf(entry.key)
-        entries.push(entry)
-      }
-      after = page.last
-      if (after === undefined) break
-    }
-    this.#checkNotRebuilt(index)
-    return after === undefined ? { entries } : { entries, cursor: range.cursorAfter(after) }
+    return this.#throughUpgrade(this.#requireReady(name), async (index) => {
+      const source = this.#source.leaderless?.(index) ?? this.#source
+      const markers = () => this.#requireMarkers(source, index)
+      const page = await new QueryRun(source, new IndexRange(index, query), query, markers).run()
+      this.#checkNotRebuilt(index)
+      return page
+    })
+  }
+
+  explain(name: string, query: IndexQuery = {}): Promise<string | undefined> {
+    return explainQuery(this, name, query, () =>
+      this.#throughUpgrade(this.#requireReady(name), (index) =>
+        describeUnindexed(this.#source.leaderless?.(index) ?? this.#source, index),
+      ),
+    )
   }
 
   /**
@@ -206,22 +228,24 @@ export class Indexes implements StoreIndexes {
       )
       return { ...step, ...(next && { cursor: encodeCursor(shape, purpose, next) }) }
     }
+    if (cursor === undefined) await this.#requireMarkers(this.#source, index)
     const position = cursor === undefined ? Uint8Array.of(0) : decodeCursor(shape, purpose, cursor)
     const isEntryPhase = position[0] === 1
     const gte = bytesOf(shape.entryPrefix)
-    const range = isEntryPhase ? { gte, lt: prefixSuccessor(gte) } : shape.keys
+    const range = isEntryPhase ? { gte, lt: prefixSuccessor(gte) } : { ...shape.keys, withValues: true }
     const { entries, last } = await this.#source.list({
       ...range,
       after: position.length > 1 ? position.subarray(1) : undefined,
     })
-    const keys = entries.map(({ key }) => key).filter((key) => isEntryPhase || shape.covers(key, 0, key.length))
+    const listed = entries.filter(({ key }) => isEntryPhase || shape.covers(key, 0, key.length))
+    const keys = listed.map(({ key }) => key)
     const found = await this.#source.work({ action: isEntryPhase ? 'find-extra' : 'find-missing', index, keys })
     this.#checkNotRebuilt(index)
     const next = last === undefined ? Uint8Array.of(1) : Buffer.concat([position.subarray(0, 1), last])
     return {
       ...(isEntryPhase
-        ? { records: 0, entries: keys.length, missing: [], extra: found }
-        : { records: keys.length, entries: 0, missing: found, extra: [] }),
+        ? { records: 0, entries: keys.length, missing: [], extra: found, unindexed: {} }
+        : { records: keys.length, entries: 0, missing: found, extra: [], unindexed: countUnindexed(shape, listed) }),
       ...(!(isEntryPhase && last === undefined) && { cursor: encodeCursor(shape, purpose, next) }),
     }
   }
@@ -240,6 +264,7 @@ const none: StoreIndexes = {
   drop: async () => false,
   list: async () => [],
   query: refuse,
+  explain: refuse,
   check: refuse,
 }
 

@@ -1,7 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { indexesOf, MemoryStore, valueTag } from '../../index.js'
-import { diagnoseEmptyIndex } from './empty-index.js'
-import { explainQuery } from './query-hint.js'
+import { diagnoseEmptyIndex } from './unindexed-records.js'
 
 async function indexed(values: unknown[]) {
   const store = new MemoryStore()
@@ -17,12 +16,12 @@ test('an explanation does not read all entries whose long values begin alike', a
   const long = 'x'.repeat(300)
   const { indexes } = await indexed(Array.from({ length: 200 }, (_, i) => long + i))
   const query = vi.spyOn(indexes, 'query')
-  expect(await explainQuery(indexes, 'by-a', { eq: [`${long}absent`] })).toBeUndefined()
+  expect(await indexes.explain('by-a', { eq: [`${long}absent`] })).toBeUndefined()
   expect(query.mock.calls.length).toBeLessThan(5)
 })
 
 test('the range of all numbers is no mistake', async () => {
-  expect(await explainQuery((await indexed([1])).indexes, 'by-a', { gt: true, lt: '' })).toBeUndefined()
+  expect(await (await indexed([1])).indexes.explain('by-a', { gt: true, lt: '' })).toBeUndefined()
 })
 
 test('records that a cluster cannot list give no hint, and no error', async () => {

@@ -1,4 +1,5 @@
 import type { IndexQuery, IndexValue, StoreIndexes } from '../../interface/store-indexes.js'
+import { exactValueOf, isJsonNumber, stringifyJson } from '../../tools/json-numbers.js'
 
 const rangeOfType = {
   nulls: { lte: null },
@@ -10,11 +11,12 @@ const rangeOfType = {
 type TypeName = keyof typeof rangeOfType
 type HasResults = (query: IndexQuery) => Promise<boolean>
 
-const typeOf = (value: IndexValue): TypeName => (value === null ? 'nulls' : (`${typeof value}s` as TypeName))
+const typeOf = (value: IndexValue): TypeName =>
+  value === null ? 'nulls' : typeof value === 'string' ? 'strings' : typeof value === 'boolean' ? 'booleans' : 'numbers'
 const describeValue = (value: IndexValue): string =>
   value === null
     ? 'null'
-    : `the ${typeof value} ${JSON.stringify(typeof value === 'string' ? value.slice(0, 80) : value)}`
+    : `the ${typeOf(value).slice(0, -1)} ${stringifyJson(typeof value === 'string' ? value.slice(0, 80) : value)}`
 
 /**
  * Converts a number, boolean or null to the string with the same spelling, or the reverse: `1` to `'1'`, and `'1'` to
@@ -22,21 +24,23 @@ const describeValue = (value: IndexValue): string =>
  */
 function lookalikeOf(value: IndexValue): IndexValue | undefined {
   if (typeof value !== 'string') return String(value)
-  return [null, true, false, ...[Number(value)].filter(Number.isFinite)].find((other) => String(other) === value)
+  return [null, true, false, ...(isJsonNumber(value) ? [exactValueOf(value)] : [])].find(
+    (other) => String(other) === value,
+  )
 }
 
 const advice = (lookalike: IndexValue): string =>
   `ask for ${describeValue(lookalike)}, ${typeof lookalike === 'string' ? 'with' : 'without'} quotes`
 
 /**
- * Explains why a query may return nothing or unexpected records: the index is empty, or holds values of another type.
- * Returns `undefined` if no such reason is found. It uses only ordinary index calls, so it reveals nothing that the
- * caller may not read.
+ * Explains why a query may return nothing or unexpected records: the index is empty, records have no entry, or the
+ * values have another type. Returns `undefined` if no such reason is found.
  */
 export async function explainQuery(
-  indexes: StoreIndexes,
+  indexes: Pick<StoreIndexes, 'query' | 'list'>,
   name: string,
   query: IndexQuery,
+  describeUnindexed: () => Promise<string | undefined>,
 ): Promise<string | undefined> {
   const hasResults: HasResults = async (probe) => {
     const { entries, cursor } = await indexes.query(name, { ...probe, limit: 1 })
@@ -52,11 +56,20 @@ export async function explainQuery(
       status.hint ??
       `the index has no entries: check that there are records under the prefix ${JSON.stringify(status.prefix)}`
     )
+  const hints = [await describeUnindexed(), await mismatchHint(hasResults, status.paths, query)]
+  return hints.filter((hint) => hint !== undefined).join('. Also, ') || undefined
+}
+
+async function mismatchHint(
+  hasResults: HasResults,
+  paths: readonly string[],
+  query: IndexQuery,
+): Promise<string | undefined> {
   const { eq = [], gt, gte, lt, lte, startsWith } = query
   for (const [at, value] of eq.entries()) {
     const before = eq.slice(0, at)
     if (await hasResults({ eq: [...before, value] })) continue
-    const path = status.paths[at]!
+    const path = paths[at]!
     const lookalike = lookalikeOf(value)
     if (lookalike !== undefined && (await hasResults({ eq: [...before, lookalike] })))
       return `no record has ${describeValue(value)} at ${path}: ${advice(lookalike)}`
@@ -67,7 +80,7 @@ export async function explainQuery(
   const bounds = [gt === true ? null : gt, gte, lt, lte, startsWith].filter(
     (bound) => bound !== undefined && bound !== null,
   )
-  return bounds.length === 0 ? undefined : typeHint(hasResults, eq, status.paths[eq.length]!, bounds)
+  return bounds.length === 0 ? undefined : typeHint(hasResults, eq, paths[eq.length]!, bounds)
 }
 
 /**

@@ -1,5 +1,4 @@
 import type { IndexQuery, IndexValue } from '@caskade/engine'
-import { explainQuery } from '@caskade/engine/internal'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
 import { parseIndexValue } from '../../../keyspace/index-values.js'
 import type { Reply } from '../../command.js'
@@ -27,7 +26,7 @@ async function runIndex({ node, database, deadline }: Session, args: CommandArgu
   if (args.is(1, 'check') && (args.count === 3 || args.count === 4)) {
     const step = await indexes.check(utf8At(args, 2), args.count === 4 ? args.text(3) : undefined, deadline)
     return (out) => {
-      out.array(5)
+      out.array(6)
       out.bulkText(step.cursor ?? '')
       out.integer(step.records)
       out.integer(step.entries)
@@ -35,6 +34,7 @@ async function runIndex({ node, database, deadline }: Session, args: CommandArgu
         out.array(keys.length)
         for (const key of keys) out.bulkBytes(key)
       }
+      out.bulkBytes(Buffer.from(JSON.stringify(step.unindexed)))
     }
   }
   let hasChanged: boolean
@@ -58,7 +58,7 @@ async function nextPage({ node, database, deadline }: Session, args: CommandArgu
   checkDatabase(database)
   const { explain, ...query } = queryOf(args)
   if (explain) {
-    const hint = await explainQuery(node.router.indexes, utf8At(args, 1), query)
+    const hint = await node.router.indexes.explain(utf8At(args, 1), query)
     return (out) => out.bulkBytes(Buffer.from(hint ?? ''))
   }
   const { entries, cursor = '' } = await node.router.indexes.query(utf8At(args, 1), query, deadline)

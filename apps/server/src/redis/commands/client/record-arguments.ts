@@ -1,7 +1,6 @@
-import { isUtf8 } from 'node:buffer'
 import { valueTag } from '@caskade/engine'
 import type { CommandArguments } from '../../../keyspace/command-arguments.js'
-import { JsonScanner, storedDepthMax } from '../../../keyspace/json-scanner.js'
+import { isJson } from '../../../keyspace/json-scanner.js'
 import type { OperationReader } from '../../../keyspace/operations.js'
 import { readInteger } from '../../integer-text.js'
 
@@ -109,14 +108,3 @@ export class WriteArguments implements OperationReader {
 
 /** Returns the argument index of one field of an operation. */
 const at = (operation: number, offset: number) => 1 + operation * argumentsPerOperation + offset
-
-function isJson(bytes: Buffer): boolean {
-  try {
-    const scanner = new JsonScanner(bytes)
-    scanner.value(storedDepthMax)
-    scanner.finish()
-    return isUtf8(bytes)
-  } catch {
-    return false
-  }
-}

@@ -36,7 +36,7 @@ export interface BucketIndexDeps {
 
 const retryMs = 20
 const timeoutMsMin = 1000
-/** The sample of an empty index ends after this many pages, because few of the bucket's keys may have its prefix. */
+/** A sample ends after this many empty pages, because few of the bucket's keys may have its prefix. */
 const samplePagesMax = 4
 /** A position of a check is the member (u32) and the partition (u16), then a key. */
 const positionHeadBytes = 6
@@ -107,19 +107,20 @@ export class BucketIndex implements LeaderlessIndex {
     return { entries, last: results.length < candidates.length ? candidates[results.length - 1] : last }
   }
 
-  async sample(limit: number): Promise<Entry[]> {
+  async *sample(limit: number): AsyncGenerator<Pick<Page, 'entries'>, undefined> {
     const { localMember, bucketPages } = this.#deps
     const partitions = [...Array(localMember.partitionCount).keys()]
     const { keys } = IndexShape.of(this.#index)
     const keyOrder = prefersKeyIndex(localMember, this.#bucket, keys) ? 'ascending' : undefined
     const range = { ...keys, keyOrder, partitions, limit, bytesMax: pageBytesMax } as const
     let after: Uint8Array | undefined
-    for (let pages = 0; pages < samplePagesMax; pages++) {
+    for (let emptyPages = 0; emptyPages < samplePagesMax;) {
       const { found, last } = await bucketPages.next(this.#bucket, { ...range, after, detail: 'values' })
-      if (found.length > 0 || last === undefined) return found.flatMap(({ key, result }) => entryOf(key, result!) ?? [])
+      yield { entries: found.flatMap(({ key, result }) => entryOf(key, result!) ?? []) }
+      if (last === undefined) return
+      if (found.length === 0) emptyPages++
       after = last
     }
-    return []
   }
 
   async builds(): Promise<NodeBuilds> {
@@ -158,18 +159,20 @@ export class BucketIndex implements LeaderlessIndex {
     const attempt = async (timeoutMs: number) => {
       const { members } = this.#quorum(false)
       const [member, following] = members.filter((each) => each >= first)
-      if (member === undefined) return first > 0 ? { records: 0, entries: 0, missing: [], extra: [] } : undefined
+      if (member === undefined)
+        return first > 0 ? { records: 0, entries: 0, missing: [], extra: [], unindexed: {} } : undefined
       asked = member
       const from = member === first ? { partition: head!.readUInt16BE(4), after } : { partition: 0 }
       const request: CheckRequest = { about: 'index-check', ...this.#aboutIndex, ...from, members }
       const response = await askReplica<CheckResponse>(this.#deps.localMember, member, request, timeoutMs)
       if (response === undefined) return undefined
-      const { records, entries, missing, extra, next } = response
+      const { records, entries, missing, extra, unindexed = {}, next } = response
       return {
         records,
         entries,
         missing: missing.map(bytesOf),
         extra: extra.map(bytesOf),
+        unindexed,
         next: next === undefined ? encodePosition(following, { partition: 0 }) : encodePosition(member, next),
       }
     }
