@@ -201,3 +201,13 @@ test('an entry that stands for millions of combinations yields only those of the
   put(store, 'k', JSON.stringify({ a: texts, b: texts }))
   expect(await indexesOf(store).query('i')).toMatchObject({ entries: [{}], cursor: expect.any(String) })
 })
+
+test.each([false, true])('a cursor finds its long value in a skipped record (reverse: %s)', async (reverse) => {
+  const store = await indexed()
+  const textOf = (last: string) => 'x'.repeat(3000) + last
+  put(store, 'a', JSON.stringify({ v: textOf('a') }))
+  put(store, 'many', JSON.stringify({ v: [...many, textOf('b'), textOf('d')] }))
+  put(store, 'c', JSON.stringify({ v: textOf('c') }))
+  const all = ['a', 'many', 'c', 'many']
+  expect(await keys(store, { gte: '', limit: 1, reverse })).toEqual(reverse ? all.toReversed() : all)
+})
