@@ -18,6 +18,8 @@ export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
   const mainUsOf = (name: string): number => rounded(figureOf(`member-${name}`, 'mainUsPerOp'), 1)
   const nodeRecords = figureOf('member-p16', 'keys')
   const addedUs = Math.max(0, mainUsOf('p16') - mainUsOf('few-keys'))
+  const busyUs = figureOf('below-10-ms', 'opsPerSec', 'caskade-backlog') * figureOf('member-p16', 'cpuUsPerOp')
+  const share = rounded(busyUs / 1e6)
   const figures = {
     pipeline1Us: mainUsOf('p1'),
     pipeline16Us: mainUsOf('p16'),
@@ -25,9 +27,28 @@ export function sizeFiguresOf({ capacity }: Lines): Record<string, number> {
     nodeRecords,
     tenfoldUs: rounded(addedUs / Math.log10(nodeRecords / figureOf('member-few-keys', 'keys'))),
     recordUs: figureOf('background', 'threadsUsPerRecord'),
-    below10MsPerSecond: figureOf('below-10-ms', 'opsPerSec', 'caskade-backlog'),
+    pipelineShare: share,
+    singleShare: share,
+    bucketPipelineShare: share,
+    bucketSingleShare: share,
   }
   return Object.values(figures).some(Number.isNaN) ? {} : figures
+}
+
+/** The share of a core for each load, and what a single HTTP request costs. None if a load has passed no trial. */
+export function loadFiguresOf({ 'capacity-loads': loads }: Lines): Record<string, number> {
+  const rowOf = (name: string, subject: string): Row | undefined =>
+    loads?.lines.find((row) => row.bench === `capacity-${name}` && row.subject === subject)
+  const shareOf = (load: string): number => Number(rowOf('below-10-ms', `${load}, a dead peer`)?.coreShare)
+  const figures = {
+    pipelineShare: shareOf('strong, pipelines'),
+    singleShare: shareOf('strong, single HTTP requests'),
+    bucketPipelineShare: shareOf('multi-master, pipelines'),
+    bucketSingleShare: shareOf('multi-master, single HTTP requests'),
+    httpSingleTimes: Number(rowOf('request', 'strong')?.cpuTimes),
+    bucketHttpSingleTimes: Number(rowOf('request', 'multi-master')?.cpuTimes),
+  }
+  return Object.values(figures).every((figure) => figure > 0) ? figures : {}
 }
 
 export function bulkFiguresOf({ bulk }: Lines): Record<string, number> {
@@ -94,8 +115,9 @@ export function withSizeFigures(source: string, results: Lines): string {
     ...bulkFiguresOf(results),
     ...bucketFiguresOf(results),
     ...requestFiguresOf(results),
+    ...loadFiguresOf(results),
   }
   // No trial has passed.
-  if (figures.below10MsPerSecond === 0) return source
+  if (figures.pipelineShare === 0) return source
   return source.replace(/^ {2}(\w+): ([\d.]+),$/gm, (_, name, old) => `  ${name}: ${figures[name] ?? old},`)
 }

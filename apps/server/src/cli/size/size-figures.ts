@@ -18,10 +18,14 @@ export const measured = {
   /** CPU time per record written by a flush or compaction. */
   recordUs: 0.68,
   /**
-   * Operations per second with p99 below 10 ms at pipeline depth 16, while the node retains the log entries that a dead
-   * peer has missed.
+   * The share of its core that a node can use with p99 below 10 ms while a peer is dead: for pipelines of 16 and for
+   * single HTTP requests, in a strong and in a multi-master bucket.
+   * Written by `npm run -s bench -- capacity --loads --save`. Without that result, all have the share of strong pipelines.
    */
-  below10MsPerSecond: 22618,
+  pipelineShare: 0.21,
+  singleShare: 0.21,
+  bucketPipelineShare: 0.21,
+  bucketSingleShare: 0.21,
   /**
    * CPU time per record of a backup, a restore and a partition copy, either summed over all nodes or in the CLI process
    * (`…CommandUs`).
@@ -49,7 +53,8 @@ export const measured = {
   anyNodePipeline64Times: 1.97,
   /**
    * CPU time per key over HTTP, relative to the Redis port. Single keys are compared with unpipelined commands, and
-   * batches of 100 with pipelines of 16. Written by `npm run -s bench -- http --save`.
+   * batches of 100 with pipelines of 16. Written by `npm run -s bench -- http --save`. For single keys, the result of
+   * `capacity --loads` takes precedence.
    */
   httpSingleTimes: 1.69,
   httpBatchTimes: 0.9,

@@ -4,6 +4,7 @@ import { measured } from './size-figures.js'
 import {
   busiestLoadOf,
   cpuUsPerOp,
+  cpuUsPerOpAt,
   diskOfNode,
   type MachineRequirements,
   machineRequirements,
@@ -100,10 +101,18 @@ test('the disk has room for twice the writes that an absent machine misses, up t
   expect(addedBy(Number.POSITIVE_INFINITY, 1e9)).toBe(2e9)
 })
 
-test('three machines like the measured node serve the rate of two with p99 below 10 ms', () => {
-  const coresFor = (nodes: number) =>
-    machineRequirements({ ...small, keys: measured.nodeRecords, opsPerSecond: nodes * measured.below10MsPerSecond }, 3)
-      .cores
+test.each([
+  ['strong', 'redis', 16, measured.pipelineShare],
+  ['strong', 'http', 100, measured.pipelineShare],
+  ['strong', 'http', 1, measured.singleShare],
+  ['multi-master', 'redis', 16, measured.bucketPipelineShare],
+  ['multi-master', 'redis', 15, measured.bucketSingleShare],
+  ['multi-master', 'http', 1, measured.bucketSingleShare],
+] as const)('two of three machines serve a load within its own share of a core: %s, %s, %i keys', (...load) => {
+  const [kind, protocol, pipeline, share] = load
+  const workload = { ...small, keys: measured.nodeRecords, kind, protocol, pipeline }
+  const perSecond = (1e6 * share) / cpuUsPerOpAt(workload, 3, 1)
+  const coresFor = (nodes: number) => machineRequirements({ ...workload, opsPerSecond: nodes * perSecond }, 3).cores
   expect([coresFor(1.99), coresFor(2.01)]).toEqual([1, 2])
 })
 

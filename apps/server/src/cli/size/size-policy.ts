@@ -198,12 +198,17 @@ export function cpuUsPerOp(
   return Math.round(10 * (us + writeShare * replicas * (1 + rewritesOf(nodeDataBytes)) * measured.recordUs)) / 10
 }
 
-/**
- * Returns the operations per second that a node can serve as leader with p99 below 10 ms. It scales the benchmarked
- * rate by the ratio of the benchmark's CPU time per operation to this workload's.
- */
-export const rateOfNode = (...load: Parameters<typeof cpuUsPerOp>): number =>
-  (measured.below10MsPerSecond * cpuUsPerOp(16, measured.nodeRecords * simulatedRecordBytes)) / cpuUsPerOp(...load)
+/** Returns the share of its core that a node can use with p99 below 10 ms. The rest is room for bursts and pauses. */
+function coreShareOf(pipeline: number, kind: Workload['kind']): number {
+  if (kind === 'multi-master') return pipeline < 16 ? measured.bucketSingleShare : measured.bucketPipelineShare
+  return pipeline < 16 ? measured.singleShare : measured.pipelineShare
+}
+
+/** Returns the operations per second that a node can serve as leader with p99 below 10 ms. */
+export function rateOfNode(...load: Parameters<typeof cpuUsPerOp>): number {
+  const [pipeline, , , kind] = load
+  return (1e6 * coreShareOf(pipeline, kind)) / cpuUsPerOp(...load)
+}
 
 /**
  * Returns the memory that a node needs to map all its SSTables, even with a full level 0, and for their hash
