@@ -49,6 +49,11 @@ const rules: Record<keyof OpenOptions, OptionRule> = {
   warmupBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   tableMemoryBytes: wholeNumber('bytes', 0, Number.MAX_SAFE_INTEGER),
   memoryGroup: { expected: 'an object', error: TypeError, allows: (value) => Object(value) === value },
+  coldKeys: {
+    expected: 'an object with the bytes gte and lt',
+    error: TypeError,
+    allows: (value) => [Object(value).gte, Object(value).lt].every(ArrayBuffer.isView),
+  },
   bloomBitsPerKey: wholeNumber('bits', 0, 64),
   compression: oneOf('lz4', 'none'),
   // A small `blockBytes` is safe, because a block always holds at least one record.

@@ -6,6 +6,7 @@ import {
   type DiscardedPage,
   entriesPartition,
   type KeyedRecord,
+  keyEntryByte,
   type NamedBytes,
   type RecordBatch,
   type RecordLoad,
@@ -32,12 +33,17 @@ const noBytes = new Uint8Array(0)
 const closedMark = Buffer.from('closed')
 const witnessKey = Buffer.from('witness')
 
+const entryKeyOf = (byte: number): Uint8Array => Uint8Array.of(entriesPartition >>> 8, entriesPartition & 0xff, byte)
+
 /**
  * Engine options that a node needs, in addition to those that the operator chooses. They make a compaction quarantine
  * corrupt tables, whose records the node then refetches from other replicas (docs/internals/cluster/repair.md). Without
- * them, the engine would become read-only.
+ * them, the engine would become read-only. Key entries leave the memory to the records.
  */
-export const replicaEngineOptions = { damagedTables: 'set-aside' } as const satisfies OpenOptions
+export const replicaEngineOptions: Pick<OpenOptions, 'damagedTables' | 'coldKeys'> = {
+  damagedTables: 'set-aside',
+  coldKeys: { gte: entryKeyOf(keyEntryByte), lt: entryKeyOf(keyEntryByte + 1) },
+}
 
 /** The engine keys of all records are below this key. */
 export const recordKeysEnd: Uint8Array = Uint8Array.of(entriesPartition >>> 8, entriesPartition & 0xff)

@@ -173,6 +173,8 @@ export interface NamedBytes {
 
 /** The reserved partition number under which a node stores index entries. It is the lowest reserved one. */
 export const entriesPartition = 0xfffc
+/** The first byte of the entries of key indexes: the letter `k`. */
+export const keyEntryByte = 0x6b
 /** The reserved partition number under which a node stores the marks of unpublished changes. */
 export const marksPartition = 0xfffd
 

@@ -933,6 +933,13 @@ export interface OpenOptions extends LockWaitOptions {
    */
   memoryGroup?: object
   /**
+   * Keys that are rarely read. Tables that have only such keys count against no memory limit, so they take no memory
+   * from the others. LSM only. This option is for Caskade's own server, and any release may change it.
+   * @default undefined
+   * @group Advanced
+   */
+  coldKeys?: { readonly gte: Uint8Array; readonly lt: Uint8Array }
+  /**
    * Bloom filter bits per key, from 0 to 64. 10 bits give about 1 % false positives. LSM only.
    * @default 10
    */

@@ -66,7 +66,10 @@ export class LsmLoader implements RecordLoader {
       // Pick a block, using multiples of √2 modulo 1 because they are evenly distributed. The integer part of
       // `position` selects the table, and its fractional part selects the block in that table.
       const position = ((++this.#samples * Math.SQRT2) % 1) * count
-      const { blocks, index } = version.tableAt(Math.floor(position))!.reader.contents
+      const { meta, reader } = version.tableAt(Math.floor(position))!
+      // The system is meant to evict the pages of such a table.
+      if (this.#versionSet.isUncounted(meta)) continue
+      const { blocks, index } = reader.contents
       if (index.blocks > 0 && blocks.isEvicted(Math.floor((position % 1) * index.blocks)))
         this.#residency.recordEviction()
     }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { openStore, type Store } from '../index.js'
+import { type OpenOptions, openStore, type Store } from '../index.js'
 import type { LsmLoader } from './lsm-loader.js'
 import { MappingBudget } from './mapping-budget.js'
 
@@ -87,4 +87,32 @@ test('the store of a group that is opened first does not keep the whole budget',
   expect(mapped(first) + mapped(second)).toBeLessThanOrEqual(mappedBytes)
   await expect.poll(() => first.warmupBytesLeft).toBe(0)
   for (let i = 0; i < 380; i++) expect(first.getSync(keyOf(i))![0]).toBe(i & 0xff)
+})
+
+test('tables of cold keys take no memory from the others', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'caskade-cold-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const sizes = { mappedBytes, warmupBytes: mappedBytes, tableMemoryBytes: 1 << 30, tableBytes: 20_000 }
+  const open = (more: OpenOptions) => openStore(directory, { ...sizes, mmap: 'on', compression: 'none', ...more })
+  const coldKeys = { gte: keyOf(100), lt: keyOf(900) }
+  {
+    await using store = await open({ coldKeys })
+    for (let i = 0; i < 1000; i++) store.putSync(keyOf(i), Buffer.alloc(1000, i))
+    await store.compactRange()
+    await expect.poll(() => unmapped(store)).toBe(0)
+  }
+  /** Returns the bytes that the store leaves unmapped, and those that it warms up. */
+  async function reopened(more: OpenOptions): Promise<number[]> {
+    const warmed: number[] = []
+    const onEvent: OpenOptions['onEvent'] = ({ name, details }) => {
+      if (name === 'warmup-started') warmed.push(Number(details!.bytes))
+    }
+    await using store = await open({ ...more, onEvent })
+    for (let i = 0; i < 1000; i++) expect(store.getSync(keyOf(i))![0]).toBe(i & 0xff)
+    return [unmapped(store), warmed[0] ?? 0].map((bytes) => Math.floor(bytes / 200_000))
+  }
+  expect(await reopened({ coldKeys })).toEqual([0, 1])
+  expect(await reopened({ coldKeys, warmupBytes: 2e6 })).toEqual([0, 5])
+  for (const more of [{}, { coldKeys, tableMemoryBytes: 0 }]) expect(await reopened(more)).toEqual([3, 0])
+  await expect(open({ coldKeys: { gte: keyOf(1) } as never })).rejects.toThrow('the bytes gte and lt')
 })

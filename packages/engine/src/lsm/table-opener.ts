@@ -1,4 +1,6 @@
+import { compareBytes } from '../bytes/bytes.js'
 import { CorruptionError } from '../errors/errors.js'
+import type { OpenOptions } from '../interface/store.js'
 import type { Storage } from '../io/storage.js'
 import { tablePath } from '../manifest/file-names.js'
 import type { TableMeta } from '../manifest/manifest-state.js'
@@ -23,6 +25,7 @@ export interface TableOpenerOptions {
   readonly mappedBytes: number
   readonly tableMemoryBytes: number
   memoryGroup?: object
+  coldKeys?: OpenOptions['coldKeys']
   /**
    * Whether the Bloom filters of mapped tables are copied, so that no lookup waits for an evicted one. A server sizes
    * its memory without such copies.
@@ -39,6 +42,7 @@ export class TableOpener {
   readonly #storage: Storage
   readonly #directory: string
   readonly #copiesFilters: boolean
+  readonly #coldKeys: OpenOptions['coldKeys']
 
   constructor(storage: Storage, directory: string, options: TableOpenerOptions) {
     this.#storage = storage
@@ -47,11 +51,24 @@ export class TableOpener {
     this.mapping = new MappingBudget(options.mappedBytes, options.memoryGroup)
     this.memoryBytes = options.tableMemoryBytes || Infinity
     this.#copiesFilters = options.copiesFilters === true
+    // Without `tableMemoryBytes`, addresses may be scarce, so that every mapping must count.
+    this.#coldKeys = options.tableMemoryBytes === 0 ? undefined : options.coldKeys
+  }
+
+  /** Whether the table has only `coldKeys`. It is then always mapped, and the system keeps only the pages that are read. */
+  isUncounted({ smallestKey, largestKey }: TableMeta): boolean {
+    const keys = this.#coldKeys
+    return keys !== undefined && compareBytes(smallestKey, keys.gte) >= 0 && compareBytes(largestKey, keys.lt) < 0
+  }
+
+  /** Returns the size of those tables that count against the memory limits. */
+  countedBytesOf(tables: readonly TableMeta[]): number {
+    return bytesOf(tables.filter((meta) => !this.isUncounted(meta)))
   }
 
   /** Opens all tables at startup, yielding to the event loop between steps. If it rejects, no table stays open. */
   async openAll(listed: readonly TableMeta[]): Promise<LiveTable[]> {
-    const storeBytes = bytesOf(listed)
+    const storeBytes = this.countedBytesOf(listed)
     const tables: LiveTable[] = []
     let stepBytes = 0
     this.mapping.resize(storeBytes, 0)
@@ -74,6 +91,7 @@ export class TableOpener {
 
   /** Opens a table, and maps it if the mapping budget allows. */
   open(meta: TableMeta, storeBytes: number, index?: BuiltIndex): TableReader {
+    if (this.isUncounted(meta)) return this.openAs(meta, true, index)
     const keepsHeadroom = meta.level === levelCount - 1 && !this.mapping.fits(storeBytes)
     try {
       return this.openAs(meta, this.mapping.tryReserve(meta.number, meta.fileBytes, keepsHeadroom), index)

@@ -84,6 +84,8 @@ export class VersionSet {
   #version: Version
   /** Edits that are prepared, but neither installed nor abandoned yet. */
   readonly #prepared = new Set<PreparedEdit>()
+  /** The size of the tables that count against the memory limits. */
+  #countedBytes = 0
   #isEvicting = false
   #isRandom = false
   #isRemapScheduled = false
@@ -106,6 +108,7 @@ export class VersionSet {
     this.#mapping = opener.mapping
     for (const table of listed) this.#tables.set(table.meta.number, table)
     this.#version = new Version(undefined, listed, [], snapshots.distinct)
+    this.#countedBytes = this.#countedBytesOf(listed)
     this.#cacheBytes = this.cache.bytesMax
     this.#mapping.onShareChange = () => this.#applyBudgetShare()
     this.#reportSize()
@@ -154,7 +157,16 @@ export class VersionSet {
   }
 
   fitsInto(limitBytes: number): boolean {
-    return this.bytes <= this.shareOf(limitBytes)
+    return this.#countedBytes <= this.shareOf(limitBytes)
+  }
+
+  /** See `TableOpener.isUncounted`. */
+  isUncounted(meta: TableMeta): boolean {
+    return this.#opener.isUncounted(meta)
+  }
+
+  #countedBytesOf(tables: readonly LiveTable[]): number {
+    return this.#opener.countedBytesOf(tables.map(({ meta }) => meta))
   }
 
   /** Flushed log segments that are retained for the `changes` feed, oldest first. */
@@ -213,7 +225,10 @@ export class VersionSet {
       for (let bytes = 0; opened.length < addTables.length;) {
         if (bytes >= bytesMax) return false
         const { index, byKernel: _, ...meta } = addTables[opened.length]!
-        opened.push({ meta, reader: this.has(meta.number) ? undefined : this.#opener.open(meta, this.bytes, index) })
+        opened.push({
+          meta,
+          reader: this.has(meta.number) ? undefined : this.#opener.open(meta, this.#countedBytes, index),
+        })
         bytes += meta.fileBytes
       }
       return true
@@ -290,6 +305,7 @@ export class VersionSet {
   #publish(added: readonly LiveTable[], removed: readonly LiveTable[]): void {
     const old = this.#version
     this.#version = new Version(old, added, removed, this.#snapshots.distinct)
+    this.#countedBytes += this.#countedBytesOf(added) - this.#countedBytesOf(removed)
     this.guard.contain(() => old.release())
     this.#reportSize()
     this.#adviseAccess(added)
@@ -312,7 +328,7 @@ export class VersionSet {
 
   #reportSize(): void {
     const unmappedBytes = this.#version.levels.reduce((sum, level) => sum + level.unmappedBytes, 0)
-    this.#mapping.resize(this.bytes, unmappedBytes)
+    this.#mapping.resize(this.#countedBytes, unmappedBytes)
   }
 
   #applyBudgetShare(): void {
@@ -341,10 +357,11 @@ export class VersionSet {
     if (this.#isClosed || !this.#storage.mapped || this.#prepared.size > 0) return undefined
     const { metasByLevel, anyUnmapped } = this.#version
     if (mapping.isExceeded) return metasByLevel.flat().findLast(({ number }) => mapping.has(number))
-    const availableBytes = anyUnmapped ? mapping.availableBytes(!mapping.fits(this.bytes)) : 0
+    const availableBytes = anyUnmapped ? mapping.availableBytes(!mapping.fits(this.#countedBytes)) : 0
     if (availableBytes <= 0) return undefined
     for (const level of metasByLevel)
-      for (const meta of level) if (meta.fileBytes <= availableBytes && !mapping.has(meta.number)) return meta
+      for (const meta of level)
+        if (meta.fileBytes <= availableBytes && !mapping.has(meta.number) && !this.isUncounted(meta)) return meta
     return undefined
   }
 

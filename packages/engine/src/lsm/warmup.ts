@@ -73,9 +73,10 @@ export class Warmup {
     if (!this.#versionSet.fitsInto(this.#options.warmupBytes)) return
     const levels = this.#versionSet.version.levels.filter((level) => !this.#seen.has(level))
     for (const level of levels) this.#seen.add(level)
+    const hasRoomForAll = this.#versionSet.bytes <= this.#versionSet.shareOf(this.#options.warmupBytes)
     // Queue the upper levels first, because they get the most reads per byte.
     for (const { meta, reader } of levels.flatMap(({ tables }) => tables)) {
-      if (!reader.mapped || this.#seen.has(reader)) continue
+      if (!reader.mapped || this.#seen.has(reader) || (!hasRoomForAll && this.#versionSet.isUncounted(meta))) continue
       this.#seen.add(reader)
       const { number, digest, fileBytes: bytes } = meta
       const { blocks } = reader.contents

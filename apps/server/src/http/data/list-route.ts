@@ -140,6 +140,8 @@ export function listRoute({ router }: KvContext): FastifyPluginAsyncTypebox {
               )
         const bounds = keysWithin(scanRange({ prefix, gt, gte, lt, lte }))
         const range = bounds && {
+          // A Bitcask store can narrow its scan only by a prefix.
+          ...(prefix && { prefix }),
           gte: bounds.lower,
           lt: bounds.upper,
           ...(after && { after }),

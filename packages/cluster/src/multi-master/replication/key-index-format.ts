@@ -1,5 +1,6 @@
 import { bytesOf } from '@caskade/engine/internal'
 import type { Bucket } from '../../port/topology.js'
+import { keyEntryByte } from '../../store/replica-store.js'
 import { flagsAt, readExpiresAt, readSiblingEnd, siblingsAt, tombstoneFlag } from '../record/record-format.js'
 import type { EntryShape } from './index-entry-format.js'
 import { keyBytesMax } from './stored-key.js'
@@ -10,7 +11,7 @@ import { keyBytesMax } from './stored-key.js'
 export const keyIndexNumber = (bucket: number): number => -1 - bucket
 export const isKeyIndex = ({ number }: { readonly number: number }): boolean => number < 0
 
-export const keyEntryPrefix = (bucket: number): string => `k${String.fromCharCode(bucket >>> 8, bucket & 0xff)}`
+export const keyEntryPrefix = (bucket: number): string => String.fromCharCode(keyEntryByte, bucket >>> 8, bucket & 0xff)
 
 const prefixBytes = keyEntryPrefix(0).length
 const noValues = ['']
