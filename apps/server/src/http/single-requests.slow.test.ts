@@ -62,9 +62,11 @@ test.each([false, true])('responses are those of Fastify, byte for byte (in a cl
     for (const request of [...requests, ...requests]) responses.push(await exchange(client, request))
     const times =
       /\d{13,}|(?<=^Date: |^caskade-epoch: |^caskade-session: 0,\w+-|^caskade-context: |"context":")[^\r"]+/gm
-    // A context contains times, whose encoded length varies.
-    const lengthOfContext = /(?<=content-length: )\d+(?=.*"context")/s
-    transcripts.push(responses.map((text) => text.replace(times, '<time>').replace(lengthOfContext, '<length>')))
+    // Versions and contexts vary in length, so their bytes are subtracted from the body's.
+    const timeBytesOf = (text: string) => text.slice(text.indexOf('\r\n\r\n')).match(times)?.join('').length ?? 0
+    const withoutTimes = (text: string) =>
+      text.replace(times, '<time>').replace(/(?<=content-length: )\d+/, (bytes) => `${+bytes - timeBytesOf(text)}`)
+    transcripts.push(responses.map(withoutTimes))
     if (httpLimits.hasDirectRoute === undefined)
       expect(await repeatedHeads(node)).toBeGreaterThan(1.5 * requests.length)
   }
