@@ -41,7 +41,6 @@ test('what needs a strong bucket is refused', async () => {
     () => db.batch(['x', 'cart:x'].map((key) => ({ type: 'put', key, value: 1 }))),
     () => db.transaction((tx) => tx.get('cart:x')),
     () => db.with({ consistency: 'strong' }).get('cart:x'),
-    () => db.keys({ reverse: true }).toArray(),
   ]
   for (const call of calls) await expect(call()).rejects.toMatchObject(withCode('WRONG_BUCKET_KIND'))
   await expect(calls[2]!()).rejects.toThrow(

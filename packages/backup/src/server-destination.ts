@@ -42,7 +42,7 @@ export class ServerDestination implements Destination {
   /** Two writes overlap, so that leaders that have finished one batch can start on the next. */
   readonly writesMax = 2
   readonly #workDirectory: string
-  /** Set by `unfinishedPlan`, which a restore calls first. */
+  /** Set by `unfinishedPlan`, which a restore calls first. A proof on a scratch node closes nothing. */
   own!: LoadingStatus
   /** The caller's client, until `begin` replaces it with `#joined`. */
   #client: RawClient
@@ -221,6 +221,7 @@ export class ServerDestination implements Destination {
       restoreIndexes(this.#client.indexes(callOptionsWith(this.#signal)), catalog, this.#signal),
     )
     await this.#request(['DEL', restoreKey])
+    if (!this.#hasClosed) return
     await this.#step(['END', this.#runId, JSON.stringify(protections)]).catch((error: unknown) => {
       // The restored users reject the repetition of a request whose reply was lost.
       const isLockedOut = codeOf(error) === 'CASKADE_UNAUTHORIZED' || codeOf(error) === 'CASKADE_FORBIDDEN'
@@ -248,7 +249,7 @@ export class ServerDestination implements Destination {
       } catch (error) {
         deadlineMs ??= performance.now() + retryTimeoutMs
         if (!transientCodes.includes((error as { code?: unknown })?.code) || performance.now() > deadlineMs) throw error
-        if (checksOwner) await this.#checkOwner()
+        if (checksOwner && this.own !== undefined) await this.#checkOwner()
       }
       await pause(pauseMs, this.#signal)
     }
