@@ -1,4 +1,4 @@
-import { type IndexQuery, type StoreIndexes, valueTag } from '@caskade/engine'
+import { type IndexQuery, isOfCollection, type StoreIndexes } from '@caskade/engine'
 import { latin1, type StoredRecord, type StoredRecords, storedRecord } from '../support/stored-records.js'
 import { type Contents, Disagreement, expectSame, shown } from './contents.js'
 import { indexedPrefix, undoneMark } from './operations.js'
@@ -15,9 +15,7 @@ export async function createIndexes(indexes: StoreIndexes): Promise<void> {
 }
 
 const matches = ([key, { tag, value }]: [string, StoredRecord], name: string, wanted: unknown): boolean =>
-  key.startsWith(indexedPrefix) &&
-  (tag === valueTag.json || tag === valueTag.raw) &&
-  [JSON.parse(value)[name]].flat().includes(wanted)
+  key.startsWith(indexedPrefix) && !isOfCollection(tag) && [JSON.parse(value)[name]].flat().includes(wanted)
 
 async function queried(indexes: StoreIndexes, name: string, query: IndexQuery): Promise<StoredRecords> {
   const { entries, cursor } = await indexes.query(name, query)

@@ -17,6 +17,8 @@ const doubleDigitsMax = 17
  *
  * @example
  * ```ts
+ * import { ExactNumber } from 'caskade'
+ *
  * const price = new ExactNumber('0.12345678901234567890123')
  * console.log(JSON.stringify({ price }), price.toFixed(2))
  * ```
