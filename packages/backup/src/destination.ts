@@ -51,7 +51,7 @@ export interface Destination extends AsyncDisposable {
    * Throws `CASKADE_BAD_DESTINATION` if the destination holds other data.
    */
   unfinishedPlan(): Promise<RestorePlan | undefined>
-  /** Set by `unfinishedPlan`. `undefined` for a server that cannot be closed, which also takes no protections. */
+  /** Set by `unfinishedPlan`. */
   readonly own: OwnProtections
   /** Closes the destination to its users until `finish`, also across restarts. */
   begin(plan: RestorePlan, settings: DatabaseSettings, protections: Protections): Promise<void>

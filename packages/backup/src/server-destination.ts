@@ -75,7 +75,7 @@ export class ServerDestination implements Destination {
   }
 
   async unfinishedPlan(): Promise<RestorePlan | undefined> {
-    const status = this.#client.rawConnect && (await this.#withRetries(() => this.#status(), false))
+    const status = this.#client.rawConnect && (await this.#withRetries(() => this.#status()))
     if (status === undefined)
       throw badDestination(
         'nodes and clients of release 0.6.0 cannot keep other clients out during a restore: upgrade them and run ' +
