@@ -211,3 +211,16 @@ test.each([false, true])('a cursor finds its long value in a skipped record (rev
   const all = ['a', 'many', 'c', 'many']
   expect(await keys(store, { gte: '', limit: 1, reverse })).toEqual(reverse ? all.toReversed() : all)
 })
+
+test.each([false, true])('a cursor whose long value is gone repeats no row (reverse: %s)', async (reverse) => {
+  const store = await indexed()
+  const order = reverse ? ['d', 'c', 'b', 'a'] : ['a', 'b', 'c', 'd']
+  for (const key of order) put(store, key, JSON.stringify({ v: 'x'.repeat(3000) + key }))
+  const { cursor } = await indexesOf(store).query('i', { limit: 2, reverse })
+  const next = () => indexesOf(store).query('i', { reverse, cursor })
+  store.deleteRangeSync({ prefix: Buffer.from(order[1]!) })
+  await expect(next()).rejects.toMatchObject({ code: 'CASKADE_BAD_CURSOR' })
+  store.deleteRangeSync({})
+  put(store, 'later', JSON.stringify({ v: reverse ? 'w' : 'y' }))
+  expect((await next()).entries.map(({ key }) => `${Buffer.from(key)}`)).toEqual(['later'])
+})

@@ -99,19 +99,21 @@ export class QueryRun {
   }
 
   /**
-   * Finds the rank of a cursor that has only the beginning of its values, through any record with the same values. If
-   * none is left, the page begins with the first value that has this beginning.
+   * Finds the rank of a cursor that has only the beginning of its values, through any record with the same values.
+   * @throws `CASKADE_BAD_CURSOR` if none is left, and other values with this beginning may lie on either side of it.
    */
   async #findRank(position: CursorPosition): Promise<string> {
     const range = this.#range
     const { group, head, name } = position
     const start = group! + head! + (this.#reverse ? '\u0100' : '')
     const from = new FirstRows(1, this.#reverse, start)
+    let isHeadShared = false
     const rankIn = (rows: Iterable<Row>): string | undefined => {
       for (const row of Iterator.from(rows).take(groupEntriesMax)) {
         if (!row.rank.startsWith(group! + head!)) break
         const { values } = range.partsOf(row)
         if (isCursorOfRow(position, values)) return group + values + name
+        isHeadShared = true
       }
       return undefined
     }
@@ -125,6 +127,11 @@ export class QueryRun {
       const rank = rankIn(range.rowsOfSkipped(record, from))
       if (rank !== undefined) return rank
     }
-    return start
+    if (!isHeadShared) return start
+    throw new CaskadeError(
+      'CASKADE_BAD_CURSOR',
+      `the last record of the previous page has changed, and other values in the index ${range.shape.name} begin with ` +
+        'the same 2 KiB: start the query again, or index a shorter field',
+    )
   }
 }
