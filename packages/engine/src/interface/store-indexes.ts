@@ -179,7 +179,7 @@ export interface StoreIndexes {
    *
    * @throws `CASKADE_UNKNOWN_INDEX` if there is no such index.
    * @throws `CASKADE_INDEX_NOT_READY` if the index is still being built.
-   * @throws `CASKADE_BAD_CURSOR` if the cursor belongs to another query, or its value of over 2 KiB is gone.
+   * @throws `CASKADE_BAD_CURSOR` if the cursor belongs to another query, or the values of over 2 KiB around it are gone.
    * @throws `CASKADE_WRONG_STORE` for a Bitcask store, or a cluster member's directory that was opened directly.
    * @throws `CASKADE_TOO_LARGE` if the query would have to read too many skipped records, or sort too many long values.
    * @throws `RangeError` if the query has conditions for more paths than the index has.

@@ -42,13 +42,13 @@ export class FirstRows {
     }
   }
 
-  /** Returns the page's rows up to the rank `end`, and whether further rows up to it did not fit. */
-  upTo(end: string | undefined): { rows: Row[]; hasMore: boolean } {
+  /** Returns the page's rows up to the rank `end`, and the rank of the first row up to it that did not fit. */
+  upTo(end: string | undefined): { rows: Row[]; next: string | undefined } {
     this.#prune()
     const isWithin = (rank: string): boolean => end === undefined || !this.precedes(end, rank)
     return {
       rows: this.#rows.filter(({ rank }) => isWithin(rank)),
-      hasMore: this.#droppedFrom !== undefined && isWithin(this.#droppedFrom),
+      next: this.#droppedFrom !== undefined && isWithin(this.#droppedFrom) ? this.#droppedFrom : undefined,
     }
   }
 

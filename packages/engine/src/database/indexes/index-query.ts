@@ -235,7 +235,7 @@ export class IndexRange {
   }
 
   /** Splits the rank of a row. Outside a group, `values` is the entry's. */
-  partsOf({ rank }: Row): { group: string | undefined; values: string; name: string } {
+  partsOf(rank: string): { group: string | undefined; values: string; name: string } {
     const group = this.groupOf(rank)
     const nameAt = rank.indexOf(nameStart)
     return { group, values: rank.slice(group?.length, nameAt), name: rank.slice(nameAt) }
@@ -251,10 +251,12 @@ export class IndexRange {
     return encodeCursor(this.shape, this.#cursorPurpose, bytesOf(rank))
   }
 
-  cursorAfterRow(row: Row): string {
-    const { group, values, name } = this.partsOf(row)
-    if (group === undefined) return this.cursorAt(row.rank)
-    return encodeCursor(this.shape, this.#cursorPurpose, encodeGroupPosition(group, values, name))
+  /** Returns the cursor that continues between the ranks of two consecutive rows. */
+  cursorBetween(last: string, next: string): string {
+    const { group, values, name } = this.partsOf(last)
+    if (group === undefined) return this.cursorAt(last)
+    const nextValues = next.startsWith(group) ? this.partsOf(next).values : ''
+    return encodeCursor(this.shape, this.#cursorPurpose, encodeGroupPosition(group, values, name, nextValues))
   }
 
   positionOf(cursor: string): CursorPosition {

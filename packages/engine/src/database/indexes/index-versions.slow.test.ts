@@ -219,8 +219,24 @@ test.each([false, true])('a cursor whose long value is gone repeats no row (reve
   const { cursor } = await indexesOf(store).query('i', { limit: 2, reverse })
   const next = () => indexesOf(store).query('i', { reverse, cursor })
   store.deleteRangeSync({ prefix: Buffer.from(order[1]!) })
+  expect((await next()).entries.map(({ key }) => `${Buffer.from(key)}`)).toEqual(order.slice(2))
+  store.deleteRangeSync({ prefix: Buffer.from(order[2]!) })
   await expect(next()).rejects.toMatchObject({ code: 'CASKADE_BAD_CURSOR' })
   store.deleteRangeSync({})
   put(store, 'later', JSON.stringify({ v: reverse ? 'w' : 'y' }))
   expect((await next()).entries.map(({ key }) => `${Buffer.from(key)}`)).toEqual(['later'])
 })
+
+test.each([false, true])(
+  'a cursor after the last of similar long values needs none of them (reverse: %s)',
+  async (reverse) => {
+    const store = await indexed()
+    const order = reverse ? ['c', 'b', 'a'] : ['a', 'b', 'c']
+    const headOf = (key: string) => 'x'.repeat(1000) + (key === order[2] ? key : 'b').repeat(2000)
+    for (const key of order) put(store, key, JSON.stringify({ v: headOf(key) + key }))
+    const { cursor } = await indexesOf(store).query('i', { limit: 2, reverse })
+    store.deleteRangeSync({ prefix: Buffer.from(order[1]!) })
+    const { entries } = await indexesOf(store).query('i', { reverse, cursor })
+    expect(entries.map(({ key }) => `${Buffer.from(key)}`)).toEqual([order[2]])
+  },
+)

@@ -23,17 +23,19 @@ export interface CursorPosition {
   readonly name?: string
   /** The hash of the values, if `head` is not all of them. */
   readonly hash?: string | undefined
+  /** Then also that of the next row's values, or of the empty string if they have another head. */
+  readonly nextHash?: string | undefined
 }
 
-const hashOf = (values: string): string => hash('sha256', bytesOf(values), 'buffer').toString('latin1', 0, hashBytes)
+export const hashOfValues = (values: string): string =>
+  hash('sha256', bytesOf(values), 'buffer').toString('latin1', 0, hashBytes)
 
-export const isCursorOfRow = (position: CursorPosition, values: string): boolean => hashOf(values) === position.hash
-
-export function encodeGroupPosition(group: string, values: string, name: string): Uint8Array {
+/** `nextValues` are those of the next row, or empty if it belongs to another group. */
+export function encodeGroupPosition(group: string, values: string, name: string, nextValues: string): Uint8Array {
   const head = values.slice(0, headBytesMax)
-  const bytes = bytesOf(
-    '\0'.repeat(groupHeaderBytes) + group + head + (head.length === headBytesMax ? hashOf(values) : '') + name,
-  )
+  const hashes =
+    head.length < headBytesMax ? '' : hashOfValues(values) + hashOfValues(nextValues.startsWith(head) ? nextValues : '')
+  const bytes = bytesOf('\0'.repeat(groupHeaderBytes) + group + head + hashes + name)
   bytes.writeUInt16LE(group.length, 1)
   bytes.writeUInt16LE(head.length, 3)
   return bytes
@@ -45,9 +47,11 @@ export function decodePosition(position: Uint8Array): CursorPosition {
   if (bytes[0] !== 0 || bytes.length < groupHeaderBytes) return { rank: text }
   const headAt = groupHeaderBytes + bytes.readUInt16LE(1)
   const hashAt = headAt + bytes.readUInt16LE(3)
-  const nameAt = hashAt + (hashAt - headAt === headBytesMax ? hashBytes : 0)
+  const nameAt = hashAt + (hashAt - headAt === headBytesMax ? 2 * hashBytes : 0)
   const [group, head, name] = [text.slice(groupHeaderBytes, headAt), text.slice(headAt, hashAt), text.slice(nameAt)]
-  return { rank: group + head + name, group, head, name, hash: text.slice(hashAt, nameAt) || undefined }
+  const parts = { rank: group + head + name, group, head, name }
+  if (nameAt === hashAt) return parts
+  return { ...parts, hash: text.slice(hashAt, hashAt + hashBytes), nextHash: text.slice(hashAt + hashBytes, nameAt) }
 }
 
 /**

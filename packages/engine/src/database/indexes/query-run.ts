@@ -4,7 +4,7 @@ import { pageBytesMax, pagesOf } from '../database-env.js'
 import { FirstRows, type Row } from './first-rows.js'
 import { upperSentinel } from './index-key-format.js'
 import type { IndexRange } from './index-query.js'
-import { type CursorPosition, isCursorOfRow } from './query-cursor-format.js'
+import { type CursorPosition, hashOfValues } from './query-cursor-format.js'
 import { type Lister, type Markers, skippedRecords } from './skipped-records.js'
 
 export const pageRecordsMax = 1000
@@ -47,9 +47,9 @@ export class QueryRun {
     if (range.shape.isExact && markers.counts.size > 0)
       for await (const record of skippedRecords(this.#source, range.shape, markers))
         first.addSorted(range.rowsOfSkipped(record, first))
-    const { rows, hasMore } = first.upTo(end)
+    const { rows, next } = first.upTo(end)
     const entries = rows.map(({ record }) => record)
-    if (hasMore) return { entries, cursor: range.cursorAfterRow(rows.at(-1)!) }
+    if (next !== undefined) return { entries, cursor: range.cursorBetween(rows.at(-1)!.rank, next) }
     return end === undefined ? { entries } : { entries, cursor: range.cursorAt(end) }
   }
 
@@ -79,9 +79,9 @@ export class QueryRun {
       const last = range.rankOf(after)
       const group = range.groupOf(last)
       const end = group === undefined ? last : this.#before(group)
-      const { rows, hasMore } = first.upTo(end)
+      const { rows, next } = first.upTo(end)
       const isEnough = listings >= listingsMax || (bytes >= pageBytesMax && (rows.length > 0 || group === undefined))
-      if (hasMore || rows.length === this.#limit || (isEnough && first.isNew(end))) return end
+      if (next !== undefined || rows.length === this.#limit || (isEnough && first.isNew(end))) return end
       if (group === undefined || group !== open.group) open = { group, entries: 0, bytes: 0 }
       open.entries += page.entries.length
       open.bytes += bytes - bytesBefore
@@ -99,20 +99,24 @@ export class QueryRun {
   }
 
   /**
-   * Finds the rank of a cursor that has only the beginning of its values, through any record with the same values.
+   * Finds the rank of a cursor that has only the beginning of its values, through any record with the values of the
+   * last row or of the next.
    * @throws `CASKADE_BAD_CURSOR` if none is left, and other values with this beginning may lie on either side of it.
    */
   async #findRank(position: CursorPosition): Promise<string> {
     const range = this.#range
     const { group, head, name } = position
-    const start = group! + head! + (this.#reverse ? '\u0100' : '')
+    const before = (values: string): string => group + values + (this.#reverse ? '\u0100' : '')
+    const start = before(head!)
     const from = new FirstRows(1, this.#reverse, start)
     let isHeadShared = false
     const rankIn = (rows: Iterable<Row>): string | undefined => {
       for (const row of Iterator.from(rows).take(groupEntriesMax)) {
         if (!row.rank.startsWith(group! + head!)) break
-        const { values } = range.partsOf(row)
-        if (isCursorOfRow(position, values)) return group + values + name
+        const { values } = range.partsOf(row.rank)
+        const hash = hashOfValues(values)
+        if (hash === position.hash) return group + values + name
+        if (hash === position.nextHash) return before(values)
         isHeadShared = true
       }
       return undefined
@@ -127,11 +131,12 @@ export class QueryRun {
       const rank = rankIn(range.rowsOfSkipped(record, from))
       if (rank !== undefined) return rank
     }
+    if (position.nextHash === hashOfValues('')) return group! + head! + (this.#reverse ? '' : '\u0100')
     if (!isHeadShared) return start
     throw new CaskadeError(
       'CASKADE_BAD_CURSOR',
-      `the last record of the previous page has changed, and other values in the index ${range.shape.name} begin with ` +
-        'the same 2 KiB: start the query again, or index a shorter field',
+      `the records on both sides of the cursor have changed, and other values in the index ${range.shape.name} begin ` +
+        'with the same 2 KiB: start the query again, or index a shorter field',
     )
   }
 }
