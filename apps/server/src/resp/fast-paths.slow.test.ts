@@ -44,6 +44,7 @@ interface Path {
 
 const gets = ['GET a', 'GET absent', 'GET b']
 const hashWrites = ['HSET h f 1', 'HSET h g 2', 'HGET h f']
+const scripts = ["EVAL return(redis.call('hset',KEYS[1],'f',1)) 1 h", "EVAL return(redis.call('get',KEYS[1])) 1 a"]
 const hasRun = (result: unknown) => result === 'ran'
 
 const paths = {
@@ -55,6 +56,8 @@ const paths = {
   directSet: { place: 'leader', commands: ['SET a 1', 'SET b 2'], sign: [Partitions.prototype, 'putHere', hasRun] },
   write: { place: 'leader', commands: ['SET a 1 XX'], sign: [Partitions.prototype, 'endHere', hasRun] },
   leaderGroup: { place: 'leader', commands: hashWrites, sign: [PipelineGroup.prototype, 'account'] },
+  scriptGroup: { place: 'standalone', commands: scripts, sign: [PipelineGroup.prototype, 'account'] },
+  leaderScriptGroup: { place: 'leader', commands: scripts, sign: [PipelineGroup.prototype, 'account'] },
   forward: { place: 'follower', commands: ['GET a', 'SET b 2'], sign: [Partitions.prototype, 'forward'] },
   quorum: {
     place: 'bucket',
@@ -91,7 +94,8 @@ interface Feature {
 
 const all = Object.keys(paths) as PathName[]
 const runs = ['run', 'leaderRun', 'quorum'] as const
-const groups = ['group', 'leaderGroup'] as const
+const scriptGroups = ['scriptGroup', 'leaderScriptGroup'] as const
+const groups = ['group', 'leaderGroup', ...scriptGroups] as const
 const seeds = ['SET a 1', 'SET b 2', 'HSET h f 1 g 2', 'SET lww:a 1', 'SET lww:b 2']
 
 /** Sets fields, and returns a function that restores them. */
@@ -129,7 +133,7 @@ const features: Record<string, Feature> = {
     shows: /-LOADING/,
   },
   'a restricted user': {
-    forbids: ['group', 'pageRead', 'leaderGroup'],
+    forbids: [...groups, 'pageRead'],
     before: ['AUTH some x'],
     shows: /-NOPERM/,
   },
@@ -151,7 +155,7 @@ const features: Record<string, Feature> = {
     shows: /database 1/,
   },
   MONITOR: {
-    forbids: runs,
+    forbids: [...runs, ...scriptGroups],
     async begin({ connect, see }) {
       const monitor = await connect()
       await monitor.last('MONITOR')
@@ -211,6 +215,8 @@ const features: Record<string, Feature> = {
       })
       return async () => {
         restore()
+        // A script that is submitted by itself also reads the internal record of its lane.
+        for (const key of read) if (key.startsWith('\0')) read.delete(key)
         // A SET's handler may look up the record that it replaces, which is no read.
         if (node.statistics.histogram(node.commands.named('set')!.number).length === 0) see(`read ${[...read].sort()}`)
         await other.last('CONFIG SET maxmemory 0 maxmemory-policy noeviction')
@@ -219,7 +225,7 @@ const features: Record<string, Feature> = {
     shows: /read a,b/,
   },
   'a slow disk': {
-    forbids: ['run', 'leaderRun', 'pageRead'],
+    forbids: ['run', 'leaderRun', 'pageRead', ...scriptGroups],
     begin({ node, see }) {
       vi.spyOn(node.store.loader!, 'isNeeded', 'get').mockReturnValue(true)
       return () => see(`loads: ${node.store.loader!.isNeeded}`)

@@ -5,9 +5,10 @@ import { type Command, findCommand, type QueuedCommand, type Reply } from '../re
 import { mayLoad } from '../redis/commands/client/dump-commands.js'
 import { dispatch, loadAhead } from '../redis/execution/dispatch.js'
 import { noReplyCodes, PartitionReplies } from '../redis/execution/partition-replies.js'
-import { runGroup } from '../redis/execution/pipeline-group.js'
+import { isGroupable, runGroup } from '../redis/execution/pipeline-group.js'
 import { submitCommand } from '../redis/execution/submit-command.js'
 import { submitGroup } from '../redis/execution/submit-group.js'
+import { submitScriptGroup } from '../redis/execution/submit-script-group.js'
 import { needsSubscription, subscribeAhead } from '../redis/execution/tracked-reads.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import { type ConnectionStats, type RespNode, Session, type SessionLink } from '../redis/sessions/session.js'
@@ -515,14 +516,12 @@ export class RespConnection implements SessionLink {
   /** Tries to run the commands from index `first` on together, and returns how many ran. */
   #runTogether(first: number): number {
     const command = batch.commands[first]
-    if (command?.joinsRun !== true && command?.joinsGroup !== true) return 0
+    if (command?.joinsRun !== true && !isGroupable(command)) return 0
     batch.readFeatures(this.session)
     return command.joinsRun === true ? this.#strings.run(first) : this.#runGroup(first)
   }
 
-  /**
-   * Tries to run the adjacent collection commands from index `first` with coalesced writes, and returns how many ran.
-   */
+  /** Tries to run the commands from index `first` as a `PipelineGroup`, and returns how many ran. */
   #runGroup(first: number): number {
     const start = this.#out.length
     const startedMs = this.#node.lastMonotonicMs
@@ -566,7 +565,7 @@ export class RespConnection implements SessionLink {
     const command = batch.commands[first]
     const replies = this.#replies!
     if (command === undefined) return 0
-    if (command.isWrite) return command.joinsGroup === true ? this.#submitGroup(first, now) : 0
+    if (command.isWrite) return isGroupable(command) ? this.#submitGroup(first, now) : 0
     if (command.joinsRun !== true) return 0
     // Immediate replies count towards the limit only while they are held behind a command in flight.
     const countMax = replies.count === 0 ? batch.count : this.#submittedMax - replies.count
@@ -574,14 +573,15 @@ export class RespConnection implements SessionLink {
   }
 
   /**
-   * Tries to submit the adjacent collection commands from index `first` as one replicated log entry, and returns how
-   * many were submitted.
+   * Tries to submit the adjacent collection commands or scripts from index `first` as one replicated log entry, and
+   * returns how many were submitted.
    */
   #submitGroup(first: number, now: Now): number {
     const replies = this.#replies!
     const slot = replies.nextSlot
     const startedMs = this.#node.lastMonotonicMs
-    const group = submitGroup(this.session, batch, first, this.#submittedMax - replies.count, replies, this.#out, now)
+    const submit = batch.commands[first]!.script === undefined ? submitGroup : submitScriptGroup
+    const group = submit(this.session, batch, first, this.#submittedMax - replies.count, replies, this.#out, now)
     if (group === undefined) return 0
     const { count, commands, endMs, writes } = group
     for (let i = 0; i < count; i++)

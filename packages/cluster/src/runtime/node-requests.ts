@@ -15,7 +15,13 @@ import type { MemberNumber } from '../port/identity.js'
 import type { Now } from '../port/now.js'
 import type { ErrorResult } from '../port/result.js'
 import type { Topology } from '../port/topology.js'
-import { type Asker, Command, type EncodedCommand, type HereOutcome } from '../strong/commands/command.js'
+import {
+  type Asker,
+  Command,
+  type CommandGroup,
+  type EncodedCommand,
+  type HereOutcome,
+} from '../strong/commands/command.js'
 import { waitingBytesMax } from '../strong/commands/command-router.js'
 import type { DirectPut } from '../strong/commands/direct-put.js'
 import type { ListedPage } from '../strong/listing/listing.js'
@@ -244,6 +250,12 @@ export abstract class NodeRequests {
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     this.wake()
     return this.strong!.endHere(asker, replySlot, command, writes, timeoutMs)
+  }
+
+  /** See `StrongPartitions.endGroupHere`. */
+  endGroupHere(asker: Asker, replySlot: number, group: CommandGroup, timeoutMs: number): HereOutcome {
+    this.wake()
+    return this.strong!.endGroupHere(asker, replySlot, group, timeoutMs)
   }
 
   /** See `StrongPartitions.putHere`. This node must lead the partition. */

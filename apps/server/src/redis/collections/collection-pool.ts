@@ -23,6 +23,8 @@ export class OpenCollection extends Collection {
   isStored = false
   /** Whether the collection has changes that a `WriteGroup` has buffered but not yet written. */
   isDirty = false
+  /** The number of the last script of its `WriteGroup` that has used the collection. */
+  usedBy = 0
   /** Reusable key buffers, indexed by key length. */
   readonly #keys: Buffer[] = []
 

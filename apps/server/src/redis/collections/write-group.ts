@@ -33,6 +33,8 @@ export class WriteGroup {
   /** The open collections, oldest first. A key that was emptied and filled again appears more than once. */
   readonly #collections: OpenCollection[] = []
   #failure: unknown
+  /** The number of the running script. */
+  #script = 0
 
   constructor(pool: CollectionPool) {
     this.#pool = pool
@@ -40,6 +42,7 @@ export class WriteGroup {
 
   begin(): void {
     this.isOpen = true
+    this.#script = 0
     this.#pool.cache.changedBytes = 0
   }
 
@@ -60,13 +63,16 @@ export class WriteGroup {
   }
 
   add(collection: OpenCollection): void {
+    collection.usedBy = this.#script
     this.#collections.push(collection)
   }
 
   find(database: number, source: Uint8Array, start: number, end: number): OpenCollection | undefined {
     for (let i = this.#collections.length - 1; i >= 0; i--) {
       const collection = this.#collections[i]!
-      if (collection.database === database && collection.hasKey(source, start, end)) return collection
+      if (collection.database !== database || !collection.hasKey(source, start, end)) continue
+      collection.usedBy = this.#script
+      return collection
     }
     return undefined
   }
@@ -114,6 +120,17 @@ export class WriteGroup {
     }
   }
 
+  /**
+   * Call after each of several scripts that share the group. Writes the collections that the last two have not used,
+   * such as the hash of a job, so that those which all of them use stay open.
+   */
+  endScript(): void {
+    if (!this.hasUnwritten()) return
+    const collections = this.#collections
+    for (let i = 0; i < collections.length; i++) if (collections[i]!.usedBy < this.#script - 1) this.#writeAt(i--)
+    this.#script++
+  }
+
   /** Whether any collection is waiting to be written. Throws if the group has failed. */
   hasUnwritten(): boolean {
     if (this.#failure !== undefined) throw this.#failure
@@ -123,12 +140,16 @@ export class WriteGroup {
   /** Writes the collections with this key, in any database. */
   writeKey(source: Uint8Array, start: number, end: number): void {
     const collections = this.#collections
-    for (let i = 0; i < collections.length; i++) {
-      const collection = collections[i]!
-      if (!collection.hasKey(source, start, end)) continue
-      this.#write(collection)
-      collections.splice(i--, 1)
-      this.#pool.close(collection)
-    }
+    for (let i = 0; i < collections.length; i++) if (collections[i]!.hasKey(source, start, end)) this.#writeAt(i--)
+  }
+
+  #writeAt(index: number): void {
+    const collections = this.#collections
+    const collection = collections[index]!
+    this.#write(collection)
+    // Unlike `splice`, this allocates nothing.
+    for (let i = index + 1; i < collections.length; i++) collections[i - 1] = collections[i]!
+    collections.pop()
+    this.#pool.close(collection)
   }
 }

@@ -1,11 +1,17 @@
 import type { Asker, CommandOutcome } from '@caskade/cluster'
-import { encodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-command-format.js'
+import { hasEffect, type PartitionStore } from '@caskade/cluster/internal'
+import {
+  decodeReplies,
+  encodeLaneCommand,
+  encodeReplies,
+  type LaneToken,
+} from '../../keyspace/forwarded-command-format.js'
 import type { LocalMember } from '../../routing/member/local-member.js'
 import { severalPartitions } from '../../routing/request/request.js'
 import type { Deadline } from '../../routing/request/request-timeouts.js'
 import type { Partitions } from '../../routing/strong/partitions.js'
 import type { ReplyLanes } from '../../routing/strong/reply-lanes.js'
-import { laneState } from '../../routing/strong/reply-lanes.js'
+import { laneState, storedReplyBytesMax } from '../../routing/strong/reply-lanes.js'
 
 /*
  * Failover for scripts that write: docs/reference/scripts.md#when-a-leader-dies
@@ -14,6 +20,15 @@ import { laneState } from '../../routing/strong/reply-lanes.js'
  * queries the new leader for the reply, and resends the script if it has not run.
  */
 
+/** Scripts that have run together at this leader. They share one entry, and one token whose record has all replies. */
+export interface SharedToken {
+  readonly token: LaneToken
+  /** The index of the first script. */
+  readonly first: number
+  /** Number of scripts that still have the token. */
+  holders: number
+}
+
 interface InFlightScript {
   readonly asker: Asker
   readonly slot: number
@@ -21,6 +36,8 @@ interface InFlightScript {
   readonly command: Uint8Array
   readonly deadlineMs: number
   token: LaneToken
+  /** Set until the script ends, or is sent again by itself. */
+  shared: SharedToken | undefined
   /**
    * - `sent`: the script is in flight.
    * - `asked`: a query for the script's outcome is in flight.
@@ -38,7 +55,7 @@ const noBytes = new Uint8Array()
 interface InFlightScriptsDeps {
   readonly localMember: Pick<LocalMember, 'node' | 'runtime' | 'isClosed'>
   readonly partitions: Pick<Partitions, 'submit'>
-  readonly lanes: Pick<ReplyLanes, 'acquire' | 'release'>
+  readonly lanes: Pick<ReplyLanes, 'acquire' | 'release' | 'save'>
 }
 
 /**
@@ -74,26 +91,62 @@ export class InFlightScripts implements Asker {
 
   /** Like `Partitions.submit`, but adds an idempotency token and recovers the reply after a failover. */
   submit(asker: Asker, slot: number, partition: number, command: Uint8Array, deadline: Deadline): void {
-    const token = this.#deps.lanes.acquire(partition)
+    const { token } = this.add(asker, slot, partition, command, deadline)
+    const index = this.#scripts.length - 1
+    this.#deps.partitions.submit(this, index, partition, encodeLaneCommand(token, command), true, deadline)
+  }
+
+  /**
+   * Commits the scripts that have just run together in `store`, which is from `Partitions.beginHere`. The caller must
+   * then `add` each of them. Returns `undefined` if they have had no effect, and must be submitted one by one.
+   */
+  commitGroup(
+    store: PartitionStore,
+    partition: number,
+    replies: readonly Uint8Array[],
+    deadline: Deadline,
+  ): SharedToken | undefined {
+    const { lanes } = this.#deps
+    const { length: count } = replies
+    const shared = { token: lanes.acquire(partition), first: this.#scripts.length, holders: count }
+    if (hasEffect(store)) {
+      const stored = replies.map((reply) => (reply.length > storedReplyBytesMax ? noBytes : reply))
+      lanes.save(store, shared.token, partition, encodeReplies(stored))
+    }
+    const split = (): Uint8Array[] =>
+      this.#scripts.slice(shared.first, shared.first + count).map((script) => {
+        this.#renewToken(script)
+        return encodeLaneCommand(script.token, script.command)
+      })
+    if (this.#localMember.node.endGroupHere(this, shared.first, { count, split }, deadline.timeoutMs) === 'ran')
+      return shared
+    lanes.release(partition, shared.token)
+    return undefined
+  }
+
+  /** Counts a script as in flight. */
+  add(
+    asker: Asker,
+    slot: number,
+    partition: number,
+    command: Uint8Array,
+    deadline: Deadline,
+    shared?: SharedToken,
+  ): InFlightScript {
     const script: InFlightScript = {
       asker,
       slot,
       partition,
       command,
       deadlineMs: deadline.atMs,
-      token,
+      token: shared?.token ?? this.#deps.lanes.acquire(partition),
+      shared,
       state: 'sent',
       isOvertaken: false,
     }
+    this.#scripts.push(script)
     this.#pendingCounts.set(partition, (this.#pendingCounts.get(partition) ?? 0) + 1)
-    this.#deps.partitions.submit(
-      this,
-      this.#scripts.push(script) - 1,
-      partition,
-      encodeLaneCommand(token, command),
-      true,
-      deadline,
-    )
+    return script
   }
 
   /**
@@ -107,6 +160,13 @@ export class InFlightScripts implements Asker {
   }
 
   answered(index: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
+    const { state, shared } = this.#scripts[index]!
+    // A group gets one outcome for its commit, but each of its scripts makes its own query.
+    const end = index + (state === 'sent' ? (shared?.holders ?? 1) : 1)
+    for (let each = index; each < end; each++) this.#answered(each, outcome, reply, version)
+  }
+
+  #answered(index: number, outcome: CommandOutcome, reply: Uint8Array, version: number): void {
     const script = this.#scripts[index]!
     if (script.state === 'sent') {
       if (outcome === 'uncertain') this.#interrupted.add(script.partition)
@@ -115,7 +175,11 @@ export class InFlightScripts implements Asker {
     } else if (outcome === 'uncertain') script.state = 'uncertain'
     else if (outcome !== 'ok' || reply[0] === laneState.unknown) this.#end(script, 'uncertain')
     else if (reply[0] === laneState.notRun) script.state = 'unavailable'
-    else this.#end(script, 'ok', reply.subarray(1), version)
+    else {
+      const stored = reply.subarray(1)
+      const own = script.shared === undefined ? stored : decodeReplies(stored)![index - script.shared.first]!
+      this.#end(script, own.length === 0 ? 'uncertain' : 'ok', own, version)
+    }
     const { partition } = script
     const pendingCount = this.#pendingCounts.get(partition)! - 1
     this.#pendingCounts.set(partition, pendingCount)
@@ -142,8 +206,7 @@ export class InFlightScripts implements Asker {
         else if (script.isOvertaken || !maySend || !hasTime(script)) this.#end(script, 'unavailable')
       next = scripts.filter(({ state }) => state !== 'over')
       for (const script of next) {
-        this.#deps.lanes.release(script.partition, script.token)
-        script.token = this.#deps.lanes.acquire(script.partition)
+        this.#renewToken(script)
         script.state = 'sent'
       }
     }
@@ -164,7 +227,18 @@ export class InFlightScripts implements Asker {
 
   #end(script: InFlightScript, outcome: CommandOutcome, reply: Uint8Array = noBytes, version = 0): void {
     script.state = 'over'
-    this.#deps.lanes.release(script.partition, script.token)
+    this.#releaseToken(script)
     script.asker.answered(script.slot, outcome, reply, version)
+  }
+
+  #releaseToken(script: InFlightScript): void {
+    const { shared, partition, token } = script
+    script.shared = undefined
+    if (shared === undefined || --shared.holders === 0) this.#deps.lanes.release(partition, token)
+  }
+
+  #renewToken(script: InFlightScript): void {
+    this.#releaseToken(script)
+    script.token = this.#deps.lanes.acquire(script.partition)
   }
 }

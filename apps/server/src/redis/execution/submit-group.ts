@@ -9,7 +9,7 @@ import type { ReplyWriter } from '../reply-writer.js'
 import { commandRefusal } from '../sessions/command-refusal.js'
 import type { RespNode, Session } from '../sessions/session.js'
 import type { PartitionReplies } from './partition-replies.js'
-import { type Pipeline, PipelineGroup } from './pipeline-group.js'
+import { isGroupable, type Pipeline, PipelineGroup } from './pipeline-group.js'
 import { recordSubmitted } from './submitted-command.js'
 
 const group = new PipelineGroup()
@@ -29,8 +29,16 @@ const argumentBytesMax = 256 << 10
  */
 function partitionOf(session: Session, args: CommandArguments): number {
   const command = findCommand(session.node, args)
-  if (command?.joinsGroup !== true || commandRefusal(session, command, args, false) !== undefined) return -1
+  if (!isGroupable(command) || commandRefusal(session, command, args, false) !== undefined) return -1
   return session.node.router.locate(request.reset(session, command, args))
+}
+
+/** Returns the partition in which a group can begin with the command at `first`, or a negative number. */
+export function partitionOfGroup(session: Session, pipeline: Pipeline, first: number, countMax: number): number {
+  if (countMax < 2 || !PipelineGroup.mayBegin(session, pipeline, first)) return -1
+  const partition = partitionOf(session, pipeline.args[first]!)
+  if (partition < 0 || session.node.localMember!.node.strong?.isLeader(partition) !== true) return -1
+  return partitionOf(session, pipeline.args[first + 1]!) === partition ? partition : -1
 }
 
 /**
@@ -48,9 +56,8 @@ export function submitGroup(
   now: Now,
 ): PipelineGroup | undefined {
   const { node } = session
-  if (countMax < 2 || replies.blocksRuns || !PipelineGroup.mayBegin(session, pipeline, first)) return undefined
-  const partition = partitionOf(session, pipeline.args[first]!)
-  if (partition < 0 || partitionOf(session, pipeline.args[first + 1]!) !== partition) return undefined
+  const partition = replies.blocksRuns ? -1 : partitionOfGroup(session, pipeline, first, countMax)
+  if (partition < 0) return undefined
   const partitions = node.partitions!
   const store = partitions.beginHere(partition, now, session.deadline!)
   if (store === undefined) return undefined

@@ -24,7 +24,8 @@ export function runInDatabase(
   out: ReplyWriter,
 ): void {
   const { waiters, traffic } = node
-  if (waiters !== undefined && waiters.standaloneCount !== 0 && command.isWrite)
+  // A script's commands signal the keys that it really writes.
+  if (waiters !== undefined && waiters.standaloneCount !== 0 && command.isWrite && command.script === undefined)
     waiters.signalKeysAsReady(command, args, database)
   if (database === 0 && traffic?.isWatched === true && traffic.shouldSample()) sampleKey(node, command, args)
   const listed = keyListLength(command, args)

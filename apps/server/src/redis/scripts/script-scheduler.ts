@@ -153,6 +153,14 @@ export class ScriptScheduler {
   }
 
   /**
+   * Whether a script may run as part of a group, which may be rolled back. Not if it would be postponed, nor while any
+   * script is unfinished: `run` forgets that such a script was killed or is out of time, once it has said so.
+   */
+  get allowsGroup(): boolean {
+    return this.#turnMs < turnMsMax && this.#unfinished.size === 0
+  }
+
+  /**
    * Runs a command's script once by calling `attempt`, which must have no effect if it throws. Throws `postponed` if
    * the command must be retried later.
    */

@@ -133,7 +133,7 @@ export class Scripts implements ScriptRunner {
 
   /**
    * Executes a script once, with its writes in one atomic batch. If this method throws, the script has written and
-   * published nothing.
+   * published nothing. In a `PipelineGroup`, that is up to the group.
    */
   #run(script: Script, request: ScriptRequest, out: ReplyWriter): void {
     const { context, args, mayWrite } = request
@@ -150,9 +150,9 @@ export class Scripts implements ScriptRunner {
           interpreter.run(script, request, now, out)
           context.collections.cache.loads.throwIfWaiting()
         }
-        const run = mayGroup(this.#node(), context.store)
-          ? () => context.collections.group.runScript(interpret)
-          : interpret
+        const { group } = context.collections
+        if (group.isOpen) return this.scheduler.run(script, args, interpret)
+        const run = mayGroup(this.#node(), context.store) ? () => group.runScript(interpret) : interpret
         const attempt = mayWrite ? () => context.store.atomic(run) : run
         this.scheduler.run(script, args, () => this.#node().effects.atomic(attempt))
       })

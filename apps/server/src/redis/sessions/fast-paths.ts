@@ -79,6 +79,8 @@ export const fastPath = {
   runAtLeader: tolerating(...executed, 'slowDisk'),
   plainForward: tolerating(...executed, 'noLoop', 'slowDisk'),
   writeGroup: tolerating(...handled, 'refusals', 'monitors', 'trackedWrites', 'otherDatabase', 'slowDisk'),
+  /** A script that waits for the disk would roll back its group. */
+  scriptGroup: tolerating(...handled, 'refusals', 'trackedWrites', 'otherDatabase'),
   quorumString: tolerating('trackedWrites', 'recordedReads', 'slowDisk'),
 } as const
 

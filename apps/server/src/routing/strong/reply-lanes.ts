@@ -18,11 +18,19 @@ import { decodeLaneCommand, type LaneToken } from '../../keyspace/forwarded-comm
 export const laneState = { notRun: 0, done: 1, unknown: 2 } as const
 
 /** Maximum size of a reply that is stored for recovery after a leader failure. Every replica writes it to disk. */
-const storedReplyBytesMax = 64 << 10
+export const storedReplyBytesMax = 64 << 10
 /** Maximum number of unused lanes (reusable idempotency slots) that are pooled per partition. */
 const freeLanesMax = 1024
 const serialBytes = 8
 const tooLateReply = Buffer.from('-ERR its node has given up this command\r\n')
+
+function saveState(store: PartitionStore, key: Uint8Array, serial: number, state: number, reply?: Uint8Array): void {
+  const value = Buffer.allocUnsafe(serialBytes + 1 + (reply?.length ?? 0))
+  value.writeDoubleLE(serial)
+  value[serialBytes] = state
+  if (reply !== undefined) value.set(reply, serialBytes + 1)
+  store.putSync(key, value, { expiresAt: store.nowMs + tokenMs, tag: valueTag.hidden })
+}
 
 /**
  * Allocates lanes (reusable idempotency slots) for the scripts that this node submits, and runs commands that carry a
@@ -69,26 +77,24 @@ export class ReplyLanes {
     const key = this.#keyOf(lane, partition)
     const latest = store.borrow(key, 0, key.length)
     const latestSerial = latest === undefined ? 0 : viewOf(latest.bytes).getFloat64(latest.valueStart, true)
-    const saveState = (state: number, reply: Uint8Array = new Uint8Array()) => {
-      const value = Buffer.allocUnsafe(serialBytes + 1 + reply.length)
-      value.writeDoubleLE(serial)
-      value[serialBytes] = state
-      value.set(reply, serialBytes + 1)
-      store.putSync(key, value, { expiresAt: store.nowMs + tokenMs, tag: valueTag.hidden })
-    }
     if (command.length > 0) {
       if (latestSerial >= serial) return tooLateReply
       const reply = run(command)
       if (!hasEffect(store)) return reply
-      if (reply.length > storedReplyBytesMax) saveState(laneState.unknown)
-      else saveState(laneState.done, reply)
+      if (reply.length > storedReplyBytesMax) saveState(store, key, serial, laneState.unknown)
+      else saveState(store, key, serial, laneState.done, reply)
       return reply
     }
     if (latestSerial > serial) return Uint8Array.of(laneState.unknown)
     if (latestSerial === serial)
       return Uint8Array.from(latest!.bytes.subarray(latest!.valueStart + serialBytes, latest!.valueEnd))
     // Record that the command with this serial number has not run, so that it is rejected if it arrives late.
-    saveState(laneState.notRun)
+    saveState(store, key, serial, laneState.notRun)
     return Uint8Array.of(laneState.notRun)
+  }
+
+  /** Stores the reply of the command that this node is running as the leader, under a token that it has just acquired. */
+  save(store: PartitionStore, { lane, serial }: LaneToken, partition: number, reply: Uint8Array): void {
+    saveState(store, this.#keyOf(lane, partition), serial, laneState.done, reply)
   }
 }

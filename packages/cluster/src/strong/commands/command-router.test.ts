@@ -288,6 +288,29 @@ test('a command that has run where it was parsed keeps its reply, or runs again 
   expect(of.replied).toEqual(['ok b', 'ok c', 'ok d', 'ok e'])
 })
 
+test.each([
+  ['ok', ['10 ok ', '20 ok ']],
+  ['uncertain', ['10 uncertain ', '20 uncertain ']],
+  ['elsewhere', ['10 ok a', '11 ok b', '12 ok c', '20 ok d']],
+] as const)('a group gets one outcome, unless it is split for the next leader: %s', (outcome, expected) => {
+  const of = pair()
+  const answers: string[] = []
+  const asker: Asker = { answered: (slot, result, reply) => answers.push(`${slot} ${result} ${Buffer.from(reply)}`) }
+  const group = { count: 3, split: () => ['a', 'b', 'c'].map((each) => Buffer.from(each)) }
+  of.adopt(1)
+  of.router.beginHere(5, of.now)
+  expect(of.router.endGroupHere(asker, 10, group, 1000)).toBe('ran')
+  of.router.beginHere(5, of.now)
+  of.router.endHere(asker, 20, { bytes: Buffer.from('d'), start: 0, end: 1 }, true, 1000)
+  of.end(outcome)
+  of.adopt(2)
+  of.turn()
+  while (of.isSending) of.arrive()
+  of.answer()
+  expect(answers).toEqual(expected)
+  expect(Object.values(of.router.held).filter(Boolean)).toEqual([])
+})
+
 test('long writes that wait here for a majority do not stop other commands', () => {
   const of = pair()
   of.adopt(1)

@@ -13,6 +13,7 @@ import {
   type Asker,
   bodyBytes,
   Command,
+  type CommandGroup,
   type CommandOutcome,
   type CommandSink,
   type EncodedCommand,
@@ -244,8 +245,8 @@ export class CommandRouter implements PendingCommandHost {
   }
 
   /** Numbers a new command, and counts it until `#reply`. */
-  #admit(command: Command): void {
-    command.id = ++this.#lastId
+  #admit(command: Command, id = ++this.#lastId): void {
+    command.id = id
     command.sentAfterId = Number.POSITIVE_INFINITY
     this.#bytes += command.memory
     this.sharedReads.add(command)
@@ -354,6 +355,22 @@ export class CommandRouter implements PendingCommandHost {
     return refusal ?? this.#awaitCommit(run)
   }
 
+  /** Ends a group that was begun with `beginHere`. See `StrongPartitions.endGroupHere`. */
+  endGroupHere(asker: Asker, replySlot: number, group: CommandGroup, timeoutMs: number): HereOutcome {
+    const { view } = this.#strong
+    if (this.#mustWait() || view.isTooLong) {
+      this.#strong.abort()
+      return 'submit'
+    }
+    const run = this.#commandOf(asker, replySlot, view.partition, noCommand, true, timeoutMs)
+    run.effect = view.effect
+    run.group = group
+    const outcome = this.#pendingCommands.end(run, 0) ?? this.#awaitCommit(run)
+    // Reserve the ids that keep its commands ahead of later ones, should the group be split.
+    this.#lastId += group.count - 1
+    return outcome
+  }
+
   /** Writes a put straight into an entry of a partition that this node leads. See `StrongPartitions.putHere`. */
   putHere(
     asker: Asker,
@@ -403,18 +420,33 @@ export class CommandRouter implements PendingCommandHost {
    * already has it.
    */
   answeredHere(run: Command, status: CommitOutcome): void {
-    const { effect, encodePut } = run
+    const { effect, encodePut, group } = run
     run.effect = undefined
     run.encodePut = undefined
+    run.group = undefined
     if (status === 'ok') effect?.()
-    if (status === 'elsewhere' && encodePut !== undefined) {
-      this.#bytes -= run.memory
-      run.bytes = commandOfEntry(run.bytes, run.start, run.end, encodePut)
-      run.start = 0
-      run.end = run.bytes.length
-      this.#bytes += run.memory
-    }
+    if (status === 'elsewhere' && encodePut !== undefined)
+      this.#replaceBytes(run, commandOfEntry(run.bytes, run.start, run.end, encodePut))
+    if (status === 'elsewhere' && group !== undefined) this.#split(run, group.split())
     this.finish(run, status, noReply, 0)
+  }
+
+  #replaceBytes(command: Command, bytes: Uint8Array): void {
+    this.#bytes -= command.memory
+    command.bytes = bytes
+    command.start = 0
+    command.end = bytes.length
+    this.#bytes += command.memory
+  }
+
+  /** Makes `run` the first command of its group, and queues the others. */
+  #split(run: Command, commands: readonly Uint8Array[]): void {
+    this.#replaceBytes(run, commands[0]!)
+    for (let i = 1; i < commands.length; i++) {
+      const command = new Command(run.asker, run.place + i, run.partition, commands[i]!, true, run.deadlineMs)
+      this.#admit(command, run.id + i)
+      this.#requeue(this.#routeOf(run), command)
+    }
   }
 
   // Running commands in the partitions that this node leads

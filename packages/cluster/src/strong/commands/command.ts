@@ -57,6 +57,13 @@ export type CommandOutcome = 'ok' | 'unavailable' | 'uncertain' | 'too long' | '
  */
 export type HereOutcome = 'ran' | 'submit' | 'too long' | 'refused' | 'exhausted'
 
+/** Consecutive commands of one client, which it has executed as one. See `StrongPartitions.endGroupHere`. */
+export interface CommandGroup {
+  readonly count: number
+  /** Returns the encoded commands. Called only if the group has had no effect, and never will. */
+  split(): readonly Uint8Array[]
+}
+
 /** The requester of commands, which receives their outcomes and replies. */
 export interface Asker {
   /**
@@ -120,6 +127,8 @@ export class Command implements EncodedCommand {
   effect: (() => void) | undefined
   /** Set while the command is a `DirectPut` that awaits its commit. `bytes` then has the writes of its entry instead. */
   encodePut: EncodePut | undefined
+  /** Set while the command stands for a group that awaits its commit. */
+  group: CommandGroup | undefined
 
   constructor(
     asker: Asker,

@@ -22,6 +22,7 @@ import { storeErrorCode, storeErrorOf } from '../../store/store-error.js'
 import type {
   Asker,
   Command,
+  CommandGroup,
   EncodedCommand,
   HereOutcome,
   PrefetchCommands,
@@ -436,6 +437,15 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
    */
   endHere(asker: Asker, replySlot: number, command: EncodedCommand, writes: boolean, timeoutMs: number): HereOutcome {
     return this.#router.endHere(asker, replySlot, command, writes, timeoutMs)
+  }
+
+  /**
+   * Like `endHere`, for several commands that may write, and have run as one. `asker` gets one outcome for all, under
+   * `replySlot`. But if another node becomes the leader and drops their entry, the commands are sent there one by one,
+   * in their order, and are answered under consecutive slots. The outcome is also `submit` if the entry is too long.
+   */
+  endGroupHere(asker: Asker, replySlot: number, group: CommandGroup, timeoutMs: number): HereOutcome {
+    return this.#router.endGroupHere(asker, replySlot, group, timeoutMs)
   }
 
   /**

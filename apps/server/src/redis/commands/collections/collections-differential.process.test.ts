@@ -65,6 +65,9 @@ async function expectSameReplies(port: number, seed: number, count: number): Pro
     else if (random.chance(0.2)) batch.splice(0, 5, ['MULTI'], ...batch, ['EXEC'])
     else if (random.chance(0.25))
       batch.splice(0, 5, ['EVAL', script, '1', 'h1', ...batch.flatMap((words) => [`${words.length}`, ...words])])
+    // Consecutive scripts share a `WriteGroup`.
+    else if (random.chance(0.3))
+      batch.splice(0, 5, ...batch.map((words) => ['EVAL', script, '1', 'h1', `${words.length}`, ...words]))
     for (const [i, sent] of [batch.map(forReference), batch].entries())
       clients[i]!.send(Buffer.concat(sent.map(encodeCommand)))
     const [theirs, ours] = await Promise.all(clients.map((client) => client.replies(batch.length)))

@@ -1,0 +1,219 @@
+import { openInline, PowerCutStorage } from '@caskade/engine/testing'
+import { encodeCommand } from '@caskade/loadgen/testing'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createTestCluster, type TestClusterOptions } from '../../test-cluster/index.js'
+import { bucketClient } from '../../testing/bucket-client.js'
+import { redisClient } from '../../testing/redis-client.js'
+import { startRespServer } from '../../testing/resp-server-start.js'
+import { simulateRespClock } from '../../testing/simulated-resp-clock.js'
+import { Scripts } from '../scripts/scripts.js'
+import { PipelineGroup } from './pipeline-group.js'
+
+const pollOptions = { timeout: 60_000, interval: 10 }
+
+/** The scripts have no blanks, because `redisClient` splits commands at those. */
+const sources = {
+  call: 'return(redis.call(unpack(ARGV)))',
+  push: "redis.call('publish','news',ARGV[1]);return(redis.call('rpush',KEYS[1],ARGV[1]))",
+  fails: "redis.call('rpush',KEYS[1],'kept');error('no')",
+  undone: "redis.call('rpush',KEYS[1],'undone');redis.call('set','',1)",
+  endless: "redis.call('rpush',KEYS[1],'undone');repeat\nuntil(false)",
+  long: "redis.call('rpush',KEYS[1],'long');return(('x'):rep(ARGV[1]))",
+}
+const script = (name: keyof typeof sources, rest = ''): string => `EVAL ${sources[name]} 1 {a}list ${rest}`.trim()
+const pushes = (...values: (string | number)[]): string[] => values.map((value) => script('push', `${value}`))
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)
+const counts = (count: number): string[] => upTo(count).map((each) => `:${each}`)
+const codes = (replies: string[]): string[] => replies.map((reply) => reply.split(' ')[0]!.slice(0, 10))
+
+async function start(nodes: number, { config, ...options }: TestClusterOptions = {}) {
+  const cluster = await createTestCluster({
+    nodes,
+    partitions: 4,
+    ...options,
+    config: { requestTimeoutMs: 60_000, ...config },
+  })
+  onTestFinished(() => cluster.close())
+  if (options.defaultBucket !== undefined)
+    expect((await bucketClient(cluster.node(1)).create('{a}', { kind: 'strong' })).status).toBe(200)
+  await cluster.ready()
+  const leader = nodes === 1 ? cluster.node(1) : cluster.leaderOf('{a}list')
+  const client = await redisClient(leader.server)
+  const clock = await simulateRespClock(client.raw)
+  // A connection sends only a few commands at a time until it knows how long their replies are.
+  await client.all(...Object.values(sources).map((source) => `SCRIPT LOAD ${source}`), 'DEL {a}list')
+  const groups: number[] = []
+  const { account } = PipelineGroup.prototype
+  vi.spyOn(PipelineGroup.prototype, 'account').mockImplementation(function (this: PipelineGroup, session) {
+    groups.push(this.count)
+    account.call(this, session)
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+  return { cluster, leader, client, clock, groups, list: () => client.last('LRANGE {a}list 0 -1') }
+}
+
+describe.each([1, 3])('with %i nodes', (nodes) => {
+  test('scripts write the collection that they share once, and see what earlier ones have written', async () => {
+    const { leader, client, groups } = await start(nodes)
+    await client.last(`RPUSH {a}list ${'x'.repeat(1100)} y`)
+    const pageWrites = async (): Promise<number> =>
+      Number(
+        /^caskade_collection_page_writes_total (.*)/m.exec(await (await fetch(`${leader.url}/metrics`)).text())![1],
+      )
+    const before = await pageWrites()
+    const commands = upTo(8).flatMap((i) => [`RPUSH {a}list ${i}`, `HSET {a}job${i} f ${i}`, `HGET {a}job${i - 1} f`])
+    expect(await client.all(...commands.map((command) => script('call', command)))).toEqual(
+      upTo(8).flatMap((i) => [`:${i + 2}`, ':1', i === 1 ? '$-1' : `${i - 1}`]),
+    )
+    // The list is written whenever two scripts in a row have not used it.
+    expect([groups.splice(0), (await pageWrites()) - before]).toEqual([[24], 8])
+    await client.all(...upTo(8).flatMap((i) => [script('push', `${i}`), script('call', `HSET {a}job${i} g 1`)]))
+    expect([groups, (await pageWrites()) - before]).toEqual([[16], 9])
+    expect(await client.last('INFO commandstats')).toMatch(/cmdstat_eval:calls=40,/)
+  })
+
+  test('an error reply keeps the group, and a rollback concerns only its script', async () => {
+    const { leader, client, groups, list } = await start(nodes)
+    const subscriber = await redisClient(leader.server)
+    await subscriber.last('SUBSCRIBE news')
+    expect(codes(await client.all(...pushes('a'), script('fails'), ...pushes('b')))).toEqual([':1', '-ERR', ':3'])
+    expect(codes(await client.all(...pushes('c'), script('undone'), ...pushes('d')))).toEqual([':4', '-ERR', ':5'])
+    expect([groups, await list()]).toEqual([[3], '*5 a kept b c d'])
+    await client.last('PUBLISH news end')
+    expect((await subscriber.read(5)).map((message) => message.split(' ')[3])).toEqual(['a', 'b', 'c', 'd', 'end'])
+  })
+
+  test('a group ends after 2 ms, and at 64 KiB of replies', async () => {
+    const { client, clock, groups } = await start(nodes)
+    await client.all(...upTo(6).map(() => script('long', '30000')))
+    expect(groups.splice(0)).toEqual([3, 3])
+    const { evaluate } = Scripts.prototype
+    vi.spyOn(Scripts.prototype, 'evaluate').mockImplementation(function (this: Scripts, ...all) {
+      clock.work(0.6)
+      evaluate.apply(this, all)
+    })
+    await client.all(...pushes(...upTo(10)))
+    expect(groups).toEqual([4, 4, 2])
+  })
+
+  test('an endless script among others is stopped at its time limit', async () => {
+    const cluster = await createTestCluster({ nodes, partitions: 1, config: { scriptTimeoutMs: 60 } })
+    onTestFinished(() => cluster.close())
+    const client = await redisClient((nodes === 1 ? cluster.node(1) : cluster.leaderOf('a')).server)
+    await client.all(`SCRIPT LOAD ${sources.endless}`, ...pushes('a'))
+    const replies = await client.all(script('endless'), ...pushes('b'), 'LRANGE {a}list 0 -1')
+    expect(replies).toEqual([expect.stringContaining('did not finish within 60 ms'), ':2', '*2 a b'])
+  })
+
+  test('scripts run singly while the history is on', async () => {
+    const { leader, client, groups } = await start(nodes)
+    expect((await bucketClient(leader).ask('PUT', '/api/v1/history', '{}')).status).toBe(200)
+    expect([await client.all(...pushes(1, 2, 3)), groups]).toEqual([counts(3), []])
+    await expect.poll(() => client.last('XRANGE __changes__:{a}list - +'), pollOptions).toMatch(/^\*3 /)
+  })
+})
+
+test('a waiter gets its element before the next script runs', async () => {
+  const { leader, client, groups } = await start(1)
+  const popped = (await redisClient(leader.server)).last('BLPOP {a}list 0')
+  await expect.poll(() => client.last('INFO clients'), pollOptions).toContain('blocked_clients:1')
+  const replies = await client.all(script('call', 'LLEN {a}list'), ...pushes('a', 'b', 'c'))
+  expect([replies, groups, await popped]).toEqual([[':0', ':1', ':1', ':2'], [2, 2], '*2 {a}list a'])
+})
+
+test('a crash leaves whole scripts, a prefix of them, and all that were answered', async () => {
+  const storage = new PowerCutStorage({ mapped: false })
+  const store = await openInline(storage, { durability: 'sync', memtableBytes: 1 << 20 })
+  const client = await (await startRespServer({ store })).connect()
+  const source = "redis.call('rpush', 'list', ('x'):rep(300)) return redis.call('incr', 'count')"
+  await simulateRespClock(client)
+  await client.call('SCRIPT', 'LOAD', source)
+  const disks: PowerCutStorage[] = []
+  storage.onChange = () => void disks.push(storage.processCrashClone())
+  for (let round = 0; round < 3; round++) {
+    client.send(Buffer.concat(upTo(20).map(() => encodeCommand(['EVAL', source, '0']))))
+    await client.replies(20)
+  }
+  storage.onChange = () => {}
+  const lengths: string[] = []
+  for (const disk of [...disks, storage.crashClone(0, 1)]) {
+    const after = await (await startRespServer({ store: await openInline(disk) })).connect()
+    const length = await after.call('EVAL', "return #redis.call('lrange', 'list', 0, -1)", '0')
+    expect(await after.call('INCRBY', 'count', '0')).toBe(length)
+    lengths.push(length)
+  }
+  expect([lengths.length < 30, lengths.at(-1)]).toEqual([true, ':60\r\n'])
+})
+
+describe('in a cluster', () => {
+  test('groups form in a strong bucket beside a multi-master default', async () => {
+    const { client, groups, list } = await start(3, { defaultBucket: 'multi-master' })
+    const eventual = `EVAL ${sources.call} 1 {a INCR {a`
+    const outside = script('call', 'SET elsewhere{a} 1')
+    expect(await client.all(...pushes(1, 2), eventual, ...pushes(3, 4))).toEqual([':1', ':2', ':1', ':3', ':4'])
+    expect(codes(await client.all(...pushes(5), outside))).toEqual([':5', '-WRONGBUCK'])
+    expect([groups, await list()]).toEqual([[2, 2], '*5 1 2 3 4 5'])
+  })
+
+  test('a script that needs another partition keeps its place, and then no longer fails groups', async () => {
+    const { client, groups, list } = await start(3)
+    const source = "redis.call('incr','{b}');return(redis.call('rpush',KEYS[1],'far'))"
+    await client.last(`SCRIPT LOAD ${source}`)
+    const commands = [...pushes('a', 'b'), `EVAL ${source} 1 {a}list`, 'GET {b}']
+    expect(await client.all(...commands)).toEqual([':1', ':2', ':3', '1'])
+    expect(groups).toEqual([])
+    expect(await client.all(...commands)).toEqual([':4', ':5', ':6', '2'])
+    expect([groups, await list()]).toEqual([[2], '*6 a b far a b far'])
+  })
+
+  test('a group at a leader that is cut off runs once at the next leader, ahead of later commands', async () => {
+    const { cluster, leader, client, groups, list } = await start(3)
+    cluster.partition(leader, { silent: true })
+    const replies = client.all(...pushes(1, 2, 3), 'RPUSH {a}list 4', ...pushes(5, 6))
+    const other = await redisClient(cluster.nodes.find((node) => node !== leader)!.server)
+    await cluster.ready()
+    expect(await other.last('RPUSH {a}list new')).toBe(':1')
+    cluster.heal()
+    expect(await replies).toEqual(counts(7).slice(1))
+    expect([groups, await list()]).toEqual([[3, 2], '*7 new 1 2 3 4 5 6'])
+  })
+
+  /** Makes the outcome of the next group uncertain, as when its leader is deposed and gets a snapshot. */
+  function loseOutcome({ server }: Awaited<ReturnType<typeof start>>['leader'], isCommitted: boolean): void {
+    const { node } = server.partitions!
+    const end = node.endGroupHere.bind(node)
+    vi.spyOn(node, 'endGroupHere').mockImplementationOnce((asker, slot, ...rest) => {
+      const answered = (): void => asker.answered(slot, 'uncertain', new Uint8Array(), 0)
+      if (isCommitted) return end({ client: asker.client!, answered }, slot, ...rest)
+      setImmediate(answered)
+      return 'ran'
+    })
+  }
+
+  test.each([true, false])(
+    'after an uncertain outcome, each script has run once: committed %s',
+    async (isCommitted) => {
+      const { leader, client, groups, list } = await start(3)
+      loseOutcome(leader, isCommitted)
+      expect(await client.all(...pushes(1, 2), script('call', 'LLEN {a}list'), ...pushes(3))).toEqual([
+        ':1',
+        ':2',
+        ':2',
+        ':3',
+      ])
+      expect([groups, await list()]).toEqual([[4], '*3 1 2 3'])
+    },
+  )
+
+  test('of an uncertain group, only a reply of more than 64 KiB is lost', async () => {
+    const { leader, client, groups } = await start(3)
+    for (const [bytes, last] of [
+      [65_526, 'xxxxxxxxxx'],
+      [65_527, '-UNCERTAIN'],
+    ]) {
+      loseOutcome(leader, true)
+      expect(codes(await client.all(script('long', '60000'), script('long', `${bytes}`)))).toEqual(['xxxxxxxxxx', last])
+    }
+    expect([groups, await client.last('LLEN {a}list')]).toEqual([[2, 2], ':4'])
+  })
+})
