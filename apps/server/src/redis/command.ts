@@ -266,6 +266,8 @@ export interface Command extends CommandDescription, Partial<KeyCommandFields>, 
    */
   readonly isPlainRead: boolean
   readonly isFast: boolean
+  /** Whether scripts may call the command, and its keys are just `firstKey` to `lastKey`, in the selected database. */
+  readonly isPlainCall: boolean
   readonly needsAuth: boolean
   readonly needsPermission: boolean
   /** The `keyPermission` bits for each entry of `keyFlags`. */

@@ -99,6 +99,7 @@ class AllFields {
   runOnKeys: unknown
   merge: unknown
   access: unknown
+  isHeadOnly: unknown
   overwrites: unknown
   targetDatabase: unknown
   event: unknown
@@ -121,6 +122,7 @@ const variantOf = (command: ServerCommand, variant: Variant): ServerCommand & Va
     ...{ keys: undefined, findKeys: undefined, runOnKeys: undefined, blocking: undefined, firstKey: 0, lastKey: 0 },
     joinsGroup: undefined,
     joinsRun: undefined,
+    isPlainCall: false,
     flagNames: variant.flags!.split(' '),
   })
 
@@ -195,6 +197,12 @@ export class CommandTable extends CommandIndex<ServerCommand> implements Command
           isWrite: has('write') || spec.script?.writes === true,
           isPlainRead: has('readonly') && spec.script === undefined && spec.name !== 'dump',
           isFast: has('fast'),
+          isPlainCall:
+            spec.runOnKeys !== undefined &&
+            firstKey > 0 &&
+            !has('noscript') &&
+            (spec.findKeys ?? spec.keyCountAt ?? spec.usesOtherKeys ?? spec.targetDatabase ?? spec.recordSpec) ===
+              undefined,
           needsAuth: !has('no_auth'),
           needsPermission: !has('no_auth') && spec.isForAllUsers !== true,
           keyPermissions: (spec.keyFlags ?? []).map(permissionOfFlags),

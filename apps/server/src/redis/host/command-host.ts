@@ -54,6 +54,8 @@ export interface ScriptCaller extends KeylessContext {
   user: User
   /** See `RequestSource.isOnOneKey`. */
   isOnOneKey: boolean
+  /** Whether `refusal` can object only to the keys of a command, whichever it is. */
+  readonly refusesOnlyKeys?: boolean
   /** Returns the error reply if the command must not run. Logs ACL denials. */
   refusal(command: Command, args: CommandArguments): string | undefined
   hasPermission(command: Command, args: CommandArguments): boolean

@@ -1,6 +1,7 @@
 import type { PartitionStore } from '@caskade/cluster/internal'
 import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import { baseStoreOf, databaseOf, inDatabase, inScript } from '../../keyspace/key-view.js'
+import { keyProblem } from '../../keyspace/keys.js'
 import { luaBytesMax, ScriptLimitError } from '../../lua/lua.js'
 import { OneKeyStore } from '../../routing/multi-master/conditions/one-key-store.js'
 import { limitReply } from '../caskade-limits.js'
@@ -59,7 +60,7 @@ function sizeError({ valueBytesMax, limits }: CommandHost, args: CommandArgument
  * command that does not use the `WriteGroup` itself, and so cannot see its buffered changes.
  */
 function flushUsedCollections(group: WriteGroup, command: Command, args: CommandArguments): void {
-  if (!group.hasUnwritten() || command.publishes === true) return
+  if (!group.hasUnwritten() || command.publishes === true || command.name === 'time') return
   if (command.runOnKeys === undefined || command.usesOtherKeys?.(args) === true) group.write()
   else for (const at of keyIndexes(command, args)) group.writeKey(args.bytes, args.start(at), args.end(at))
 }
@@ -88,6 +89,8 @@ export class ScriptClient {
   readonly #record = { writtenBytes: 0, jsonKeys: new Set<string>() }
   /** The script's declared keys, decoded as latin1. Built on first use. */
   #declaredKeys: Set<string> | undefined
+  /** Whether the running script's commands may take the short path of `#isPlain`. */
+  #hasPlainCalls = false
   readonly #clock = () => this.#context.now
 
   constructor(node: CommandHost, recorders: KeyRecorders) {
@@ -111,6 +114,11 @@ export class ScriptClient {
     this.#caller.user = request.user
     this.#caller.database = databaseOf(request.context.store)
     this.#caller.isOnOneKey = baseStoreOf(store) instanceof OneKeyStore
+    this.#hasPlainCalls =
+      this.#caller.refusesOnlyKeys === true &&
+      !this.#caller.isOnOneKey &&
+      this.#recorders.sampler?.isOn !== true &&
+      (partition === undefined || request.keyCount > 0)
     this.out.protocol = 2
   }
 
@@ -125,7 +133,9 @@ export class ScriptClient {
     cache.loads.throwIfWaiting()
     if (command !== undefined && command.joinsGroup !== true && hasArity(command, args.count))
       flushUsedCollections(group, command, args)
-    const refusal = command ? this.#refusal(command, args) : 'ERR Unknown Redis command called from script'
+    let refusal: string | undefined
+    if (command === undefined) refusal = 'ERR Unknown Redis command called from script'
+    else if (!this.#isPlain(command, args)) refusal = this.#refusal(command, args)
     out.clear()
     node.counters.commands++
     // At a leader, the script may belong to another node's client, and may run several times.
@@ -145,6 +155,27 @@ export class ScriptClient {
     const { user } = this.#caller
     if (!user.isRestricted) return true
     return hasArity(command, args.count) && this.#caller.hasPermission(command, args)
+  }
+
+  /**
+   * A quick check that most calls pass, and after which `#refusal` would find nothing: the command has one valid key,
+   * which is strong and in the script's partition.
+   */
+  #isPlain(command: Command, args: CommandArguments): boolean {
+    if (!this.#hasPlainCalls || !command.isPlainCall || !hasArity(command, args.count)) return false
+    const { firstKey, lastKey } = command
+    if (firstKey !== (lastKey < 0 ? args.count + lastKey : lastKey)) return false
+    if (command.isWrite && !this.#request.mayWrite) return false
+    const { localMember } = this.node
+    const { partition } = this.#context
+    const start = args.start(firstKey)
+    const end = args.end(firstKey)
+    return (
+      keyProblem(this.#caller.database, args.bytes, start, end) === undefined &&
+      localMember?.buckets?.multiMasterOf(args.bytes, start, end) === undefined &&
+      (partition === undefined || localMember!.partitionOf(args.bytes, start, end) === partition) &&
+      sizeError(this.node, args) === undefined
+    )
   }
 
   /**

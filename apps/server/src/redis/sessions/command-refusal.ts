@@ -33,6 +33,14 @@ export function commandRefusal(
   return keyRefusal(session, command, args)
 }
 
+/** Whether `commandRefusal` can now object only to a command's arity and keys. */
+export const refusesOnlyKeys = ({ authenticated, user, node, loadingId, isSubscribed }: Session): boolean =>
+  authenticated &&
+  !user.isRestricted &&
+  node.config.refusal === undefined &&
+  loadingId === node.gate.id &&
+  !isSubscribed
+
 /**
  * Returns the error for a command that a RESP2 subscriber may not send, because it could not distinguish the reply from
  * a message.

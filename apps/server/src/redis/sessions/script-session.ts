@@ -2,7 +2,7 @@ import type { CommandArguments } from '../../keyspace/command-arguments.js'
 import type { Command } from '../command.js'
 import type { ScriptCaller } from '../host/command-host.js'
 import type { ReplyWriter } from '../reply-writer.js'
-import { commandRefusal } from './command-refusal.js'
+import { commandRefusal, refusesOnlyKeys } from './command-refusal.js'
 import { noConnection, type RespNode, Session } from './session.js'
 import { denialOf } from './session-acl.js'
 import { runCommand } from './session-run.js'
@@ -15,6 +15,10 @@ export class ScriptSession extends Session implements ScriptCaller {
     super(0, node, noConnection)
     this.authenticated = true
     this.inExecOrScript = true
+  }
+
+  get refusesOnlyKeys(): boolean {
+    return refusesOnlyKeys(this)
   }
 
   refusal(command: Command, args: CommandArguments): string | undefined {

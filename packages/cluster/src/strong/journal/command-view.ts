@@ -28,6 +28,7 @@ import type { RecordReader } from './journal-storage.js'
 import { hiddenKey, hiddenKind, type Locks, type TransactionRecord } from './locks.js'
 import { keyText, type PendingFinder } from './pending-writes.js'
 import type { Replica } from './replica.js'
+import { type IndexedWrite, WriteIndex } from './write-index.js'
 import { noWrites, WriteCursor, WriteListBuilder } from './write-list.js'
 
 /** The store as a command sees it. Its writes return the version that the records will have. */
@@ -171,6 +172,11 @@ export function markKey(hiddenPrefix: Uint8Array, key: Uint8Array): Uint8Array {
   return hiddenKey(hiddenPrefix, markKind, name)
 }
 
+interface OwnWrite extends IndexedWrite<OwnWrite> {
+  /** The write's offset among those of the command. */
+  readonly at: number
+}
+
 /** The read-only subset of `CommandStore`. */
 export type RecordView = Pick<CommandStore, 'borrow' | 'getEntry' | 'loader' | 'prefetch'>
 
@@ -191,10 +197,10 @@ export class CommandView implements PartitionStore {
   readonly #marks = new PutMarks()
   readonly #writes = new WriteListBuilder()
   /**
-   * Offset of each key's latest write in `#writes`, up to `#ownEnd`. Later writes are indexed lazily, when the command
+   * Each key's latest write in `#writes`, up to `#ownEnd`. Later writes are indexed lazily, when the command
    * reads.
    */
-  readonly #ownWrites = new Map<string, number>()
+  readonly #ownWrites = new WriteIndex<OwnWrite>()
   #ownEnd = 0
   readonly #cursor = new WriteCursor()
   #replica: Replica | undefined
@@ -488,9 +494,11 @@ export class CommandView implements PartitionStore {
 
   #findOwn(source: Uint8Array, start: number, end: number): number | undefined {
     const cursor = this.#cursor.begin(this.#writes.bytes, this.#ownEnd, this.#writes.length)
-    for (; cursor.next(); this.#ownEnd = cursor.valueEnd)
-      this.#ownWrites.set(keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd), this.#ownEnd)
-    return this.#ownWrites.get(keyText(source, start, end))
+    for (; cursor.next(); this.#ownEnd = cursor.valueEnd) {
+      const { bytes: writes, keyStart, keyEnd } = cursor
+      this.#ownWrites.set({ writes, keyStart, keyEnd, at: this.#ownEnd, next: undefined })
+    }
+    return this.#ownWrites.find(source, start, end)?.at
   }
 
   #hasExpired(expiresAt: number): boolean {

@@ -1,14 +1,14 @@
 import { hiddenSpace, hiddenSpaceOf } from '@caskade/engine'
 import type { Entry } from './entry.js'
 import type { Replica } from './replica.js'
+import { type IndexedWrite, WriteIndex } from './write-index.js'
 import { WriteCursor } from './write-list.js'
 
 /** A key's latest write in an uncommitted entry. */
-export interface PendingWrite {
+export interface PendingWrite extends IndexedWrite<PendingWrite> {
   readonly number: number
   readonly version: number
-  /** The entry's write list, and the offset of this key's write in it. */
-  readonly writes: Uint8Array
+  /** The offset of this key's write in the entry's write list. */
   readonly at: number
 }
 
@@ -29,7 +29,7 @@ const isPage = (source: Uint8Array, start: number, end: number): boolean =>
  * are indexed lazily, when `PendingKeys` cannot rule out a match.
  */
 export class PendingWrites {
-  readonly #byKey = new Map<string, PendingWrite>()
+  readonly #byKey = new WriteIndex<PendingWrite>()
   /** Index of the last entry whose writes have been added to `#byKey`, apart from writes to collection B-tree pages. */
   #keysIndexedUpTo = 0
   /**
@@ -53,13 +53,15 @@ export class PendingWrites {
     ) {
       const { writes, time: version } = journal.entry(number)!
       cursor.begin(writes)
-      for (let at = 0; cursor.next(); at = cursor.valueEnd)
-        if (isPage(writes, cursor.keyStart, cursor.keyEnd) === wantsPage)
-          this.#byKey.set(keyText(writes, cursor.keyStart, cursor.keyEnd), { number, version, writes, at })
+      for (let at = 0; cursor.next(); at = cursor.valueEnd) {
+        const { keyStart, keyEnd } = cursor
+        if (isPage(writes, keyStart, keyEnd) === wantsPage)
+          this.#byKey.set({ number, version, writes, at, keyStart, keyEnd, next: undefined })
+      }
     }
     if (wantsPage) this.#pagesIndexedUpTo = journal.last
     else this.#keysIndexedUpTo = journal.last
-    return this.#byKey.get(keyText(source, start, end))
+    return this.#byKey.find(source, start, end)
   }
 
   /** Removes the writes of an entry that has been committed and applied. */
@@ -67,8 +69,8 @@ export class PendingWrites {
     if (number > this.#keysIndexedUpTo && number > this.#pagesIndexedUpTo) return
     for (cursor.beginEntry(entry); cursor.next();) {
       if (number > this.#pagesIndexedUpTo && isPage(cursor.bytes, cursor.keyStart, cursor.keyEnd)) continue
-      const text = keyText(cursor.bytes, cursor.keyStart, cursor.keyEnd)
-      if (this.#byKey.get(text)?.number === number) this.#byKey.delete(text)
+      const write = this.#byKey.find(cursor.bytes, cursor.keyStart, cursor.keyEnd)
+      if (write?.number === number) this.#byKey.delete(write)
     }
   }
 }
