@@ -21,7 +21,7 @@ import { laneState, storedReplyBytesMax } from '../../routing/strong/reply-lanes
  */
 
 /** Scripts that have run together at this leader. They share one entry, and one token whose record has all replies. */
-export interface SharedToken {
+interface SharedToken {
   readonly token: LaneToken
   /** The index of the first script. */
   readonly first: number

@@ -31,7 +31,7 @@ const replyBytesMax = 64 << 10
 const scriptsMsMax = 2
 
 /** Whether the command is EVAL or EVALSHA, which form groups of their own. */
-export const isWritingScript = (command: Command | undefined): command is Command => command?.script?.writes === true
+const isWritingScript = (command: Command | undefined): command is Command => command?.script?.writes === true
 
 /** Whether the command may be part of a `PipelineGroup`. */
 export const isGroupable = (command: Command | undefined): command is Command =>
