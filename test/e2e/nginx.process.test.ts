@@ -175,7 +175,7 @@ describe.skipIf(!hasNginx)('nginx in front of three nodes', () => {
     onTestFinished(() => browser.close())
     // To a name other than loopback, the browser sends `Origin` without `Sec-Fetch-Site`.
     const url = nginx.url.replace('127.0.0.1', 'caskade.test')
-    const { page, problems } = await openPage(browser, url, { httpCredentials: { username: 'default', password } })
+    const { page, problems } = await openPage(browser, url, { login: ['default', password] })
     // The ring is drawn from the event stream.
     await page
       .getByText(/Every partition has a leader/)

@@ -22,6 +22,12 @@ export async function showView(page: Page, name: string): Promise<void> {
   await page.getByRole('heading', { name, level: 1 }).waitFor()
 }
 
+export async function logIn(page: Page, name: string, password: string): Promise<void> {
+  await page.getByLabel('User name').fill(name)
+  await page.getByLabel('Password').fill(password)
+  await button(page, 'Log in').click()
+}
+
 /** Presses a button that asks, and agrees. */
 export async function confirm(page: Page, name: string): Promise<void> {
   await button(page, name).click()

@@ -28,6 +28,15 @@ test.skipIf(!hasChromium).each(ciCases(bucketKinds, 0))(
     await confirm(page, 'Save')
     await page.getByText('name: "Ada"').waitFor()
 
+    // The examples begin again after a reload, and leave the edit alone.
+    await page.goto(demo.url)
+    await page.reload()
+    await button(page, 'Send example requests').click()
+    await page.waitForRequest((request) => request.postData()?.includes(btoa('example:user:8')) === true)
+    await button(page, 'Stop example requests').click()
+    await page.goto(`${demo.url}/#/keys/example%3Auser%3A7`)
+    await page.getByText('name: "Ada"').waitFor()
+
     await page.getByRole('link', { name: 'Show it on the ring' }).click()
     await card(page, 'Where is a key?')
       .getByRole('row', { name: kind.differs('versions') ? /has a copy \d+/ : /leads \d+/ })

@@ -1,10 +1,12 @@
 import axe from 'axe-core'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
-import { expect, onTestFinished } from 'vitest'
-import { desktop, phone } from './browser.js'
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
+import { desktop, logIn, phone, startBrowser } from './browser.js'
 
-/** `problems` gets errors and warnings of the console, and requests to other addresses. */
-export async function openPage(browser: Browser, url: string, options: BrowserContextOptions = {}) {
+type PageOptions = BrowserContextOptions & { login?: [name: string, password: string] }
+
+/** `problems` gets errors and warnings of the console after the login, and requests to other addresses. */
+export async function openPage(browser: Browser, url: string, { login, ...options }: PageOptions = {}) {
   const page = await browser.newPage({ viewport: desktop, reducedMotion: 'reduce', ...options })
   onTestFinished(() => page.close())
   page.setDefaultTimeout(100_000)
@@ -13,7 +15,22 @@ export async function openPage(browser: Browser, url: string, options: BrowserCo
   page.on('pageerror', (error) => problems.push(String(error)))
   page.on('request', (request) => request.url().startsWith(new URL(url).origin) || problems.push(request.url()))
   await page.goto(url)
+  if (login !== undefined) {
+    await logIn(page, ...login)
+    await page.getByRole('button', { name: 'Log out' }).waitFor()
+    problems.splice(0, problems.length, ...problems.filter((each) => !each.includes('401')))
+  }
   return { page, problems }
+}
+
+/** Starts a browser for the tests of a suite, and returns `openPage` for it. */
+export function pageOpener(): (url: string, options?: PageOptions) => ReturnType<typeof openPage> {
+  let browser: Browser
+  beforeAll(async () => {
+    browser = await startBrowser()
+  })
+  afterAll(() => browser.close())
+  return (url, options) => openPage(browser, url, options)
 }
 
 /** All rules of axe-core, dark on a phone and light on a desktop. Nothing may be wider than the screen. */

@@ -9,6 +9,8 @@ export interface PageNode {
   url: string
   put(key: string, body: string): Promise<Response>
   get(key: string): Promise<string>
+  /** Runs a Redis command, and returns the raw reply. */
+  redis(...words: string[]): Promise<string>
   putBucket(prefix: string, settings: object): Promise<void>
   /** Stores the value 1 under each key. */
   fill(keys: readonly string[]): Promise<void>
@@ -29,8 +31,13 @@ export async function start(kind: BucketKind, config: Partial<NodeConfig> = {}):
   const url = `http://127.0.0.1:${node.http.port}`
   const put = (key: string, body: string) =>
     fetch(`${url}/api/v1/kv/${key}`, { method: 'PUT', body, headers: { 'content-type': 'application/json' } })
+  async function redis(...words: string[]): Promise<string> {
+    const client = await RespClient.connect(node.resp.port)
+    return client.call(...words).finally(() => client.close())
+  }
   return {
     node,
+    redis,
     url,
     put,
     get: async (key) => (await fetch(`${url}/api/v1/kv/${key}`)).text(),
@@ -39,9 +46,7 @@ export async function start(kind: BucketKind, config: Partial<NodeConfig> = {}):
       expect(response.status, await response.text()).toBe(200)
     },
     async fill(keys) {
-      const redis = await RespClient.connect(node.resp.port)
-      const reply = await redis.call('MSET', ...keys.flatMap((key) => [key, '1'])).finally(() => redis.close())
-      expect(reply).toBe('+OK\r\n')
+      expect(await redis('MSET', ...keys.flatMap((key) => [key, '1']))).toBe('+OK\r\n')
     },
   }
 }

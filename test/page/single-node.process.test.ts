@@ -209,7 +209,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
       await redis.call('AUTH', 'admin', 'y')
       await setUser('default off')
       const { page } = await openPage(browser, `${url}/#/keys/h`, {
-        httpCredentials: { username: 'viewer', password: 'x' },
+        login: ['viewer', 'x'],
       })
       expect(await memberCells(page, 'h')).toEqual(['name', 'Ada'])
       await setUser('viewer +get')
@@ -370,7 +370,7 @@ describe.skipIf(!hasChromium)('the admin page', () => {
       const { node } = await start(strongKind, { password, store: 'bitcask', httpPort: await freePort() })
       const { port } = node.http
       const { page, problems } = await openPage(browser, `http://node.test:${port}/#/keys/a`, {
-        httpCredentials: { username: '', password },
+        login: ['', password],
       })
       await page.getByText('There is no record with this key.').waitFor()
       await showView(page, 'Storage')
@@ -393,35 +393,32 @@ describe.skipIf(!hasChromium)('the admin page', () => {
     },
   )
 
-  test.each(strongInCi)(
-    'a read-only user sees records and no button that changes anything, and can change the user ($name)',
-    async (kind) => {
-      const { url, put } = await start(kind)
-      await put('a', '{"value": "shown"}')
-      for (const [name, body] of Object.entries({
-        viewer: { rules: '%R~* +@read +info', password: 'x' },
-        default: { rules: 'off' },
-      })) {
-        const headers = { 'content-type': 'application/json' }
-        await fetch(`${url}/api/v1/users/${name}`, { method: 'PUT', headers, body: JSON.stringify(body) })
-      }
-      const { page, problems } = await openPage(browser, `${url}/#/keys/a`, {
-        httpCredentials: { username: 'viewer', password: 'x' },
-      })
-      await page.getByText('viewer (read-only)').waitFor()
-      await card(page, 'a').getByText('shown').waitFor()
-      await page.getByText('Where it is').waitFor()
-      await expectAccessible(page)
-      for (const name of ['New key', 'Edit', 'Delete']) expect(await button(page, name).count()).toBe(0)
-      for (const name of ['Now', 'Ring', 'Indexes', 'Storage', 'Changes']) await showView(page, name)
-      await page.getByText('History is off').waitFor()
-      expect(await button(page, 'Switch on').count()).toBe(0)
-      expect(problems).toEqual([])
-      const link = await page.getByRole('link', { name: 'Change user' }).getAttribute('href')
-      const answer = await fetch(`${url}/${link}`, { headers: { authorization: `Basic ${btoa('viewer:x')}` } })
-      expect([answer.status, answer.headers.get('www-authenticate')]).toEqual([401, expect.stringContaining('Basic')])
-    },
-  )
+  test.each(strongInCi)('a read-only user sees records and no button that changes anything ($name)', async (kind) => {
+    const { url, put } = await start(kind)
+    await put('a', '{"value": "shown"}')
+    for (const [name, body] of Object.entries({
+      viewer: { rules: '%R~* +@read +info', password: 'x' },
+      default: { rules: 'off' },
+    })) {
+      const headers = { 'content-type': 'application/json' }
+      await fetch(`${url}/api/v1/users/${name}`, { method: 'PUT', headers, body: JSON.stringify(body) })
+    }
+    const { page, problems } = await openPage(browser, `${url}/#/keys/a`, {
+      login: ['viewer', 'x'],
+    })
+    await page.getByText('viewer (read-only)').waitFor()
+    await card(page, 'a').getByText('shown').waitFor()
+    await page.getByText('Where it is').waitFor()
+    await expectAccessible(page)
+    for (const name of ['New key', 'Edit', 'Delete']) expect(await button(page, name).count()).toBe(0)
+    for (const name of ['Now', 'Ring', 'Indexes', 'Storage', 'Changes']) {
+      await showView(page, name)
+      expect(await button(page, 'New index').count()).toBe(0)
+    }
+    await page.getByText('History is off').waitFor()
+    expect(await button(page, 'Switch on').count()).toBe(0)
+    expect(problems).toEqual([])
+  })
 
   test.each(strongInCi)(
     'another site reaches a node neither by its own name (DNS rebinding) nor by the address of the node ($name)',

@@ -255,8 +255,10 @@ test.each(['resp', 'http'] as const)('the load generator works over %s', async (
 test.skipIf(!hasChromium)('the admin page links to the TLS ports of the other nodes', async () => {
   const browser = await startBrowser()
   onTestFinished(() => browser.close())
-  const options = { ignoreHTTPSErrors: true, httpCredentials: { username: 'default', password } }
-  const { page } = await openPage(browser, `https://${relays[0]!.http.address}`, options)
+  const { page } = await openPage(browser, `https://${relays[0]!.http.address}`, {
+    ignoreHTTPSErrors: true,
+    login: ['default', password],
+  })
   await showView(page, 'Ring')
   await page.getByRole('region', { name: 'Nodes' }).getByRole('button', { expanded: false }).last().click()
   const link = await page.getByRole('link', { name: /^127\.0\.0\.1:/ }).getAttribute('href')

@@ -1,6 +1,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Ring, Update } from '../src/admin/live/update.js'
-import { urlOf } from './api.js'
+import { keepFollowing, streamLines } from './api/request.js'
+import { isHidden, useShared } from './shared-state.js'
 
 export interface LiveState extends Update {
   ring: Ring
@@ -11,6 +12,7 @@ export interface LiveState extends Update {
 const historyMs = 120_000
 /** The admin page reconnects if the node sends no status update within this time. */
 const idleTimeoutMs = 6000
+const dataField = 'data: '
 
 function withUpdate(before: LiveState | undefined, update: Update): LiveState {
   const { at, byKind, ring = before!.ring } = update
@@ -20,38 +22,28 @@ function withUpdate(before: LiveState | undefined, update: Update): LiveState {
   return { ...update, ring, history }
 }
 
-/**
- * Subscribes to the node's stream of status updates, and returns the latest state. While the browser tab is hidden, the
- * stream is closed, so that it causes no load.
- */
+/** Subscribes to the node's server-sent status updates, and returns the latest state. */
 export function useLive(): { live: LiveState | undefined; isDisconnected: boolean } {
   const [live, setLive] = useState<LiveState>()
   const [isDisconnected, setDisconnected] = useState(false)
+  const isTabHidden = useShared(isHidden)
   useEffect(() => {
-    let events: EventSource | undefined
-    let timer: number | undefined
-    const resetIdleTimer = () => {
-      clearTimeout(timer)
-      timer = window.setTimeout(() => {
-        setDisconnected(true)
-        connect()
-      }, idleTimeoutMs)
-    }
-    const connect = () => {
-      events?.close()
-      clearTimeout(timer)
-      if (document.hidden) return
-      events = new EventSource(urlOf('page/events'))
-      events.onerror = () => setDisconnected(true)
-      events.onmessage = ({ data }) => {
-        setLive((before) => withUpdate(before, JSON.parse(data)))
-        setDisconnected(false)
-        resetIdleTimer()
+    if (isTabHidden) return
+    const closing = new AbortController()
+    async function follow(): Promise<void> {
+      const idle = new AbortController()
+      let timer = setTimeout(() => idle.abort(), idleTimeoutMs)
+      for await (const lines of streamLines('page/events', AbortSignal.any([closing.signal, idle.signal]))) {
+        clearTimeout(timer)
+        timer = setTimeout(() => idle.abort(), idleTimeoutMs)
+        for (const line of lines.filter((each) => each.startsWith(dataField))) {
+          setLive((before) => withUpdate(before, JSON.parse(line.slice(dataField.length))))
+          setDisconnected(false)
+        }
       }
-      resetIdleTimer()
     }
-    connect()
-    document.addEventListener('visibilitychange', connect)
-  }, [])
+    void keepFollowing(closing.signal, follow, () => setDisconnected(true))
+    return () => closing.abort()
+  }, [isTabHidden])
   return { live, isDisconnected }
 }

@@ -1,21 +1,27 @@
-import { useEffect, useState } from 'preact/hooks'
-import { bytesText, clockText, durationText } from '../../src/number-text.js'
-import { type Change, followChanges, readHistory, switchHistory } from '../api.js'
+import type { HistoryStatus } from '@caskade/engine'
+import { useState } from 'preact/hooks'
+import { bytesText, durationText } from '../../src/number-text.js'
+import { readHistory, switchHistory } from '../api/history.js'
 import type { LiveState } from '../live.js'
-import { usePermission } from '../login.js'
+import { useLogin } from '../login/permissions.js'
 import { Card, ErrorNotice, Tiles } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
-import { KeyText } from '../parts/visible-text.js'
-import { linkTo } from '../route.js'
+import { useKept } from '../shared-state.js'
 import { useRequest } from '../use-request.js'
+import { ChangeList } from './change-list.js'
 
-const shownMax = 50
+const mergeHint =
+  ' A row of a multi-master key shows its state shortly after a write, so quick writes may merge into one row, and a state may repeat.'
 
 export function ChangesView({ live }: { live: LiveState }) {
-  const maySwitch = usePermission('maySwitchHistory')
+  const maySwitch = useLogin().maySwitchHistory
   const [toggleCount, setToggleCount] = useState(0)
-  const { value: history, error } = useRequest(readHistory, [Math.floor(live.at / 2000), toggleCount])
-  const switchTo = (isOn: boolean) => () => switchHistory(isOn).then(() => setToggleCount(toggleCount + 1))
+  const { value: history, error } = useRequest(
+    readHistory,
+    [Math.floor(live.at / 2000), toggleCount],
+    useKept<HistoryStatus | undefined>('history', undefined),
+  )
+  const reload = () => setToggleCount((count) => count + 1)
   if (history === undefined) return <ErrorNotice text={error} />
   if (!history.isOn)
     return (
@@ -25,15 +31,15 @@ export function ChangesView({ live }: { live: LiveState }) {
             <ConfirmButton
               label="Switch on"
               variant="primary"
-              question="Switch the history on?"
+              title="Switch the history on"
               consequence="Each write is then stored twice, for a day and in up to 4 GiB on each node. Earlier releases cannot open the data any more."
-              action={switchTo(true)}
+              action={() => switchHistory(true)}
+              onDone={reload}
             />
           )}
         </div>
       </Card>
     )
-  const multiMaster = history.multiMaster !== undefined
   return (
     <>
       <Tiles
@@ -44,71 +50,21 @@ export function ChangesView({ live }: { live: LiveState }) {
       />
       <Card
         title="Changes"
-        hint={`Writes ${multiMaster ? '' : 'to strong buckets '}from now on. The newest come first. Under load, some are left out.`}
+        hint={`The writes since you opened this list, newest first.${history.multiMaster ? mergeHint : ''}`}
         actions={
           maySwitch && (
             <ConfirmButton
               label="Switch off"
-              question="Switch the history off?"
+              title="Switch the history off"
               consequence="It is removed, and all its readers get an error."
-              action={switchTo(false)}
+              action={() => switchHistory(false)}
+              onDone={reload}
             />
           )
         }
       >
-        <NewChanges multiMaster={multiMaster} />
+        <ChangeList />
       </Card>
-    </>
-  )
-}
-
-function NewChanges({ multiMaster }: { multiMaster: boolean }) {
-  const [prefix, setPrefix] = useState('')
-  const [isPaused, setPaused] = useState(false)
-  const [changes, setChanges] = useState<Change[]>([])
-  const [status, setStatus] = useState('')
-  useEffect(() => setChanges([]), [prefix])
-  useEffect(() => {
-    if (isPaused) return
-    const controller = new AbortController()
-    const add = (more: Change[]) => setChanges((before) => [...more.toReversed(), ...before].slice(0, shownMax))
-    void followChanges(prefix, multiMaster, shownMax, controller.signal, add, setStatus)
-    return () => controller.abort()
-  }, [prefix, multiMaster, isPaused])
-  return (
-    <>
-      <div class="row">
-        <input
-          type="search"
-          aria-label="Prefix"
-          placeholder="The start of a key"
-          autocapitalize="off"
-          spellcheck={false}
-          value={prefix}
-          onInput={({ currentTarget }) => setPrefix(currentTarget.value)}
-        />
-        <button type="button" onClick={() => setPaused(!isPaused)}>
-          {isPaused ? 'Go on' : 'Pause'}
-        </button>
-      </div>
-      <p class="hint" role="status">
-        {isPaused ? 'Paused.' : status}
-      </p>
-      <ol class="divided">
-        {changes.map(({ cursor, type, key, value, siblingCount }) => (
-          <li key={cursor} class="row">
-            <span class="hint">{clockText(Number.parseInt(cursor, 10))}</span>
-            <span class={type === 'put' ? 'badge' : 'badge warning'}>{type}</span>
-            {key !== undefined && (
-              <a href={linkTo('keys', key)}>
-                <KeyText of={key} />
-              </a>
-            )}
-            {value !== undefined && <code>{value}</code>}
-            {siblingCount !== undefined && <span class="badge warning">{siblingCount} siblings</span>}
-          </li>
-        ))}
-      </ol>
     </>
   )
 }

@@ -1,5 +1,6 @@
 import { Glob } from '../../src/redis/glob.js'
-import { bytesOf, listKeys } from '../api.js'
+import { bytesOf } from '../api/key-encoding.js'
+import { listKeys } from '../api/record-reads.js'
 
 /** Start of a result page: list the keys after `cursor`, then skip the first `skip` of them. */
 export interface SearchPosition {

@@ -1,11 +1,11 @@
 import './keys.css'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { keyText, type RankedKey } from '../../src/admin/live/update.js'
+import type { RankedKey } from '../../src/admin/live/update.js'
 import { bytesText, countText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
-import { usePermission } from '../login.js'
+import { useLogin } from '../login/permissions.js'
 import { Bar, Card } from '../parts/card.js'
-import { KeyText, visibleText } from '../parts/visible-text.js'
+import { KeyText } from '../parts/visible-text.js'
 import { linkTo, useRoute } from '../route.js'
 import { KeyList } from './key-list.js'
 import { RecordCard } from './record-card.js'
@@ -13,7 +13,7 @@ import { RecordForm } from './record-form.js'
 
 export function KeysView({ live }: { live: LiveState }) {
   const { key } = useRoute()
-  const mayWrite = usePermission('mayWrite')
+  const { mayWrite } = useLogin()
   const [isAdding, setAdding] = useState(false)
   const [lastAction, setLastAction] = useState({ count: 0, key, message: '' })
   const detail = useRef<HTMLDivElement>(null)
@@ -26,6 +26,10 @@ export function KeysView({ live }: { live: LiveState }) {
     setAdding(false)
     if (key !== undefined || lastAction.count > 0) detail.current!.focus()
   }, [key, lastAction])
+  // The message is dropped at another key, because it may be untrue by the time the user returns.
+  useLayoutEffect(() => {
+    if (key !== lastAction.key && lastAction.message) setLastAction({ ...lastAction, message: '' })
+  }, [key])
   return (
     <>
       <div class="columns wide-second">
@@ -49,10 +53,7 @@ export function KeysView({ live }: { live: LiveState }) {
           </div>
           {isAdding ? (
             <Card title="New key">
-              <RecordForm
-                onSaved={(saved) => finish(`Saved ${visibleText(keyText(saved))}.`, saved)}
-                onCancel={() => finish('')}
-              />
+              <RecordForm now={live.at} onSaved={finish} onCancel={() => finish('')} />
             </Card>
           ) : key === undefined ? (
             <p class="card empty">

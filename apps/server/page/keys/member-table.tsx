@@ -2,8 +2,9 @@ import type { MemberPage, MemberPreview } from '@caskade/engine/internal'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { countOf, countText } from '../../src/number-text.js'
-import { readMembers } from '../api.js'
+import { readMembers } from '../api/record-reads.js'
 import { ErrorNotice } from '../parts/card.js'
+import { Pager } from '../parts/pager.js'
 import { useRequest } from '../use-request.js'
 import { MemberText } from './member-text.js'
 
@@ -37,11 +38,25 @@ const columns: Record<MemberPage['type'], Record<string, Cell>> = {
   stream: { ID: ({ id }) => id, Fields: fieldsCell },
 }
 
-function rangeText({ offset, members, size }: MemberPage): string {
+interface PageRequest {
+  cursor?: string
+  /** The position at which the page begins, or with `isBack` ends, as counted from the pages before. */
+  from: number
+  isBack?: boolean
+}
+
+/** Returns the position of the page's first member. The node does not know it for sets and large hashes. */
+function offsetOf({ offset, previous, next, members: { length }, size }: MemberPage, request: PageRequest): number {
+  if (offset !== undefined || previous === undefined) return offset ?? 0
+  const counted = request.isBack ? request.from - length : request.from
+  return next === undefined ? size - length : Math.max(0, Math.min(counted, size - length))
+}
+
+function rangeText({ offset, members, size }: MemberPage, first: number): string {
   const total = countOf(size, 'member')
   if (members.length === size) return total
-  if (offset === undefined) return `${members.length} of ${total}, unordered`
-  return `${countText(offset + 1)}–${countText(offset + members.length)} of ${total}`
+  const order = offset === undefined ? ', unordered' : ''
+  return `${countText(first + 1)}–${countText(first + members.length)} of ${total}${order}`
 }
 
 function Rows({ page }: { page: MemberPage }) {
@@ -83,10 +98,15 @@ interface MemberTableProps {
 
 /** The members of a collection, one page at a time. */
 export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps) {
-  // The cursor is wrapped in an object, so that setting the same cursor again repeats the request.
-  const [pageRequest, setPageRequest] = useState<{ cursor?: string }>({})
-  const { value: page, error } = useRequest(() => readMembers(recordKey, pageRequest.cursor), [recordKey, pageRequest])
-  const goToPage = (cursor: string | undefined) => setPageRequest({ cursor })
+  const [pageRequest, setPageRequest] = useState<PageRequest>({ from: 0 })
+  const {
+    value: page,
+    error,
+    isPending,
+  } = useRequest(async () => {
+    const read = await readMembers(recordKey, pageRequest.cursor)
+    return read && { ...read, first: offsetOf(read, pageRequest) }
+  }, [recordKey, pageRequest])
   useEffect(() => {
     if (page !== undefined && pageRequest.cursor !== undefined) onPageChange()
   }, [page])
@@ -99,7 +119,7 @@ export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps)
         <ErrorNotice text={error} />
         <div class="row spread">
           <p class="hint">{countOf(size, 'member')}</p>
-          <button type="button" onClick={() => goToPage(pageRequest.cursor)}>
+          <button type="button" onClick={() => setPageRequest({ ...pageRequest })}>
             Try again
           </button>
         </div>
@@ -107,25 +127,17 @@ export function MemberTable({ recordKey, size, onPageChange }: MemberTableProps)
     )
   if (page === undefined) return null
   if (page === null) return <p class="empty">This key no longer holds a collection.</p>
+  const { previous, next, first, members } = page
   return (
     <>
       {page.restarted && <p class="notice warning">The collection has changed, so this is its first page again.</p>}
       {rows}
-      <div class="row spread">
-        <p class="hint" role="status">
-          {rangeText(page)}
-        </p>
-        {page.members.length < page.size && (
-          <span class="row">
-            <button type="button" disabled={page.previous === undefined} onClick={() => goToPage(page.previous)}>
-              Previous
-            </button>
-            <button type="button" disabled={page.next === undefined} onClick={() => goToPage(page.next)}>
-              Next
-            </button>
-          </span>
-        )}
-      </div>
+      <Pager
+        status={rangeText(page, first)}
+        isLoading={isPending}
+        onPrevious={previous ? () => setPageRequest({ cursor: previous, from: first, isBack: true }) : undefined}
+        onNext={next ? () => setPageRequest({ cursor: next, from: first + members.length }) : undefined}
+      />
     </>
   )
 }

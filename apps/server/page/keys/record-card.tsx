@@ -1,8 +1,10 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { durationText } from '../../src/number-text.js'
-import { deleteRecord, explainKey, readMembers, readRecord, type Sibling, writeRecord } from '../api.js'
-import { usePermission } from '../login.js'
+import { explainKey, readMembers, readRecord } from '../api/record-reads.js'
+import { deleteRecord, saveRecord } from '../api/record-writes.js'
+import type { Sibling } from '../api/value-encoding.js'
+import { useLogin } from '../login/permissions.js'
 import { Card, ErrorNotice, PropertyList } from '../parts/card.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { KeyReplicas } from '../parts/key-replicas.js'
@@ -27,7 +29,7 @@ interface RecordCardProps {
 const expiryText = (leftMs: number) => (leftMs > 0 ? `in ${durationText(leftMs)}` : 'it has expired')
 
 export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
-  const mayWrite = usePermission('mayWrite')
+  const { mayWrite } = useLogin()
   const [isEditing, setEditing] = useState(false)
   // Counts how often the user has paged through a collection's members. Each time, the record is read again, since the
   // key may have changed or expired.
@@ -39,20 +41,18 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
   const collection = error === undefined ? record?.collection : firstPage
   const { value: explanation } = useRequest(() => explainKey(key), [key, now])
   const title = keyText(key)
-  const name = visibleText(title)
   if (record && isEditing)
     return (
       <Card title={title}>
-        {record.siblings && <Siblings siblings={record.siblings} now={now} />}
         <RecordForm
           existing={{ ...record, key }}
-          onSaved={() => onDone(`Saved ${name}.`)}
+          now={now}
+          onSaved={(outcome) => onDone(outcome)}
           onCancel={() => onDone('')}
         />
       </Card>
     )
-  const keep = (sibling: Sibling) =>
-    writeRecord(key, sibling, { expected: record!, expiresAt: sibling.expiresAt }).then(() => onDone(`Saved ${name}.`))
+  const keep = (sibling: Sibling) => saveRecord(key, sibling, record!, { expiresAt: sibling.expiresAt })
   const actions = (
     <>
       {record && mayWrite && !record.collection && (
@@ -66,9 +66,10 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       {record && mayWrite && (
         <ConfirmButton
           label="Delete"
-          question={`Delete ${name}?`}
+          title={`Delete ${visibleText(title)}`}
           consequence="It is removed from all nodes. This cannot be undone."
-          action={() => deleteRecord(key, record).then(() => onDone(`Deleted ${name}.`))}
+          action={() => deleteRecord(key, record)}
+          onDone={onDone}
         />
       )}
     </>
@@ -88,7 +89,7 @@ export function RecordCard({ recordKey: key, now, onDone }: RecordCardProps) {
       {record && (
         <>
           {record.collection ? null : record.siblings ? (
-            <Siblings siblings={record.siblings} now={now} keep={mayWrite ? keep : undefined} />
+            <Siblings siblings={record.siblings} now={now} keep={mayWrite ? keep : undefined} onKept={onDone} />
           ) : (
             <JsonTree text={record.text} />
           )}

@@ -1,5 +1,5 @@
 import { durationText } from '../../src/number-text.js'
-import type { Sibling } from '../api.js'
+import type { Sibling } from '../api/value-encoding.js'
 import { ConfirmButton } from '../parts/confirm-button.js'
 import { JsonTree } from './json-tree.js'
 
@@ -8,11 +8,12 @@ interface SiblingsProps {
   /** Current time on the node's clock, in milliseconds since the epoch. */
   now: number
   /** Replaces all siblings with the given one. Without this callback, the siblings are read-only. */
-  keep?: (sibling: Sibling) => Promise<unknown>
+  keep?: (sibling: Sibling) => Promise<string>
+  onKept?: (outcome: string) => void
 }
 
 /** Shows a key's siblings: the values that were written concurrently. */
-export function Siblings({ siblings, now, keep }: SiblingsProps) {
+export function Siblings({ siblings, now, keep, onKept }: SiblingsProps) {
   return (
     <>
       <p class="notice">
@@ -28,9 +29,10 @@ export function Siblings({ siblings, now, keep }: SiblingsProps) {
             {keep && (
               <ConfirmButton
                 label={`Keep only sibling ${i + 1}`}
-                question={`Keep only sibling ${i + 1}?`}
+                title={`Keep only sibling ${i + 1}`}
                 consequence="The other values that are shown here are removed."
                 action={() => keep(sibling)}
+                onDone={onKept}
               />
             )}
           </div>

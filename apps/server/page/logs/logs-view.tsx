@@ -12,19 +12,27 @@ export function LogsView({ live }: { live: LiveState }) {
     >
       {live.warnings.length === 0 && <p class="empty">There are no warnings.</p>}
       <ol class="divided">
-        {live.warnings.map(({ node, at, times, isError, text, advice, details }) => (
+        {live.warnings.map(({ node, at, times, isError, isOver, text, advice, details }) => (
           <li key={`${node} ${text}`} class="stack tight">
             <div class="row hint">
-              <span class={isError ? 'badge bad' : 'badge warning'}>{isError ? 'error' : 'warning'}</span>
+              {isOver ? (
+                <span class="badge good">over</span>
+              ) : (
+                <span class={isError ? 'badge bad' : 'badge warning'}>{isError ? 'error' : 'warning'}</span>
+              )}
               <NodeName node={node} />
               <span>
                 {durationText(live.at - at)} ago{times > 1 && `, ${countText(times)} times`}
               </span>
             </div>
             <h3>{text}</h3>
-            <p>
-              <b>What to do:</b> {advice}
-            </p>
+            {isOver ? (
+              <p class="hint">This has ended, so its advice no longer applies.</p>
+            ) : (
+              <p>
+                <b>What to do:</b> {advice}
+              </p>
+            )}
             <details>
               <summary class="hint">Details</summary>
               <code>

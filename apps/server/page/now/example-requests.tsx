@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
-import { readRecord, writeRecord } from '../api.js'
+import { readRecord } from '../api/record-reads.js'
+import { overwriteRecord, saveRecord } from '../api/record-writes.js'
 
 const users = 40
 const pauseMs = 15
@@ -13,14 +14,16 @@ let sent = 0
 const userKey = (id: number) => encodeURIComponent(`example:user:${id}`)
 
 /**
- * Sends the demo's example request with this sequence number. The first requests write each example user's record, only
- * once, so that a visitor's edits are not overwritten. Later requests read those records with a skewed distribution, or
+ * Sends the demo's example request with this sequence number. The first requests write each example user's record if it
+ * is missing, so that a visitor's edits are not overwritten. Later requests read those records with a skewed distribution, or
  * update a visit counter.
  */
-function request(number: number): Promise<unknown> {
+async function request(number: number): Promise<unknown> {
   const user = { id: number, settings: { theme: 'dark', languages: ['en', 'de'] } }
-  if (number <= users) return writeRecord(userKey(number), { type: 'json', text: JSON.stringify(user) }, {})
-  if (number % 4 === 0) return writeRecord('example%3Avisits', { type: 'json', text: String(number) }, {})
+  const key = userKey(number)
+  if (number <= users)
+    return (await readRecord(key)) ?? saveRecord(key, { type: 'json', text: JSON.stringify(user) }, { version: 0 })
+  if (number % 4 === 0) return overwriteRecord('example%3Avisits', { type: 'json', text: String(number) })
   return readRecord(userKey(1 + Math.floor(users * Math.random() ** 3)))
 }
 

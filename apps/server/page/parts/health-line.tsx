@@ -1,3 +1,4 @@
+import { nodeNames } from '../../src/admin/node-names.js'
 import { clockText } from '../../src/number-text.js'
 import type { LiveState } from '../live.js'
 import { pageOf } from '../node-ports.js'
@@ -12,6 +13,7 @@ const titles = { good: 'Healthy', warning: 'At risk', bad: 'Requests fail or wai
 export function HealthLine({ live, isDisconnected }: { live: LiveState | undefined; isDisconnected: boolean }) {
   const level = isDisconnected ? 'bad' : live?.health.level
   const others = live?.nodes.filter((each) => each.node !== live.self && each.state === 'alive' && pageOf(each)) ?? []
+  const dead = live?.nodes.filter(({ state }) => state === 'dead').map(({ node }) => node) ?? []
   return (
     <section class={`notice health ${level ?? ''}`} aria-label="Health">
       <strong class="name" role="status">
@@ -31,6 +33,7 @@ export function HealthLine({ live, isDisconnected }: { live: LiveState | undefin
       ) : (
         <p>
           <VisibleText text={live?.health.sentences.join(' ') ?? ''} />
+          {dead.length > 0 && <span class="hint"> This page has no current figures or logs of {nodeNames(dead)}.</span>}
         </p>
       )}
       <span class="unseen" role="status">

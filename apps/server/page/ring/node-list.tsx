@@ -1,5 +1,5 @@
 import { bytesText, countOf, countText } from '../../src/number-text.js'
-import { killDemoNode } from '../api.js'
+import { killDemoNode } from '../api/node.js'
 import type { LiveState } from '../live.js'
 import { pageOf, portsOf } from '../node-ports.js'
 import { Bar, Card, PropertyList } from '../parts/card.js'
@@ -16,7 +16,7 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
   return (
     <Card title="Nodes">
       <ul class="divided">
-        {nodes.map(({ node, state, leads, holds, zone, perSecond, residentMemoryBytes, ...info }) => (
+        {nodes.map(({ node, state, leads, leaderless = 0, holds, zone, perSecond, residentMemoryBytes, ...info }) => (
           <li key={node}>
             <div class="row spread">
               <span class="row">
@@ -37,15 +37,16 @@ export function NodeList({ live: { nodes, ring, self, isDemo }, chosen, onChoose
               {node !== self && isDemo && state === 'alive' && (
                 <ConfirmButton
                   label={`Kill node ${node}`}
-                  question={`Kill node ${node}?`}
+                  title={`Kill node ${node}`}
                   consequence="Its process is killed at once, as in a crash. The demo starts it again after ten seconds."
                   action={() => killDemoNode(node)}
                 />
               )}
             </div>
-            <Bar part={leads} of={ring.owners.length} color={colorOf(node)} />
+            <Bar part={leads - leaderless} of={ring.owners.length} color={colorOf(node)} />
             <p class="hint">
-              Leads {countText(leads)} of its {countOf(holds, 'partition')}
+              {state === 'dead' ? 'Leads none' : `Leads ${countText(leads - leaderless)}`} of its{' '}
+              {countOf(holds, 'partition')}
               {perSecond !== undefined && ` · ${countText(perSecond)} operations/s`}
             </p>
             {chosen === node && (

@@ -17,10 +17,17 @@ interface RingProps {
   partition?: number
 }
 
-function captionOf({ node, state, leads, unfitReasons }: LiveNode, keyReplicas: number[] | undefined): string {
+function captionOf(
+  { node, state, leads, leaderless = 0, unfitReasons }: LiveNode,
+  keyReplicas: number[] | undefined,
+): string {
   if (state === 'dead') return 'is dead'
-  if (keyReplicas === undefined) return unfitReasons ? 'is unfit' : `leads ${countText(leads)}`
-  return keyReplicas[0] === node ? 'leads the key' : keyReplicas.includes(node) ? 'has a copy' : 'has no copy'
+  if (keyReplicas === undefined) return unfitReasons ? 'is unfit' : `leads ${countText(leads - leaderless)}`
+  return keyReplicas[0] === node && leads > leaderless
+    ? 'leads the key'
+    : keyReplicas.includes(node)
+      ? 'has a copy'
+      : 'has no copy'
 }
 
 export function RingPicture({
@@ -47,7 +54,7 @@ export function RingPicture({
           // biome-ignore lint/a11y/noStaticElementInteractions: the list of nodes has buttons that do the same
           <g
             key={node}
-            class={`node ${state} ${chosen === undefined || chosen === node ? '' : 'faded'}`}
+            class={`node ${state} ${each.leaderless === each.leads ? 'leaderless' : ''} ${chosen === undefined || chosen === node ? '' : 'faded'}`}
             style={{ '--node': colorOf(node) }}
             onClick={() => onChoose?.(node)}
           >

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { keyText } from '../../src/admin/live/update.js'
 import { countOf } from '../../src/number-text.js'
-import { explainKey } from '../api.js'
+import { explainKey } from '../api/record-reads.js'
 import type { LiveState } from '../live.js'
 import { Card, ErrorNotice } from '../parts/card.js'
 import { ClusterEvents } from '../parts/cluster-events.js'

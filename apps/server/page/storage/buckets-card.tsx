@@ -1,5 +1,5 @@
 import { bucketCells, bucketColumns, withDefaultBucket } from '../../src/admin/bucket-text.js'
-import { listBuckets } from '../api.js'
+import { listBuckets } from '../api/node.js'
 import { Card, ErrorNotice } from '../parts/card.js'
 import { VisibleText } from '../parts/visible-text.js'
 import { useRequest } from '../use-request.js'

@@ -282,7 +282,12 @@ export const ClusterResponse = Type.Object(
           maintenanceUntil: Type.Optional(
             Type.Integer({ description: 'When the maintenance of the node ends, in Unix milliseconds.' }),
           ),
-          leads: Type.Integer({ description: 'The number of partitions that the node leads.' }),
+          leads: Type.Integer({ description: 'The number of partitions whose appointed leader is this node.' }),
+          leaderless: Type.Optional(
+            Type.Integer({
+              description: 'How many of those it does not serve, because it is dead or lacks a majority. Absent if 0.',
+            }),
+          ),
           holds: Type.Integer({ description: 'The number of partitions of which the node has a replica.' }),
           partitionsBehind: Type.Optional(
             Type.Integer({

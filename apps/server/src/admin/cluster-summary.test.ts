@@ -56,7 +56,8 @@ describe('the cluster in words', () => {
       'two nodes are dead',
       { withoutLeader: 1024, withFewerCopies: 1024, fewestCopies: 1, nodes: nodes([2, 3]) },
       'All 1,024 partitions have no leader: requests for their keys wait. ' +
-        'All 1,024 partitions have fewer than 3 copies, some only 1, because nodes 2 and 3 are dead.',
+        'All 1,024 partitions have fewer than 3 copies, some only 1, because nodes 2 and 3 are dead. ' +
+        'The latest writes may be only on nodes 2 and 3, and are not lost while their data directories are intact: start them again.',
     ],
     [
       'three zones',

@@ -59,6 +59,8 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
           : ''
     messages.push(`${partitionsText(withFewerCopies)} have ${shortfall}${reason}.`)
   }
+  if (withoutLeader > 0 && dead.length > 0 && copiesWanted > 1 && 2 * fewestCopies <= copiesWanted)
+    messages.push(lostMajorityMessage(dead))
   const refusing = nodes.filter(({ state, refusesWrites }) => state === 'alive' && refusesWrites === true)
   for (const { node } of refusing)
     messages.push(`The disk of node ${node} refuses writes, so the replicas on that node fall behind.`)
@@ -84,6 +86,12 @@ export function clusterSummary(report: Omit<ClusterReport, 'summary'>): string[]
     ...futureTimeMessages(nodes),
     ...nodes.flatMap(warmupMessages),
   ]
+}
+
+function lostMajorityMessage(dead: readonly number[]): string {
+  const [has, them, directories] =
+    dead.length === 1 ? ['is', 'it', 'its data directory'] : ['are', 'them', 'their data directories']
+  return `The latest writes may be only on ${nodeNames(dead)}, and are not lost while ${directories} ${has} intact: start ${them} again.`
 }
 
 function copyingText({ copyingTo, pausedCopies = [] }: Omit<ClusterReport, 'summary'>): string {

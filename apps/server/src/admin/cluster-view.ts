@@ -128,6 +128,7 @@ export class ClusterView {
           ...(recopy && { recopy }),
           ...(maintenanceUntil > now && { maintenanceUntil }),
           leads,
+          ...(each.leaderless && { leaderless: each.leaderless }),
           holds,
           machine: host,
           zone,

@@ -23,11 +23,11 @@ import { compactionRoutes } from './admin/compaction-routes.js'
 import { giveUpRoute } from './admin/give-up-route.js'
 import { memberRoutes } from './admin/member-routes.js'
 import { nodeRoutes } from './admin/node-routes.js'
-import { isSwitchingUser, type PageOptions, pageRoutes } from './admin/page-routes.js'
+import { type PageOptions, pageRoutes } from './admin/page-routes.js'
 import { scrubRoutes } from './admin/scrub-routes.js'
 import { upgradeRoutes } from './admin/upgrade-routes.js'
 import { userRoutes } from './admin/user-routes.js'
-import { isPublic } from './auth/authorization.js'
+import { challengesFor, isPublic } from './auth/authorization.js'
 import type { Caller } from './auth/caller.js'
 import { Logins } from './auth/logins.js'
 import { routePermissionOf } from './auth/route-permissions.js'
@@ -153,10 +153,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     const { raw, headers, routeOptions } = request
     checks.checkAccess(raw, request.originalUrl, routeOf(request))
     if (isPublic(routeOptions.config, isLoopback(raw.socket.remoteAddress ?? ''), headers.authorization)) return null
-    const caller = logins.authenticateSync(raw) ?? (await logins.logIn(raw))
-    if (routeOf(request) === '/' && isSwitchingUser(request.url, caller.user.name))
-      throw new RequestError('CASKADE_UNAUTHORIZED', 'you have logged out: log in as another user')
-    return caller
+    return logins.authenticateSync(raw) ?? logins.logIn(raw)
   }
 
   app.addHook('onRequest', async (request, reply) => {
@@ -165,9 +162,7 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
     } catch (error) {
       const { code } = error as RequestError
       if (code === 'CASKADE_BAD_REQUEST') reply.header('connection', 'close')
-      // Send one header per scheme, because browsers read only the first scheme in a header.
-      if (code === 'CASKADE_UNAUTHORIZED')
-        reply.header('www-authenticate', ['Bearer realm="caskade"', 'Basic realm="caskade", charset="UTF-8"'])
+      if (code === 'CASKADE_UNAUTHORIZED') reply.header('www-authenticate', challengesFor(request.raw))
       throw error
     }
     if (request.is404) refuseRoute(request, reply)

@@ -23,11 +23,14 @@ const failedRequest = (code: string | undefined, level: Level, advice: string, p
 
 /** The events that the requests and connections of clients cause. */
 export const clientEvents: readonly EventRow[] = [
-  failedRequest(
-    'CASKADE_UNAVAILABLE',
-    'warn',
-    'The request had no effect, and the client can send it again. If nodes are dead, start them.',
-  ),
+  {
+    ...failedRequest(
+      'CASKADE_UNAVAILABLE',
+      'warn',
+      'The request had no effect, and the client can send it again. If nodes are dead, start them.',
+    ),
+    lastsWhile: 'any-down',
+  },
   failedRequest(
     'CASKADE_UNCERTAIN',
     'error',

@@ -8,7 +8,8 @@ const strangers = 'reference/membership.md#a-stranger-at-the-address-of-a-member
 const startPeer = {
   advice: 'Unless that node was removed or replaced, read its log, and start it with the same data directory.',
   page: deadMachine,
-}
+  lastsWhile: 'member-down',
+} as const
 const refusal = {
   level: 'warn',
   cause: 'reason',
@@ -41,6 +42,7 @@ export const clusterEvents: readonly EventRow[] = [
     cause: ({ brake, brakeNode }) => holdReasons[brake as HoldReason](brakeNode as number | undefined),
     advice: 'If that node is down, start it. "caskade status" names the reason, and the manual the action for it.',
     page: 'reference/membership.md#brakes',
+    lastsWhile: 'recopy-held',
   },
   { event: 'recopy-waiting', level: 'info', text: 'the partitions of {member} will be re-replicated in {inSeconds}' },
   {
@@ -60,6 +62,7 @@ export const clusterEvents: readonly EventRow[] = [
     level: 'warn',
     text: 'tombstones of multi-master buckets stay on disk while {member} is down',
     advice: 'They are collected once that node is back or removed.',
+    lastsWhile: 'member-down',
     page: deadMachine,
   },
   {
@@ -85,6 +88,7 @@ export const clusterEvents: readonly EventRow[] = [
     text: 'the link to {member} is broken, and {relay} relays its messages',
     advice: 'Check the firewall and the route between the two nodes.',
     page: 'runbooks/broken-link.md',
+    lastsWhile: 'link-broken',
   },
   { event: 'link-restored', level: 'info', text: 'the link to {member} works again' },
   {
@@ -93,6 +97,7 @@ export const clusterEvents: readonly EventRow[] = [
     text: 'this node is unfit to lead, and transfers its leadership: {reasons}',
     advice: 'Do not stop another node until this one has recovered. "caskade status" explains the reason.',
     page: 'runbooks/unfit-node.md',
+    lastsWhile: 'unfit',
   },
   { event: 'node-fit', level: 'info', text: 'this node is fit to lead again' },
   {
@@ -111,6 +116,7 @@ export const clusterEvents: readonly EventRow[] = [
   },
   {
     event: 'copies-paused',
+    lastsWhile: 'copies-paused',
     level: 'warn',
     text: 'copies of partitions to this node are paused: it has {freeBytes} free, and keeps {headroomBytes} for clients',
     advice: 'Free space or enlarge the disk, and the copies resume automatically.',

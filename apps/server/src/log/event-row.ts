@@ -2,6 +2,10 @@ export type Level = 'info' | 'warn' | 'error' | 'fatal'
 
 export type Fields = Readonly<Record<string, unknown>>
 
+/** A state of the cluster that a warning reports. `member` is the node that the line names. */
+export type Condition =
+  'member-down' | 'any-down' | 'recopy-held' | 'link-broken' | 'unfit' | 'disk-full' | 'copies-paused'
+
 /** A row of the table of events, from which the log, the admin page and the manual take their texts. */
 export interface EventRow {
   readonly event: string
@@ -17,6 +21,8 @@ export interface EventRow {
   readonly cause?: string | ((fields: Fields) => unknown)
   /** What to do. The admin page shows the events that have advice. */
   readonly advice?: string
+  /** The advice applies only while this holds. Afterwards, the admin page marks the warning as over. */
+  readonly lastsWhile?: Condition
   /** The page of the manual that has the details, relative to `docs/`. */
   readonly page?: string
   /**

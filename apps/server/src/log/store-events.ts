@@ -15,6 +15,7 @@ export const storeEvents: readonly EventRow[] = [
     text: 'the disk is nearly full, so new values are refused',
     cause: 'message',
     advice: freeSpace,
+    lastsWhile: 'disk-full',
     page: fullDisk,
   },
   {

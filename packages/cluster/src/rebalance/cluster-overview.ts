@@ -21,8 +21,10 @@ export interface MemberOverview extends Pick<Member, 'number' | 'host' | 'zone' 
   readonly unfitReasons?: readonly string[]
   /** Whether the member is still preloading its SSTables after startup. Absent if it has finished, or is dead. */
   readonly isWarming?: boolean
-  /** Number of partitions that the member leads. */
+  /** Number of partitions whose appointed leader is this member. */
   readonly leads: number
+  /** How many of those it does not serve, because it is dead or lacks a majority. Absent if it serves all. */
+  readonly leaderless?: number
   /**
    * Number of partitions of which the member has a replica. A dead member's replicas count, because it keeps them on
    * disk.
@@ -93,14 +95,16 @@ export function clusterOverview(
   const copyingTo = new Set<MemberNumber>()
   const copiesWanted = Math.max(...topology.target.map((owners) => owners.length))
   const livingOf = (nodes: readonly MemberNumber[]) => nodes.filter((node) => isAlive(liveness, node)).length
-  let [withoutLeader, withFewerCopies, fewestCopies] = [0, 0, copiesWanted]
+  const idleLeaders: MemberNumber[] = []
+  let [withFewerCopies, fewestCopies] = [0, copiesWanted]
   for (const [partition, claimed] of topology.claim.entries()) {
     const owners = last[partition]?.owners ?? claimed
     const hasCopy = pair !== undefined && !owners.includes(pair.copy) && isCopied(partition, pair.copy)
     const holders = hasCopy ? [...owners, pair.copy] : owners
     for (const holder of holders) held.set(holder, (held.get(holder) ?? 0) + 1)
     const configs = topology.rows[partition]
-    if (configs !== undefined && !hasLeader(configs, self, liveness, () => leads(partition))) withoutLeader++
+    if (configs !== undefined && !hasLeader(configs, self, liveness, () => leads(partition)))
+      idleLeaders.push(last[partition]!.leader)
     // A partition's multi-master records move separately from its strongly consistent records, and may reach a new
     // replica later.
     const isBehind = buckets.length > 0 && livingOf(claimed) < livingOf(holders)
@@ -112,6 +116,7 @@ export function clusterOverview(
     for (const member of copies === 0 ? [] : topology.target[partition]!)
       if (!complete.includes(member) && isAlive(liveness, member)) copyingTo.add(member)
   }
+  const leaderless = countLeaders(idleLeaders)
   const members = topology.members
     .filter(({ state }) => state !== 'removed')
     .map(({ number, host, zone, address, state }) => ({
@@ -124,6 +129,7 @@ export function clusterOverview(
       ...unfitReasonsOf(liveness, number),
       ...(isAlive(liveness, number) && liveness.fitness?.isWarming(number) && { isWarming: true }),
       leads: leaders.get(number) ?? 0,
+      ...(leaderless.has(number) && { leaderless: leaderless.get(number)! }),
       holds: held.get(number) ?? 0,
     }))
   const dead = members.filter(({ deadForMs }) => deadForMs !== undefined).map(({ number }) => number)
@@ -132,7 +138,7 @@ export function clusterOverview(
     self,
     members,
     partitions: topology.partitions,
-    withoutLeader,
+    withoutLeader: idleLeaders.length,
     replicas: topology.settings.replicas,
     voters: topology.etcd === undefined ? topology.voters : [],
     copiesWanted,

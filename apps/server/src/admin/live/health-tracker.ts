@@ -16,7 +16,7 @@ const changesMax = 20
 /** Summarises the cluster's health for the admin page, and keeps a list of the changes seen while the page was open. */
 export class HealthTracker {
   #changes: Change[] = []
-  #before: { nodes: LiveNode[]; level: Health['level'] } | undefined
+  #before: { nodes: LiveNode[]; level: Health['level']; hasLeaders: boolean } | undefined
   /** Number of partitions that each node led when it last responded. */
   readonly #partitionsLed = new Map<number, number>()
 
@@ -25,7 +25,9 @@ export class HealthTracker {
     const addChange = (level: Change['level'], text: string) => {
       if (text !== this.#changes[0]?.text) this.#changes = [{ at, level, text }, ...this.#changes].slice(0, changesMax)
     }
-    const before = this.#before ?? { nodes: report.nodes, level: health.level }
+    const hasLeaders = report.withoutLeader === 0
+    const now = { nodes: report.nodes, level: health.level, hasLeaders }
+    const before = this.#before ?? now
     for (const current of report.nodes) {
       const { node, state } = current
       const previous = before.nodes.find((each) => each.node === node)
@@ -33,12 +35,16 @@ export class HealthTracker {
       else if (previous.state !== state && state === 'dead') addChange('bad', `Node ${node} has stopped answering.`)
       else if (previous.state !== state) addChange('good', `Node ${node} is back.`)
       const partitionsLed = this.#partitionsLed.get(node) ?? 0
-      if (isReplaced(current) && previous !== undefined && !isReplaced(previous) && partitionsLed > 0)
+      // Its successors may be dead too, so this waits until every partition has a leader.
+      if (hasLeaders && isReplaced(current) && partitionsLed > 0) {
         addChange('warning', `Other nodes now lead the ${countOf(partitionsLed, 'partition')} of node ${node}.`)
-      if (current.storage !== undefined) this.#partitionsLed.set(node, current.leads)
+        this.#partitionsLed.delete(node)
+      }
+      if (state === 'alive' && current.isSilent !== true) this.#partitionsLed.set(node, current.leads)
     }
+    if (before.hasLeaders && !hasLeaders) addChange('bad', 'Partitions have lost their leader.')
     if (health.level === 'good' && before.level !== 'good') addChange('good', health.sentences[0]!)
-    this.#before = { nodes: report.nodes, level: health.level }
+    this.#before = now
     return { health, changes: this.#changes }
   }
 
@@ -50,13 +56,9 @@ export class HealthTracker {
     const refusing = nodes.flatMap(({ node, storage }) =>
       storage?.writesRefused === undefined ? [] : [`Node ${node} refuses writes: ${storage.writesRefused}.`],
     )
-    const dead = nodes.flatMap(({ node, deadSince, leads }) => {
-      if (deadSince === undefined) return []
-      const since = `Node ${node} has been dead for ${durationText(at - deadSince)}`
-      const moved = (this.#partitionsLed.get(node) ?? 0) - leads
-      if (moved <= 0) return [`${since}${leads === 0 ? '; other nodes lead its partitions' : ''}.`]
-      return [`${since}; ${countOf(moved, 'partition')} ${moved === 1 ? 'has a new leader' : 'have new leaders'}.`]
-    })
+    const dead = nodes.flatMap(({ node, deadSince }) =>
+      deadSince === undefined ? [] : [`Node ${node} has been dead for ${durationText(at - deadSince)}.`],
+    )
     // A node has no statistics yet when they are first requested, so warn about missing statistics only if they were
     // also missing from the previous update.
     const silent = nodes

@@ -106,13 +106,14 @@ test('the death and the return of a node are told once', () => {
   next({ ...dead, leads: 0 })
   expect(next({ ...dead, leads: 0 }).health).toEqual({
     level: 'warning',
-    sentences: ['Node 3 has been dead for 40 s; 341 partitions have new leaders.', 'Summary.'],
+    sentences: ['Node 3 has been dead for 40 s.', 'Summary.'],
   })
   expect(next({}).health.sentences[0]).toBe('Node 3 sends no statistics: it is starting, or very busy.')
   expect(next({ storage: {} as Storage }).changes.map(({ text }) => text)).toEqual([
     'Summary.',
     'Node 3 is back.',
     'Other nodes now lead the 341 partitions of node 3.',
+    'Partitions have lost their leader.',
     'Node 3 has stopped answering.',
   ])
   expect(next({ storage: { writesRefused: 'the disk is full' } as Storage }).health).toEqual({

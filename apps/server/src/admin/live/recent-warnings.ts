@@ -26,7 +26,8 @@ export class RecentWarnings {
     const isError = level === 'error' || level === 'fatal'
     const at = Date.parse(time)
     this.#warnings.delete(text)
-    this.#warnings.set(text, { at, times, isError, text, advice: advice ?? commonAdvice.report, details })
+    const state = { lastsWhile: row?.lastsWhile, member: typeof fields.member === 'number' ? fields.member : undefined }
+    this.#warnings.set(text, { at, times, isError, text, advice: advice ?? commonAdvice.report, details, ...state })
     if (this.#warnings.size > warningsMax) this.#warnings.delete(this.#warnings.keys().next().value!)
   }
 

@@ -1,5 +1,6 @@
 import { buildRing, type Topology } from '@caskade/cluster/internal'
 import { kindNames } from '../../routing/request/operation-kinds.js'
+import { isOver } from './ended-warnings.js'
 import { HealthTracker } from './health-tracker.js'
 import { topKeys } from './hot-keys.js'
 import type { LiveSources } from './live-view.js'
@@ -61,7 +62,9 @@ export class UpdateBuilder {
       hotKeys: combined(all, 'hotKeys', (a, b) => a + b),
       bigKeys: combined(all, 'bigKeys', Math.max),
       warnings: [...this.#lastSamples]
-        .flatMap(([node, { warnings }]) => warnings.map((warning) => ({ ...warning, node })))
+        .flatMap(([node, { warnings }]) =>
+          warnings.map((warning) => ({ ...warning, node, isOver: isOver(warning, node, { ...report, nodes }) })),
+        )
         .sort((a, b) => b.at - a.at)
         .slice(0, warningsMax),
       ring: this.#ring,

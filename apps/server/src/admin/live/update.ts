@@ -1,6 +1,7 @@
 // The update that the admin page and `caskade status --watch` receive every second. The page imports this file, so it
 // must not use Node APIs. Times are in milliseconds since the epoch. Keys are percent-encoded, because they can contain
 // any bytes.
+import type { Condition } from '../../log/event-row.js'
 import type { ClusterReport } from '../cluster-schema.js'
 
 export interface Update {
@@ -19,7 +20,8 @@ export interface Update {
   bigKeys: RankedKey[]
   /** Recent changes in membership and health, newest first. */
   changes: Change[]
-  warnings: (Warning & { node: number })[]
+  /** `isOver` marks a warning whose condition no longer holds. */
+  warnings: (Warning & { node: number; isOver: boolean })[]
   /**
    * Continuous backup status, as reported by `caskade backup run`. Times are in milliseconds since the epoch, or 0
    * until reported.
@@ -46,6 +48,9 @@ export interface PageLogin {
   mayLook: boolean
   mayWrite: boolean
   maySwitchHistory: boolean
+  mayCreateIndex: boolean
+  /** The prefixes under which the user may list keys. The empty one stands for all keys. */
+  prefixes: string[]
 }
 
 export interface Health {
@@ -112,6 +117,9 @@ export interface Warning {
   isError: boolean
   text: string
   advice: string
+  lastsWhile?: Condition | undefined
+  /** The number of the node that the text names. */
+  member?: number | undefined
   /** The event name and fields of the log line, truncated. */
   details: string
 }

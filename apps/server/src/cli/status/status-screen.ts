@@ -101,10 +101,10 @@ function nodeLines({ nodes }: Update): Line[] {
       'HTTP',
     ],
     [2, 9],
-    nodes.map(({ node, state, leads, holds, perSecond, residentMemoryBytes, storage, zone, http }) => [
+    nodes.map(({ node, state, leads, leaderless = 0, holds, perSecond, residentMemoryBytes, storage, zone, http }) => [
       String(node),
       state,
-      ...[leads, holds, perSecond].map((count) => textOrDash(count, countText)),
+      ...[leads - leaderless, holds, perSecond].map((count) => textOrDash(count, countText)),
       ...[
         storage && residentMemoryBytes,
         storage?.diskBytes,

@@ -136,7 +136,7 @@ function clusterText(report: ClusterReport): string {
       : `dead since ${new Date(each.deadSince).toLocaleTimeString('en-GB')}`,
     each.resp ?? '-',
     each.http ?? '-',
-    countText(each.leads),
+    countText(each.leads - (each.leaderless ?? 0)),
     countText(each.holds),
     each.state === 'dead' || each.residentMemoryBytes === undefined ? '-' : bytesText(each.residentMemoryBytes),
   ])

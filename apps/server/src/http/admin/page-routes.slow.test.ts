@@ -44,9 +44,15 @@ test.each(strongInCi)(
   },
 )
 
-test.each(strongInCi)('the page and its events need the password ($name)', async (bucketKind) => {
+test.each(strongInCi)('all but the files of the page need the password ($name)', async (bucketKind) => {
   const { url } = await testNode({ ...configOf(bucketKind), password: 'secret' })
-  for (const path of [...files, '/page/events']) expect((await fetch(url + path)).status).toBe(401)
+  for (const path of files) expect((await fetch(url + path)).status).toBe(200)
+  for (const path of ['/page/user', '/page/events', '/page/other.js']) {
+    const { status, headers } = await fetch(url + path)
+    expect([status, headers.get('www-authenticate')]).toEqual([401, expect.stringContaining('Basic')])
+  }
+  const { status, headers } = await fetch(`${url}/page/user`, { headers: { 'x-requested-with': 'XMLHttpRequest' } })
+  expect([status, headers.get('www-authenticate')]).toEqual([401, 'Bearer realm="caskade"'])
 })
 
 test.each(strongInCi)(

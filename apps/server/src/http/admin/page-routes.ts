@@ -1,11 +1,15 @@
+import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import type { FastifyPluginAsync } from 'fastify'
 import { type LiveView, viewersMax } from '../../admin/live/live-view.js'
 import type { PageLogin } from '../../admin/live/update.js'
 import { installedAsset } from '../../installed-files.js'
 import { RequestError } from '../../keyspace/request-error.js'
-import { readsAllKeys } from '../../redis/acl-checks.js'
+import { keysUnder, readsAllKeys } from '../../redis/acl-checks.js'
+import { literalStart } from '../../redis/glob.js'
+import { readKeyRule } from '../../redis/users/rules.js'
 import type { Users } from '../../redis/users/users.js'
+import type { Caller } from '../auth/caller.js'
 import { eventsType } from '../event-source.js'
 
 export interface PageOptions {
@@ -48,20 +52,22 @@ const headers = {
   'cache-control': 'no-store',
 }
 
-/**
- * Whether the URL asks to switch away from the user `name`. A browser prompts for new credentials only when its current
- * ones are rejected, so the page links to `/?not=NAME`, which rejects that user.
- */
-export const isSwitchingUser = (url: string, name: string): boolean =>
-  new URLSearchParams(url.slice(url.indexOf('?') + 1)).get('not') === name
+/** Returns the literal beginnings of the user's key patterns under which it may list keys, the shortest first. */
+function listablePrefixes(caller: Caller): string[] {
+  const rules = caller.user.stored.selectors.flatMap(({ keys }) => keys)
+  const starts = rules.map((rule) => literalStart(Buffer.from(readKeyRule(rule).pattern, 'latin1')).start)
+  const allowed = starts.filter((start) => isUtf8(start) && caller.may('caskade.scan', [keysUnder(start)]))
+  return [...new Set(allowed.map((start) => Buffer.from(start).toString()))].sort((a, b) => a.length - b.length)
+}
 
 /**
  * Registers the admin page at `/`, and its assets and endpoints under `/page/`. These paths are not part of the API.
+ * The files hold no data, and need no login, because they show the login form.
  */
 export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyPluginAsync {
   return async (app) => {
     for (const [path, name, type] of files)
-      app.get(path, async (request, reply) => {
+      app.get(path, { config: { isPageFile: true } }, async (request, reply) => {
         const acceptsGzip = /\bgzip\b(?!; ?q=0(\.0*)?(,|$))/.test(request.headers['accept-encoding'] ?? '')
         const bytes = readPageFile(acceptsGzip ? `${name}.gz` : name)
         if (acceptsGzip) reply.header('content-encoding', 'gzip')
@@ -77,6 +83,8 @@ export function pageRoutes({ live, users, killDemoNode }: PageOptions): FastifyP
           caller!.may('set') &&
           caller!.user.stored.selectors.some(({ keys }) => keys.some((rule) => !rule.startsWith('%R~'))),
         maySwitchHistory: caller!.may('caskade.history|on') || caller!.may('caskade.history|off'),
+        mayCreateIndex: caller!.may('caskade.index|create'),
+        prefixes: listablePrefixes(caller!),
       }
       return reply.headers(headers).type('application/json').send(JSON.stringify(login))
     })

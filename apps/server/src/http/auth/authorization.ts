@@ -77,6 +77,17 @@ export function isFromOtherSite({ headers }: RequestHead): boolean {
  * then gets more details.
  */
 export function isPublic(config: object, isLocal: boolean, authorization: string | undefined): boolean {
-  const { openOnLoopback, isProbe } = config as { openOnLoopback?: boolean; isProbe?: boolean }
-  return (openOnLoopback === true && isLocal) || (isProbe === true && authorization === undefined)
+  const { openOnLoopback, isProbe, isPageFile } = config as Record<string, boolean | undefined>
+  return (
+    isPageFile === true || (openOnLoopback === true && isLocal) || (isProbe === true && authorization === undefined)
+  )
 }
+
+/**
+ * Returns the `WWW-Authenticate` headers of a refusal, one per scheme, because browsers read only the first in a header.
+ * The admin page has its own login form, so its requests get no `Basic` challenge, which would open the browser's.
+ */
+export const challengesFor = ({ headers }: RequestHead): string[] => [
+  'Bearer realm="caskade"',
+  ...(headers['x-requested-with'] === 'XMLHttpRequest' ? [] : ['Basic realm="caskade", charset="UTF-8"']),
+]
