@@ -197,6 +197,11 @@ async function traceTail(subject: string, rounds: readonly Round[], measure: Mea
   for (const cause of causes) report({ bench: 'capacity-tail', subject, ...cause })
 }
 
+async function warmUpLoads(subject: Subject): Promise<void> {
+  await untilServed(subject, { pipeline: 16, connections: 16 }, warmUpRequests / 3)
+  await untilServed(subject, { pipeline: 1, connections: 16, isHttp: true }, warmUpRequests)
+}
+
 /** Finds the rates of pipelines and of single HTTP requests, first with all peers, and then after `losePeer`. */
 async function searchLoads(
   mode: string,
@@ -205,12 +210,7 @@ async function searchLoads(
   losePeer: () => Promise<Measure>,
 ): Promise<void> {
   const loads: { name: string; isHttp: boolean; rounds: Round[]; share: number }[] = []
-  for (const isHttp of [false, true])
-    await untilServed(
-      subject,
-      { pipeline: isHttp ? 1 : 16, connections: 16, isHttp },
-      warmUpRequests / (isHttp ? 1 : 3),
-    )
+  await warmUpLoads(subject)
   for (const isHttp of [false, true]) {
     const name = `${mode}, ${isHttp ? 'single HTTP requests' : 'pipelines'}`
     await atFullSpeed(subject, seconds / 4, isHttp ? 1 : 16, isHttp)
@@ -253,7 +253,10 @@ async function measureBucketLoads(): Promise<void> {
     await third!.stop()
     // The others find out, and take over its strong partitions.
     await delay(5000)
-    return measureAt(subjectWith(second!))
+    const degraded = subjectWith(second!)
+    // Hints take other code, which V8 must compile first.
+    await warmUpLoads(degraded)
+    return measureAt(degraded)
   })
 }
 
