@@ -100,6 +100,30 @@ describe.skipIf(!canEvict())('with an empty page cache', () => {
       expect((await coldCost(() => [...db.keys({ reverse })])).faults).toBeLessThan(200)
   })
 
+  test('Bitcask reads around cold keys only while it fits in its memory', async () => {
+    const numbers = Array.from({ length: 400 }, (_, i) => (i * 7919) % count)
+    for (const fits of [false, true]) {
+      const { db, coldCost } = await filledDatabase({ store: 'bitcask', tableMemoryBytes: (fits ? 16 : 8) << 20 })
+      const costs = [
+        await coldCost(() => numbers.slice(0, 60).map((i) => db.getSync(keyOf(i + 100)))),
+        await coldCost(() => getEach(db, numbers)),
+      ]
+      expect([costs[0]!.bytes / 60 > 8192, costs[1]!.bytes / 400 > 8192]).toEqual([fits, fits])
+    }
+  })
+
+  test('Bitcask that outgrows its memory does not fault through a long record page by page', async () => {
+    const { db, coldCost } = await filledDatabase({ store: 'bitcask', tableMemoryBytes: 13 << 20 })
+    const long = randomBytes(2 << 20)
+    db.putSync('long', long)
+    await db.compact()
+    expect((await coldCost(() => sample(0).map((i) => db.getSync(keyOf(i))))).bytes / 60).toBeLessThanOrEqual(8192)
+    for (let round = 0; round < 2; round++) {
+      const { bytes, faults } = await coldCost(() => expect(long.equals(db.getSync('long') as Buffer)).toBe(true))
+      expect([bytes >= long.length, faults < 50]).toEqual([true, true])
+    }
+  })
+
   test('a store within mappedBytes reads around once much of it has been loaded', async () => {
     const { db, coldCost } = await filledDatabase({ compression: 'none' })
     const numbers = Array.from({ length: 400 }, (_, i) => (i * 7919) % count)

@@ -165,6 +165,7 @@ function openBitcask(
   const resolvedOptions = {
     ...bitcaskDefaults,
     dataFileBytes: sizeForMemory(bitcaskDefaults.dataFileBytes),
+    tableMemoryBytes: defaultTableMemoryBytes(memoryLimitBytes(), areAddressesScarce()),
     isSegmentSizeSet: options.dataFileBytes !== undefined,
     segmentGarbageMin: segmentGarbageMinFor(options.changesBytes),
     ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)),

@@ -37,6 +37,8 @@ export interface BitcaskBackgroundOptions extends BackgroundWorkOptions, SizingL
   /** Returns the policy for regular merges. */
   sizedPolicy: () => MergePolicyOptions
   dataFileBytes: number
+  /** See `OpenOptions.tableMemoryBytes`. */
+  tableMemoryBytes: number
   /** Maximum total size of the newest data files that are retained for `changes`, and therefore not merged. */
   changesBytes: number
   salt: () => number
@@ -119,7 +121,16 @@ export class BitcaskBackground extends BackgroundWork {
     this.#options = options
   }
 
+  /** Turns read-around off while the store exceeds its memory, where it would only evict other records. */
+  adviseAccess(): void {
+    let bytes = this.#keydir.byteLength
+    for (const { end } of this.#files) bytes += end
+    const exceedsMemory = bytes > (this.#options.tableMemoryBytes || Infinity)
+    for (const file of this.#files) file.setRandom(exceedsMemory)
+  }
+
   override schedule(): void {
+    this.adviseAccess()
     if (this.isHalted) return
     this.#finalizeNext()
     const now = this.#options.clock()

@@ -80,6 +80,7 @@ import { type RecoveredStore, recover } from './recovery.js'
 export interface BitcaskOptions extends LogStoreOptions {
   dataFileBytes: number
   changesBytes: number
+  tableMemoryBytes: number
   policy: Partial<MergePolicyOptions>
   /**
    * Minimum number of keys for which `close` writes a keydir snapshot. With fewer keys, loading the hints is just as
@@ -97,6 +98,7 @@ export const bitcaskDefaults = {
   syncIntervalMs: 1000,
   dataFileBytes: 128 << 20,
   changesBytes: 0,
+  tableMemoryBytes: 0,
   readOnly: false,
   policy: {},
   snapshotKeysMin: 100_000,
@@ -213,6 +215,7 @@ export class BitcaskStore extends LogStore<ActiveFile> implements Store {
       beforeRetry: () => this.rotateForSpace(),
       onFailure: (error) => this.fail(error),
     })
+    this.background.adviseAccess()
     const usage = () => this.background.usage
     this.sizer = new StoreSizer({ ...options, log: this.log, liveShare, usage, fullBytes: () => dataFileBytes })
     this.feed = bitcaskChanges(storage, manifest.state, files, this.log)

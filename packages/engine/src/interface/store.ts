@@ -921,7 +921,8 @@ export interface OpenOptions extends LockWaitOptions {
   warmupBytes?: number
   /**
    * Memory in bytes for the tables, their hash indexes and the row cache together. A store with larger tables reads
-   * only the blocks that it needs, and keeps hot keys in the cache. 0 disables the indexes and the cache. LSM only.
+   * only the blocks that it needs, and keeps hot keys in the cache. 0 disables the indexes and the cache. A Bitcask
+   * store whose files and index are larger reads only the pages of a record.
    * @default the memory limit minus a reserve of about 700 MiB, and at least half the limit
    */
   tableMemoryBytes?: number

@@ -33,6 +33,8 @@ const queued: (() => void)[] = []
  * thread pool. That read opens the file again, because a mapped table holds no descriptor.
  */
 export class MappedResidency implements Residency {
+  /** Whether random access is advised, so that no load reads around. */
+  isRandom = false
   readonly #path: string
   readonly #mapping: Mapping
   readonly #onUnreadable: (() => void) | undefined
@@ -86,7 +88,7 @@ export class MappedResidency implements Residency {
   #request(offset: number, length: number, mayReadAround: boolean): void {
     const mapping = this.#mapping
     if (mapping.closed) return
-    this.#requestedBytes = mayReadAround ? this.#requestedBytes + length : 0
+    this.#requestedBytes = mayReadAround && !this.isRandom ? this.#requestedBytes + length : 0
     const around = this.#requestedBytes > Math.max(aroundAfterBytesMin, mapping.length / 16) ? aroundBytes : 0
     this.#advise(Math.max(0, offset - around), offset + Math.min(length, chunkBytes) + around)
   }

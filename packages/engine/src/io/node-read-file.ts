@@ -8,7 +8,7 @@ import type { MmapModule } from './load-mmap.js'
 import { mapWhole, unmap } from './map-whole.js'
 import { MappedResidency } from './mapped-residency.js'
 import type { ReadNow } from './read-now.js'
-import type { Advice, MappedPages, ReadFile, Residency } from './storage.js'
+import type { Advice, MappedPages, ReadFile } from './storage.js'
 import { attempt } from './storage-error.js'
 import { checkReadable, pageBytes, readPastErrors } from './unreadable.js'
 
@@ -37,7 +37,7 @@ export function openReadFile(path: string, mmap: MmapModule | undefined, readNow
 class MappedReadFile implements ReadFile {
   readonly path: string
   readonly size: number
-  readonly residency: Residency
+  readonly residency: MappedResidency
   readonly #mapping: Mapping
   readonly #listed: OpenFile
   #bytes: Uint8Array | undefined
@@ -124,6 +124,7 @@ class MappedReadFile implements ReadFile {
       attempt('advise on', this.path, () => this.#mapping.advise(advice, from, bytes))
     if (advice === 'will-need') inReadaheadRequests(offset, within, request)
     else if (within > 0) request(offset, within)
+    if (advice === 'random' || advice === 'normal') this.residency.isRandom = advice === 'random'
   }
 
   close(): void {

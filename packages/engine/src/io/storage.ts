@@ -173,7 +173,7 @@ export interface Residency {
   isResident(offset: number, length: number): boolean
   /**
    * Loads a byte range, and resolves to `false` if the disk cannot read it. With `mayReadAround`, a file of which much
-   * has been loaded also requests the neighbouring pages.
+   * has been loaded also requests the neighbouring pages, unless random access is advised.
    */
   load(offset: number, length: number, mayReadAround: boolean): Promise<boolean>
 }

@@ -16,6 +16,12 @@ const windowBytesMin = 4096
  */
 const retainedWindowBytesMax = 1 << 20
 
+/**
+ * With random access advised, a page fault reads one page. A blocking read therefore first requests a longer frame or
+ * record as a whole.
+ */
+const unrequestedBytesMax = 16 << 10
+
 /** Number of mapped bytes whose pages one `releasePages` call releases, which takes about 0.5 ms. */
 const releaseStepBytes = 4 << 20
 
@@ -73,6 +79,7 @@ export class SegmentReader implements SegmentBytes {
   #references = 1
   #prefetched = 0
   #released = 0
+  #isRandom = false
 
   constructor(
     { number, salt }: { number: number; salt: number },
@@ -129,6 +136,18 @@ export class SegmentReader implements SegmentBytes {
     this.#checksums = new FrameChecksums(this.salt)
   }
 
+  /** Turns the kernel's read-around off or on. Does nothing unless the file is finalized and mapped. */
+  setRandom(isRandom: boolean): void {
+    const source = this.#source
+    if (isRandom === this.#isRandom || 'bytes' in source || source.mapping === undefined) return
+    this.#isRandom = isRandom
+    source.advise(0, source.size, isRandom ? 'random' : 'normal')
+  }
+
+  #request(start: number, length: number): void {
+    if (length > unrequestedBytesMax) (this.#source as ReadFile).advise(start, length, 'will-need')
+  }
+
   /**
    * Makes `load` verify checksums, which it normally skips for a file that this process is still writing. `capacity` is
    * the file's maximum size. After this call, do not `load` a record of an uncommitted batch, because it has no
@@ -151,6 +170,7 @@ export class SegmentReader implements SegmentBytes {
     if (!this.#resident) return this.#read(offset)
     if (!this.#isTrusted(offset)) this.#verify(this.#verified!, offset)
     else if (diskReads.checksLoaded) requireRecord(this.#source, this.view, offset)
+    else if (this.#isRandom) this.#request(offset, recordEnd(this.view, offset) - offset)
     return offset
   }
 
@@ -199,7 +219,7 @@ export class SegmentReader implements SegmentBytes {
     if (!diskReads.mayBlock) {
       const wasLoaded = this.#wasLoaded(start, length)
       if (!wasLoaded || diskReads.checksLoaded) requireResident(this.#source, start, length, wasLoaded)
-    }
+    } else if (this.#isRandom) this.#request(start, length)
     if (!this.isReadable(start, length)) throw new CorruptionError(this.path, record, unreadableMessage)
   }
 

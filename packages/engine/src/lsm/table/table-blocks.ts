@@ -228,7 +228,7 @@ export class TableBlocks {
     throwMiss(this.#file.path, this.offsetOf(block), this.storedBytes(block), wasEvicted, (mayReadAround) =>
       this.#mapping === undefined
         ? this.#fetchAsync(block)
-        : this.#loadMapped(block, mayReadAround && !this.#isRandom && !this.#isWarming),
+        : this.#loadMapped(block, mayReadAround && !this.#isWarming),
     )
   }
 
