@@ -144,6 +144,7 @@ const serverRows = [
     'installed-files.ts',
     'line-separators.ts',
     'number-text.ts',
+    'buffer-floods.ts',
     'resident-memory.ts',
     'schema-type.ts',
     'version.ts',

@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { bucketFileOf } from '@caskade/backup/internal'
 import { ClusterClock } from '@caskade/cluster/internal'
 import type { Store } from '@caskade/engine'
+import { sizeForMemory } from '@caskade/engine'
 import { lazyImport } from '@caskade/engine/internal'
 import type { Logger } from 'pino'
 import { ClusterView } from './admin/cluster-view.js'
@@ -46,6 +47,7 @@ import type { ClusterParts } from './routing/cluster-parts.js'
 import { advertisedToClients, type OpenedPorts } from './routing/member/advertised-addresses.js'
 import { StrangerFile } from './routing/member/stranger-file.js'
 import { openRecords } from './routing/open-records.js'
+import { largeInputsBytes } from './routing/request/large-inputs.js'
 import { Router } from './routing/router.js'
 import type { Partitions } from './routing/strong/partitions.js'
 import { NodeCertificate } from './tls/node-certificate.js'
@@ -234,6 +236,7 @@ export async function startNode(options: Partial<NodeConfig> = {}): Promise<Node
     clusterParts,
     partitionCount: config.partitions,
     runtime: config.runtime,
+    inputBytesMax: sizeForMemory(largeInputsBytes, config.memoryLimitBytes),
     onWarning: (event, { message }) => log(event, { reason: message }),
   })
   const { env } = router

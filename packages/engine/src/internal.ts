@@ -2,6 +2,7 @@
 
 export { compareSlices } from './bytes/bytes.js'
 export { joinChunks, joinedChunkBytes, pushChunk } from './bytes/chunk-list.js'
+export { unpooledBuffer, watchUnpooledBuffers } from './bytes/unpooled-buffer.js'
 export {
   entryParts,
   hashBytes,
@@ -97,7 +98,7 @@ export { PutRun } from './store-parts/put-run.js'
 export { loadedSteps, ScanWait } from './store-parts/scan-iterator.js'
 export { onAbort } from './tools/abort-listeners.js'
 export { checkInteger, describeValue, typeError, unknownOption, withoutCredentials } from './tools/argument-types.js'
-export { dedicateProcess, isProcessDedicated } from './tools/dedicated-process.js'
+export { dedicatedMemoryBytes, dedicateProcess, isProcessDedicated } from './tools/dedicated-process.js'
 export { threadTurn, yieldAfter, yieldIfDue } from './tools/event-turn.js'
 export { findField } from './tools/field-path.js'
 export { parseJson, stringifyJson } from './tools/json-numbers.js'

@@ -4,6 +4,7 @@ import { performance } from 'node:perf_hooks'
 import type { TSchema } from 'typebox'
 import { percentDecode } from '../keyspace/percent-bytes.js'
 import type { Arrival } from '../routing/request/request-timeouts.js'
+import { largeReplyBytes } from '../routing/request/response-limits.js'
 import { settleWith } from '../routing/request/result-sink.js'
 import { runSingles, type SingleRequest } from '../routing/single-run.js'
 import type { Caller } from './auth/caller.js'
@@ -17,7 +18,7 @@ import type { RequestHead } from './input/request-head.js'
 import { recordPath, recordRoute } from './input/request-headers.js'
 import type { KvContext, Responding, ResponseBody } from './kv-context.js'
 import { BatchReadQuery, DeleteQuery, NoQuery, PutQuery, ReadQuery, WriteQuery } from './kv-schema.js'
-import { countedResponseBytesMin, type ResponseRules } from './response-rules.js'
+import type { ResponseRules } from './response-rules.js'
 
 /** A route handler, which may also throw instead of calling `call`. `query` has passed the endpoint's schema. */
 type Handler = (
@@ -268,6 +269,7 @@ export class DirectRoute {
   succeed(call: DirectCall, body: ResponseBody): void {
     try {
       this.#checks.checkOpen(call.head.method!, call.admission.endpoint.route, true)
+      this.#responseRules.checkRoom(call.head.method!, call.admission.endpoint.route, body)
     } catch (error) {
       this.fail(call, error)
       return
@@ -291,7 +293,7 @@ export class DirectRoute {
       call.header('content-length', typeof body === 'string' ? Buffer.byteLength(body) : body.length)
     // Writing responses back to back is faster than interleaving them with request handling. Long ones would pile up in
     // memory meanwhile, because they count against the memory budget only once they are being sent.
-    if (body !== undefined && body.length >= countedResponseBytesMin) call.responder!.respond(call)
+    if (body !== undefined && body.length >= largeReplyBytes) call.responder!.respond(call)
     else {
       this.#ready.push(call)
       this.#scheduleTurn()

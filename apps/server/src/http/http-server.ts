@@ -101,7 +101,7 @@ export async function createHttpServer(options: HttpServerOptions): Promise<Http
 async function createRouter(options: HttpServerOptions, port: HttpPort, jsonBytesMax: number): Promise<HttpRouter> {
   const checks = new RequestChecks(options, port)
   const logins = new Logins(options.users, options.password)
-  const bodies = new BodyReader(options.valueBytesMax, port.bodyBudget)
+  const bodies = new BodyReader(options.valueBytesMax, port.bodyBudget, options.router)
   const responseRules = new ResponseRules(port, options.router, options.slowLog, options.onFailure)
 
   const app = fastify({
@@ -190,7 +190,10 @@ async function createRouter(options: HttpServerOptions, port: HttpPort, jsonByte
   })
 
   app.addHook('onSend', async (request, reply, payload) => {
-    if (reply.statusCode < 400) checks.checkOpen(request.method, routeOf(request), true)
+    if (reply.statusCode < 400) {
+      checks.checkOpen(request.method, routeOf(request), true)
+      responseRules.checkRoom(request.method, routeOf(request), payload)
+    }
     responseRules.beforeSend(request.raw, reply.raw, reply, payload)
     return payload
   })

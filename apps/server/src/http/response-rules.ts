@@ -3,6 +3,7 @@ import { entityTag } from '../keyspace/condition.js'
 import type { RequestErrorCode } from '../keyspace/request-error.js'
 import { type SlowLog, shortened } from '../redis/statistics/slow-log.js'
 import { kind } from '../routing/request/operation-kinds.js'
+import { largeReplyBytes, overloaded } from '../routing/request/response-limits.js'
 import type { Traffic } from '../routing/request/traffic.js'
 import type { Router } from '../routing/router.js'
 import { originOf } from './auth/caller.js'
@@ -13,8 +14,9 @@ import { hasBody } from './input/request-headers.js'
 import { jsonType, type Reply } from './kv-context.js'
 import type { HttpPort } from './port/http-port.js'
 
-/** Responses smaller than this do not count against the memory budget for unsent responses. */
-export const countedResponseBytesMin = 64 * 1024
+const lengthOf = (body: unknown): number => (typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0)
+const isRead = (method: string, route: string): boolean =>
+  method === 'GET' || method === 'HEAD' || route === '/api/v1/kv/batch'
 
 /** Called for errors that the client did not cause. */
 export type OnFailure = (error: unknown, code: RequestErrorCode, request: { method: string; route: string }) => void
@@ -62,12 +64,19 @@ export class ResponseRules {
     return errorBody(failure)
   }
 
+  /** Refuses the large response to a read if keeping it would disconnect clients that are not slow. @throws RequestError */
+  checkRoom(method: string, route: string, body: unknown): void {
+    const bytes = lengthOf(body)
+    if (bytes >= largeReplyBytes && isRead(method, route) && !this.#port.responseBudget.hasRoomFor(bytes))
+      throw overloaded()
+  }
+
   beforeSend(request: IncomingMessage, response: ServerResponse, reply: Reply, body: unknown): void {
     // Close the connection if the node is stopping, or if the request body was not read, even if all of it has arrived.
     if (this.#port.isClosing || (hasBody(request.headers) && !request.readableEnded))
       reply.header('connection', 'close')
-    const bytes = typeof body === 'string' || Buffer.isBuffer(body) ? body.length : 0
-    if (bytes >= countedResponseBytesMin) this.#port.openConnections.countResponse(response, bytes)
+    const bytes = lengthOf(body)
+    if (bytes >= largeReplyBytes) this.#port.openConnections.countResponse(response, bytes)
   }
 
   /** Adds a request for one key to the slow log of the Redis port, if it has taken long enough. */
@@ -83,8 +92,7 @@ export class ResponseRules {
     const traffic = this.#traffic
     // The admin page counts only requests for records.
     if (!traffic.isWatched || (!route.startsWith('/api/v1/kv') && route !== '/api/v1/transactions')) return
-    const isRead = method === 'GET' || method === 'HEAD' || route === '/api/v1/kv/batch'
-    traffic.latencies.add(isRead ? kind.httpRead : kind.httpWrite, elapsedMs * 1000)
+    traffic.latencies.add(isRead(method, route) ? kind.httpRead : kind.httpWrite, elapsedMs * 1000)
     // A missing record (404) or a failed condition (412) does not count as an error.
     if (status >= 400 && status !== 404 && status !== 412) traffic.httpErrors++
   }

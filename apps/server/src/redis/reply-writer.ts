@@ -1,8 +1,10 @@
 // Import `Buffer`, because the global is a getter, and calling it takes a fifth of the time needed to copy a small
 // value.
+
 import { Buffer } from 'node:buffer'
 import { copyBytes, copyWide, ownedCopy, ownedMemory, SliceCopier, viewOf, wideBytes } from '@caskade/engine'
 import type { FoundValue } from '@caskade/engine/internal'
+import { unpooledBuffer } from '@caskade/engine/internal'
 import { digitsOf, writeDigits } from '../decimal-digits.js'
 import { doubleText } from './double-text.js'
 
@@ -133,7 +135,7 @@ export class ReplyWriter {
 
   #grow(needed: number, bytesMax: number): void {
     if (needed > bytesMax) throw new ReplyTooLargeError(bytesMax)
-    const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(this.#bytesMax, 2 * this.bytes.length)))
+    const larger = unpooledBuffer(Math.max(needed, Math.min(this.#bytesMax, 2 * this.bytes.length)))
     this.bytes.copy(larger, 0, 0, this.length)
     this.bytes = larger
     this.#view = viewOf(larger)

@@ -1,3 +1,5 @@
+import type { LargeReplies } from './large-replies.js'
+
 /** Limits on the memory and time that Redis clients may use. */
 export interface RespLimits {
   /** Maximum number of connections. Default: 10,000. */
@@ -87,6 +89,7 @@ export interface ClientMemory {
   readonly limits: RespLimits
   /** Total of received bytes, queued commands, watched keys and unsent replies. */
   clientBytes: number
+  readonly largeReplies: LargeReplies
   /** Closes the connections that use the most memory, until `clientBytes` is within `clientsBytesMax`. */
   evict(): void
 }

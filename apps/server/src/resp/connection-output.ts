@@ -90,6 +90,7 @@ export class ConnectionOutput implements ReplySender {
     pressure?.catch(() => {})
     const { counters } = this.#node
     this.#countWaitingReplies(replies.length)
+    this.#node.largeReplies.note(this.#session.id, replies.length)
     await durable
     if (this.#hasEnded || this.#socket.destroyed) return
     this.#countWaitingReplies(0)
@@ -149,6 +150,7 @@ export class ConnectionOutput implements ReplySender {
     this.#writer.write(isCopied ? Buffer.from(rest) : rest)
     if (isCopied) out.clear()
     else out.release()
+    this.#node.largeReplies.note(this.#session.id, rest.length)
     this.#countUnsent()
   }
 

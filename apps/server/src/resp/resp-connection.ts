@@ -12,6 +12,7 @@ import { submitScriptGroup } from '../redis/execution/submit-script-group.js'
 import { needsSubscription, subscribeAhead } from '../redis/execution/tracked-reads.js'
 import type { ReplyWriter } from '../redis/reply-writer.js'
 import { type ConnectionStats, type RespNode, Session, type SessionLink } from '../redis/sessions/session.js'
+import { type LargeInput, largeInputBytes } from '../routing/request/large-inputs.js'
 import { Arrivals } from './arrivals.js'
 import { CommandBatch } from './command-batch.js'
 import { ConnectionOutput, flushBytes } from './connection-output.js'
@@ -101,6 +102,8 @@ export class RespConnection implements SessionLink {
   #hasLeaderTimedOut = false
   /** Whether the latest read filled the buffer, which means that more of a pipeline is probably coming. */
   #wasReadFull = false
+  /** Set from the arrival of a large command until it, or its transaction, has been answered. */
+  #largeInput: LargeInput | undefined
 
   constructor(id: number, node: RespNode, socket: Socket, out: ReplyWriter, isClusterClient: boolean) {
     this.#node = node
@@ -163,6 +166,11 @@ export class RespConnection implements SessionLink {
       (this.session.subscriber?.namesBytes ?? 0) +
       (this.session.subscriber?.inboxBytes ?? 0)
     )
+  }
+
+  /** Memory of the replies that wait for earlier ones, or for the rest of their command. */
+  get heldBytes(): number {
+    return this.#replies?.bytes ?? 0
   }
 
   sendMessages(): void {
@@ -248,6 +256,24 @@ export class RespConnection implements SessionLink {
     }
     // All connections read into one buffer, so copy this connection's remaining bytes out of it before the next read.
     if (this.#received.end > 0 && this.#received.capacity === 0) this.#compact()
+    if (this.#received.end > largeInputBytes || this.#largeInput !== undefined) this.#admitInput()
+  }
+
+  /** Makes a large command wait for its turn before more of it is read, or ends the turn of an answered one. */
+  #admitInput(): void {
+    if (this.#waiting || this.#ended) return
+    const { end } = this.#received
+    if (end > largeInputBytes) {
+      this.#largeInput ??= this.#node.router.largeInputs.begin(() => this.#waiting)
+      const { bytes = 0 } = this.session.transaction ?? {}
+      const turn = this.#largeInput.admit(bytes + end, bytes + this.#parser.frameBytesKnown, Infinity)
+      if (turn !== undefined) this.#wait(turn)
+    } else if (this.session.transaction === undefined) this.#endLargeInput()
+  }
+
+  #endLargeInput(): void {
+    this.#largeInput?.[Symbol.dispose]()
+    this.#largeInput = undefined
   }
 
   /** Returns whether the received bytes are within the memory limits. If they are not, closes the connection. */
@@ -274,6 +300,9 @@ export class RespConnection implements SessionLink {
   #process(moreIsReady: boolean): void {
     const { localMember, lastMonotonicMs } = this.#node
     const { bytes, capacity } = this.#received
+    // As after a write stall, the wait does not count towards the deadlines of the commands.
+    if (this.#node.largeReplies.areCrowded)
+      return void this.#wait(delay(postponedMs).then(() => this.#arrivals.answered(this.#node.monotonic())))
     try {
       if (localMember?.isClustered === true) this.#runOnPartitions(moreIsReady)
       else {
@@ -748,6 +777,7 @@ export class RespConnection implements SessionLink {
       this.#node.lastMonotonicMs = this.#node.monotonic()
       this.#process(false)
     }
+    if (this.#largeInput !== undefined) this.#admitInput()
     if (this.#waiting || this.#ended) return
     const buffered = this.#output.unread?.next()
     if (buffered !== undefined) {
@@ -839,6 +869,7 @@ export class RespConnection implements SessionLink {
     session.waiter?.wake()
     this.#output.release()
     this.#replies?.close()
+    this.#endLargeInput()
     this.#node.clientBytes -= session.pendingBytes
     session.pendingBytes = 0
     this.#dropReceived()

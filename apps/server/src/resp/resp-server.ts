@@ -23,6 +23,7 @@ import { Waiters } from '../redis/execution/blocking/waiters.js'
 import { ThreadRunner } from '../redis/execution/large/thread-runner.js'
 import { leaderServices } from '../redis/execution/leader-commands.js'
 import { readSharing } from '../redis/execution/read-sharing.js'
+import { LargeReplies } from '../redis/large-replies.js'
 import type { PartitionNotes } from '../redis/partition-notes/partition-notes.js'
 import { KeyspaceNotifications, type NotificationSetting } from '../redis/pubsub/keyspace/keyspace-notifications.js'
 import { PubSub } from '../redis/pubsub/pubsub.js'
@@ -233,6 +234,11 @@ export class RespServer {
       now: clock(),
       lastMonotonicMs: router.runtime.nowMs(),
       clientBytes: 0,
+      largeReplies: new LargeReplies({
+        limits,
+        nowMs: () => router.runtime.nowMs(),
+        connectionOf: (client) => this.#connections.get(client),
+      }),
       evict: () => this.#evict(),
       slotMap: (isTls) => currentSlotMap(localMember, this.addresses ?? this.#listenedAddresses(), isTls),
       slotMapAccess: new SlotMapAccess(options.slotMap ?? 'auto', machineClock),

@@ -27,7 +27,7 @@ import type { EventLog, LogEvent } from '../log/event-log.js'
 import { type ClusterParts, wireCluster } from './cluster-parts.js'
 import { sharedSecretProblem } from './database/user-catalog.js'
 import { advertisedToPeers } from './member/advertised-addresses.js'
-import { ReadBudget, readBudgetBytes } from './request/read-budget.js'
+import { ValueBudget, valueBudgetBytes } from './request/value-budget.js'
 
 export interface OpenRecords {
   readonly store: Store
@@ -213,7 +213,7 @@ async function openMember(
   { stranger, clusterClock, waits }: StartupDeps,
 ): Promise<ClusterParts> {
   const { requestTimeoutMs, clock, runtime } = config
-  const readBudget = new ReadBudget(sizeForMemory(readBudgetBytes, config.memoryLimitBytes), runtime)
+  const readBudget = new ValueBudget(sizeForMemory(valueBudgetBytes, config.memoryLimitBytes), runtime)
   const parts = wireCluster({ partitionCount: config.partitions, requestTimeoutMs, clock, runtime, readBudget })
   const { localMember, leader } = parts
   const log = events.of()
@@ -229,6 +229,7 @@ async function openMember(
     signal: config.signal,
     stranger,
     valueBytesMax: config.valueBytesMax,
+    memoryLimitBytes: config.memoryLimitBytes,
     staysAlone: (catalog) =>
       catalog?.users?.length && !requiresClusterSecret(config) ? sharedSecretProblem : undefined,
     etcd: config.etcd,

@@ -35,6 +35,7 @@ import {
 } from './multi-master-route.js'
 import type { KeyObserver } from './request/key-observer.js'
 import type { CountedKeys, RangeWatcher } from './request/key-selection.js'
+import { LargeInputs, largeInputsBytes } from './request/large-inputs.js'
 import { atQuorum, OperationsRequest, type Request } from './request/request.js'
 import { bucketAt, refusalOf } from './request/request-refusal.js'
 import type { Arrival, Deadline } from './request/request-timeouts.js'
@@ -57,6 +58,8 @@ export interface RouterOptions {
   readonly partitionCount?: number
   /** Defaults to the runtime of `clusterParts`, or else to `realRuntime`. */
   readonly runtime?: Runtime | undefined
+  /** The budget of `LargeInputs`. Defaults to that of a node with ample memory. */
+  readonly inputBytesMax?: number
   /** Called when a background task has failed and will retry, or when a setting cannot be honoured. */
   readonly onWarning?: (event: string, error: Error) => void
 }
@@ -88,6 +91,7 @@ export class Router {
   readonly runtime: Runtime
   readonly env: NodeEnv
   readonly traffic: Traffic
+  readonly largeInputs: LargeInputs
   readonly effects: Effects
   readonly indexes: NodeIndexes
   readonly history: NodeHistory
@@ -102,7 +106,7 @@ export class Router {
   readonly #standalone: StandaloneRoute
   #observer: KeyObserver = { isOn: false, observe: unobserved, flushed() {} }
 
-  constructor({ store, clusterParts, partitionCount = 1, runtime, onWarning }: RouterOptions) {
+  constructor({ store, clusterParts, partitionCount = 1, runtime, inputBytesMax, onWarning }: RouterOptions) {
     const observer = () => this.#observer
     this.store = store
     const localMember = clusterParts?.localMember
@@ -111,6 +115,7 @@ export class Router {
     this.runtime = runtime ?? localMember?.runtime ?? realRuntime
     this.env = new NodeEnv(store, clusterParts, this.runtime)
     this.traffic = new Traffic(this.runtime)
+    this.largeInputs = new LargeInputs(inputBytesMax ?? largeInputsBytes, this.runtime)
     this.garbage = new Collector(this.env, (error) => onWarning?.('pages-not-removed', error))
     this.eviction = new NodeEviction(this.env, clusterParts, {
       observer,

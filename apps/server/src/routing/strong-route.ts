@@ -81,7 +81,15 @@ interface LocalRead<T> {
 interface StrongRouteDeps {
   readonly localMember: Pick<
     LocalMember,
-    'node' | 'runtime' | 'partitionCount' | 'partitionOf' | 'livingOthers' | 'unlessDamaged' | 'peers' | 'timeouts'
+    | 'node'
+    | 'runtime'
+    | 'partitionCount'
+    | 'partitionOf'
+    | 'livingOthers'
+    | 'unlessDamaged'
+    | 'peers'
+    | 'timeouts'
+    | 'readBudget'
   >
   readonly partitions: Partitions
   readonly scans: Pick<ClusterScans, 'list'>
@@ -298,9 +306,26 @@ export class StrongRoute implements Route {
     indexesByPartition: ReadonlyMap<number, readonly number[]>,
   ): Promise<(Entry | undefined)[]> {
     const read: ScatterRead = { keys, consistency, session, found: new Array(keys.length), missing: [], bytes: 0 }
-    await this.#readPartitions(read, indexesByPartition, Math.ceil(batchBytesMax / indexesByPartition.size))
-    for (const index of read.missing.splice(0)) {
+    const readFirst = () =>
+      this.#readPartitions(read, indexesByPartition, Math.ceil(batchBytesMax / indexesByPartition.size))
+    await readFirst()
+    if (read.missing.length === 0) return read.found
+    const { readBudget, timeouts } = this.#localMember
+    using lease = readBudget.lease()
+    const reserve = () => lease.reserve(2 * batchBytesMax, timeouts.deadline().atMs)
+    const turn = reserve()
+    if (turn !== undefined) {
+      // Requests that wait for their turn must hold no values.
+      Object.assign(read, { found: new Array(keys.length), missing: [], bytes: 0 })
+      await turn
+      await readFirst()
+    }
+    for (const [i, index] of read.missing.splice(0).entries()) {
       if (read.bytes > responseBytesMax) return []
+      if (i > 0) {
+        lease.settle(read.bytes)
+        await reserve()
+      }
       await this.#readPartitions(read, new Map([[this.#partitionOfKey(keys[index]!), [index]]]), responseBytesMax)
     }
     return read.missing.length === 0 ? read.found : []

@@ -1,3 +1,4 @@
+import { unpooledBuffer } from '@caskade/engine/internal'
 import { frameBytesMax } from '../wire/frame-format.js'
 import { MalformedFrameError } from '../wire/malformed-frame-error.js'
 
@@ -59,7 +60,7 @@ export class FrameStream {
       this.#receive(chunk.subarray(at, end))
       return end
     }
-    this.#frame = Buffer.allocUnsafeSlow(length)
+    this.#frame = unpooledBuffer(length)
     this.#filled = chunk.copy(this.#frame, 0, at, chunkEnd)
     return chunkEnd
   }

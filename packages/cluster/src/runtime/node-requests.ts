@@ -22,8 +22,8 @@ import {
   type EncodedCommand,
   type HereOutcome,
 } from '../strong/commands/command.js'
-import { waitingBytesMax } from '../strong/commands/command-router.js'
 import type { DirectPut } from '../strong/commands/direct-put.js'
+import { defaultStrongConfig } from '../strong/journal/strong-deps.js'
 import type { ListedPage } from '../strong/listing/listing.js'
 import type { PageRange } from '../strong/listing/page-format.js'
 import type { StrongPartitions } from '../strong/partitions/strong-partitions.js'
@@ -345,7 +345,7 @@ export abstract class NodeRequests {
 
   #queueEarly(command: Command | Transaction): void {
     const memory = command instanceof Command ? command.memory : transactionMemory(command)
-    if (this.isClosed || this.#earlyBytes + memory > waitingBytesMax) {
+    if (this.isClosed || this.#earlyBytes + memory > defaultStrongConfig.waitingBytesMax) {
       command.asker.answered(command.place, 'unavailable', noBytes, 0)
       return
     }

@@ -146,6 +146,8 @@ export interface RunningNodeOptions {
    * search is not repeated.
    */
   readonly valueBytesMax?: number
+  /** Below 2 GiB, it lowers the limits on the commands and replies that wait. Defaults to ample memory. */
+  readonly memoryLimitBytes?: number
   /**
    * Rate limit for copying partitions between nodes, in bytes per second. Re-replication of a dead member's partitions
    * may use four times this rate. A snapshot that a quorum is waiting for is not throttled. Without this option there

@@ -38,7 +38,7 @@ import type { SpaceReport } from '../rebalance/space-plan.js'
 import type { BrokenLink } from '../relay/relay.js'
 import type { ReplicaStore } from '../store/replica-store.js'
 import { clusterRecordBytesMax } from '../strong/commands/command-format.js'
-import { defaultStrongConfig, journalSizesFor } from '../strong/journal/strong-deps.js'
+import { defaultStrongConfig, journalSizesFor, waitingBytesFor } from '../strong/journal/strong-deps.js'
 import { waking } from '../strong/transactions/large-run.js'
 import { type Address, addressFrom, addressText } from './address.js'
 import { bucketRecordListener } from './bucket-record-listener.js'
@@ -656,6 +656,7 @@ export class RunningNode extends NodeRequests {
           ...defaultStrongConfig,
           ...journalSizesFor(this.#stores.diskBytes, this.#options.stateOptions?.garbageRatio),
           ...pace,
+          waitingBytesMax: waitingBytesFor(this.#options.memoryLimitBytes),
           durability: isDurable ? 'machine' : 'process',
         },
         storage,

@@ -41,6 +41,7 @@ const scriptConfig: StrongConfig = {
   keptBytes: 1000,
   checkpointBytes: 1000,
   pendingBytesMax: 1 << 20,
+  waitingBytesMax: 512 << 20,
   scannedPerTurn: 1000,
 }
 

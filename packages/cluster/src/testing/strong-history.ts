@@ -48,6 +48,7 @@ export class StrongHistory extends StrongCluster {
       keptBytes: 1000,
       checkpointBytes: 1000,
       pendingBytesMax: 1 << 20,
+      waitingBytesMax: 512 << 20,
       scannedPerTurn: 1000,
     } as const
     const replicaSets = secondReplicas === undefined ? [owners] : [owners, secondReplicas]

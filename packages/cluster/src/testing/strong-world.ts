@@ -94,6 +94,7 @@ export class StrongWorld extends StrongCluster {
       keptBytes: random.pick([0, 2, 1000]),
       checkpointBytes: random.pick([0, 5, 1000]),
       pendingBytesMax: 1 << 20,
+      waitingBytesMax: 512 << 20,
       scannedPerTurn: random.pick([1, 1000]),
       ...(isSmall && { keptBytes: 1000, checkpointBytes: 5, earlyTrim: { bytesMin: 1, liveShare: 0 } }),
     }

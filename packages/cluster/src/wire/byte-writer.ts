@@ -1,9 +1,10 @@
 import { copyBytes, copyWide, ownedCopy, SliceCopier } from '@caskade/engine'
+import { unpooledBuffer } from '@caskade/engine/internal'
 
 /** Maximum size that `copyTo` copies in JavaScript. Node's native copy is faster for larger sizes. */
 const wideBytesMax = 512
 
-const allocate = (bytes: number) => new Uint8Array(Buffer.allocUnsafeSlow(bytes).buffer)
+const allocate = (bytes: number) => new Uint8Array(unpooledBuffer(bytes).buffer)
 
 /**
  * Returns a copy of the bytes that `write` writes. All calls share one writer, because allocating a writer costs more

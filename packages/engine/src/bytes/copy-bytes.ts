@@ -1,5 +1,6 @@
 // Import `Buffer`, because the global is a getter that takes 20 ns per access.
 import { Buffer } from 'node:buffer'
+import { unpooledBuffer } from './unpooled-buffer.js'
 
 export const noBytes = new Uint8Array(0)
 
@@ -190,7 +191,7 @@ export class OwnedMemory {
   copy(source: Uint8Array, start: number, end: number): Uint8Array {
     const length = end - start
     if (length > this.#slabBytes / 2) {
-      const copy = Buffer.allocUnsafeSlow(length)
+      const copy = unpooledBuffer(length)
       copyBytes(source, start, end, copy, 0)
       return copy
     }
@@ -212,9 +213,7 @@ export function ownedCopy(source: Uint8Array, start: number, end: number): Uint8
 
 /** Like `Buffer.allocUnsafe`, for a buffer that may outlive its call: a slab is an eighth of Node's pool. */
 export const ownedBuffer = (length: number): Buffer =>
-  length > ownedTogetherMax
-    ? Buffer.allocUnsafeSlow(length)
-    : (ownedMemory.take(ownedMemory.reserve(length), length) as Buffer)
+  length > ownedTogetherMax ? unpooledBuffer(length) : (ownedMemory.take(ownedMemory.reserve(length), length) as Buffer)
 
 /**
  * Returns a copy for long-term retention, in its own allocation. A pooled copy would keep the entire pool alive, and

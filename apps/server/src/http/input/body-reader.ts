@@ -2,6 +2,8 @@ import { isUtf8 } from 'node:buffer'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { pushChunk } from '@caskade/engine/internal'
 import { RequestError } from '../../keyspace/request-error.js'
+import { type LargeInput, largeInputBytes } from '../../routing/request/large-inputs.js'
+import type { Router } from '../../routing/router.js'
 import type { ByteBudget, Reservation } from '../port/byte-budget.js'
 import { checkCharset } from './request-headers.js'
 import { jsonBytesMaxOf } from './write-decoder.js'
@@ -9,12 +11,18 @@ import { jsonBytesMaxOf } from './write-decoder.js'
 export const bodyTypes = ['application/json', 'application/x-ndjson', 'application/octet-stream'] as const
 export type BodyType = (typeof bodyTypes)[number]
 
+type Turns = Pick<Router, 'largeInputs' | 'runtime'>
+/** A large body that waits this long for its turn is refused, well before its request would time out. */
+const turnMsMax = 10_000
+
 /** Reads request bodies for all routes, and enforces the size limit of each content type. */
 export class BodyReader {
   readonly #valueBytesMax: number
   readonly #budget: ByteBudget
+  readonly #router: Turns
 
-  constructor(valueBytesMax: number, budget: ByteBudget) {
+  constructor(valueBytesMax: number, budget: ByteBudget, router: Turns) {
+    this.#router = router
     this.#valueBytesMax = valueBytesMax
     this.#budget = budget
   }
@@ -31,7 +39,7 @@ export class BodyReader {
 
   /** Collects a body within its size limit, without checking its contents. */
   receive(request: IncomingMessage, response: ServerResponse, type: BodyType): Promise<Buffer> {
-    return readBody(request, response, this.bytesMax(type), this.#budget)
+    return readBody(request, response, this.bytesMax(type), this.#budget, this.#router)
   }
 
   /** Checks the encoding of a text body, and normalizes `content-type`. @throws RequestError */
@@ -57,12 +65,17 @@ function readBody(
   response: ServerResponse,
   bytesMax: number,
   budget: ByteBudget,
+  { largeInputs, runtime }: Turns,
 ): Promise<Buffer> {
   const declared = Number(request.headers['content-length'] ?? 0)
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     let length = 0
+    let largeInput: LargeInput | undefined
+    let isStopped = false
     const stop = (error: Error) => {
+      isStopped = true
+      largeInput?.[Symbol.dispose]()
       // Free the received chunks now. The connection may stay open for a while, and would keep them in memory although
       // the memory budget no longer counts them.
       chunks.length = 0
@@ -97,6 +110,12 @@ function readBody(
       if (length > bytesMax) return tooLarge(length)
       pushChunk(chunks, chunk)
       budget.reserve(reservation, chunk.length)
+      if (length <= largeInputBytes || isStopped) return
+      largeInput ??= largeInputs.begin(() => request.complete)
+      const turn = largeInput.admit(length, declared, runtime.nowMs() + turnMsMax)
+      if (turn === undefined) return
+      request.pause()
+      turn.then(() => isStopped || request.resume(), stop)
     }
     const onEnd = () => {
       reservation.abort = undefined
@@ -115,6 +134,7 @@ function readBody(
     request.on('error', stop)
     response.on('close', () => {
       budget.release(reservation)
+      largeInput?.[Symbol.dispose]()
       onClose()
     })
   })

@@ -2,6 +2,20 @@ import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
 import { ByteBudget } from './byte-budget.js'
 
+test('there is room for what fits beside the reservations of the last two seconds', () => {
+  let now = 0
+  const budget = new ByteBudget(100, () => now)
+  const hasRoom = () => [30, 31, 60, 61, 500].map((bytes) => budget.hasRoomFor(bytes))
+  budget.reserve({ bytes: 0, sinceMs: 0, abort: undefined }, 30)
+  now = 1999
+  budget.reserve({ bytes: 0, sinceMs: 0, abort: undefined }, 40)
+  expect(hasRoom()).toEqual([true, false, false, false, false])
+  now = 2000
+  expect(hasRoom()).toEqual([true, true, true, false, false])
+  now = 4000
+  expect(hasRoom()).toEqual([true, true, true, true, true])
+})
+
 test('a byte budget cuts the client with the greatest product of bytes and time', () => {
   let now = 0
   const budget = new ByteBudget(100, () => now)

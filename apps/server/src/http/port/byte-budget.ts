@@ -1,4 +1,5 @@
 import { invariant } from '@caskade/engine/internal'
+import { freshMs } from '../../routing/request/response-limits.js'
 
 /** Bytes that the node keeps in memory for one client. */
 export interface Reservation {
@@ -37,6 +38,15 @@ export class ByteBudget {
 
   get isFull(): boolean {
     return this.#used >= this.#limit
+  }
+
+  /** Whether `bytes` fit beside the reservations that are younger than `freshMs`. Without any, all sizes do. */
+  hasRoomFor(bytes: number): boolean {
+    if (this.#used + bytes <= this.#limit) return true
+    const oldestMs = this.#now() - freshMs
+    let freshBytes = 0
+    for (const each of this.#reservations) if (each.sinceMs > oldestMs) freshBytes += each.bytes
+    return freshBytes === 0 || freshBytes + bytes <= this.#limit
   }
 
   reserve(reservation: Reservation, bytes: number): void {

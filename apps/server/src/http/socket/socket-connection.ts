@@ -5,10 +5,10 @@ import { receiveInto } from '@caskade/cluster/internal'
 import { ownedBuffer } from '@caskade/engine'
 import { invariant } from '@caskade/engine/internal'
 import type { DelegationReason } from '../../admin/metrics/http-counters.js'
+import { largeReplyBytes } from '../../routing/request/response-limits.js'
 import type { DirectCall, DirectRoute, Responder } from '../direct-route.js'
 import type { Reservation } from '../port/byte-budget.js'
 import { closeLingering } from '../port/lingering-close.js'
-import { countedResponseBytesMin } from '../response-rules.js'
 import { isBatchGet, paddedPost } from './batch-get.js'
 import { OwnHeads } from './known-heads.js'
 import type { ParsedRequest, Unparsed } from './llhttp.js'
@@ -221,7 +221,7 @@ export class SocketConnection implements Responder {
       return
     }
     const bodyBytes = reply.body?.length ?? 0
-    if (bodyBytes >= countedResponseBytesMin) port.responseBudget.reserve(this.#unsent, bodyBytes)
+    if (bodyBytes >= largeReplyBytes) port.responseBudget.reserve(this.#unsent, bodyBytes)
     responses.queue(this.#socket, rest, (error) => {
       port.responseBudget.release(this.#unsent)
       if (!error) this.#finish(direct, request, reply)

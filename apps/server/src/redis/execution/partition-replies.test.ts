@@ -1,5 +1,6 @@
 import { takeBrokenInvariants } from '@caskade/engine/testing'
 import { expect, test } from 'vitest'
+import { LargeReplies } from '../large-replies.js'
 import { ReplyWriter } from '../reply-writer.js'
 import { defaultLimits } from '../resp-limits.js'
 import { PartitionReplies } from './partition-replies.js'
@@ -8,6 +9,7 @@ function start(replyBytesMax = 1 << 20) {
   const node = {
     clientBytes: 0,
     limits: defaultLimits,
+    largeReplies: new LargeReplies({ limits: defaultLimits, nowMs: () => 0, connectionOf: () => undefined }),
     evict() {},
   }
   let complete = 0

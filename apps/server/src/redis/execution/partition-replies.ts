@@ -3,6 +3,7 @@ import { ByteWriter, type EncodedCommand } from '@caskade/cluster/internal'
 import { invariant } from '@caskade/engine/internal'
 import type { OrderedRun } from '../../routing/multi-master/ordered-run.js'
 import { tooLongMessage } from '../../routing/request/partition-error.js'
+import { largeReplyBytes, overloaded } from '../../routing/request/response-limits.js'
 import type { Merge } from '../command.js'
 import type { ReplyWriter } from '../reply-writer.js'
 import type { ClientMemory } from '../resp-limits.js'
@@ -31,6 +32,7 @@ export const noReplyCodes = ['TRYAGAIN', 'UNCERTAIN']
 export const partialFailureReply: Buffer = Buffer.from(
   '-UNCERTAIN The command may have run for some of its keys, and not for others.\r\n',
 )
+export const overloadedReply: Buffer = Buffer.from(`-TRYAGAIN ${overloaded().message}\r\n`)
 /** Approximate limit on the total number of keys in one connection's concurrent transactions. */
 const reservedMax = 1024
 /** Maximum number of reply slots whose memory an idle connection keeps. */
@@ -77,7 +79,8 @@ export class PartitionReplies implements Asker {
   readonly #replies: Uint8Array[] = []
   /**
    * Four byte offsets for each submitted command. The first two delimit the reply that it wrote locally, in `#held`.
-   * The other two delimit the reply that arrived later, within the command's buffer in `#replies`.
+   * The other two delimit the reply that arrived later, within the command's buffer in `#replies`. Until then, the third
+   * is 1 if `addRemote` has added a read.
    */
   readonly #bounds: number[] = []
   nextSlot = 0
@@ -185,6 +188,13 @@ export class PartitionReplies implements Asker {
     return slot
   }
 
+  /** Like `add`, for a command whose reply arrives later. Unless it `writes`, a reply that finds no room is refused. */
+  addRemote(bytes: number, isSilent: boolean, writes: boolean): number {
+    const slot = this.add(bytes, isSilent)
+    if (!writes) this.#bounds[4 * slot + 2] = 1
+    return slot
+  }
+
   /**
    * Counts a command that has already written its final reply to the reply writer `out`. Nothing is awaited for that
    * command, so it gets no entry in this reorder buffer, and does not trigger the `complete` callback.
@@ -207,6 +217,7 @@ export class PartitionReplies implements Asker {
     this.#held ??= pool.pop() ?? new ByteWriter()
     this.#held.slice(out.bytes, start, end)
     out.length = start
+    this.#node.largeReplies.note(this.client, end - start)
     this.#chargeBytes(end - start)
   }
 
@@ -250,6 +261,12 @@ export class PartitionReplies implements Asker {
     if (this.#isClosed) return
     // A second outcome would complete the buffer early, and shift the replies against their commands.
     invariant(this.#replies[slot] === pendingReply, 'reply slot %s gets exactly one outcome', slot)
+    if (end - start >= largeReplyBytes) {
+      const { largeReplies } = this.#node
+      if (this.#bounds[4 * slot + 2] === 1 && !largeReplies.hasRoomFor(end - start))
+        return void this.#setReply(slot, overloadedReply, 0, overloadedReply.length)
+      largeReplies.note(this.client, end - start)
+    }
     this.#replies[slot] = bytes
     this.#bounds[4 * slot + 2] = start
     this.#bounds[4 * slot + 3] = end

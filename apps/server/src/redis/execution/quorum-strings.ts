@@ -110,7 +110,8 @@ export function submitString(
     }
     session.bucketWrites.add(bucket, args.bytes, args.start(1), args.end(1))
   }
-  const slot = replies.add(args.end(args.count - 1) - args.start(0), false, start)
+  const bytes = args.end(args.count - 1) - args.start(0)
+  const slot = command.isWrite ? replies.add(bytes, false, start) : replies.addRemote(bytes, false, false)
   const run = new QuorumString(session, command, fetched, replies, slot)
   run.start()
   replies.lastByKey ??= new Map()

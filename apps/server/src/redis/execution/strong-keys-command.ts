@@ -10,7 +10,7 @@ import { CommandRequest } from '../command-request.js'
 import { failureMessage } from '../error-replies.js'
 import { ReplyTooLargeError, ReplyWriter } from '../reply-writer.js'
 import type { Session } from '../sessions/session.js'
-import { type PartitionReplies, partialFailureReply, writeMerged } from './partition-replies.js'
+import { overloadedReply, type PartitionReplies, partialFailureReply, writeMerged } from './partition-replies.js'
 
 const noBytes = new Uint8Array()
 /** Needs no limit, because a merged reply is no longer than its parts. */
@@ -116,10 +116,13 @@ export class StrongKeysCommand {
     const { outputBytesMax } = node.limits
     const received = new Map<number, Uint8Array>()
     let [bytes, heldBytes, version] = [0, 0, 0]
+    let isOverloaded = false
     const onReply = (partition: number, reply: Uint8Array, partVersion: number): void => {
       version = Math.max(version, partVersion)
       bytes += reply.length
-      if (bytes > outputBytesMax || this.#session.closed) return
+      isOverloaded ||= !node.largeReplies.hasRoomFor(reply.length)
+      if (bytes > outputBytesMax || isOverloaded || this.#session.closed) return
+      node.largeReplies.note(this.#replies.client, reply.length)
       received.set(partition, reply)
       heldBytes = bytes
       this.#replies.charge(reply.length)
@@ -133,6 +136,7 @@ export class StrongKeysCommand {
     } finally {
       this.#replies.charge(-heldBytes)
     }
+    if (isOverloaded && bytes <= outputBytesMax) return { reply: overloadedReply, version }
     if (received.size < parts.size) {
       const message = failureMessage(node, command.fullName, new ReplyTooLargeError(outputBytesMax))
       return { reply: Buffer.from(`-${message}\r\n`), version }

@@ -94,7 +94,7 @@ export function submitCommand(
     const encoded = encodeArguments(session.protocol, request.database, args)
     node.partitions!.forward(
       replies,
-      replies.add(encoded.end - encoded.start, false),
+      replies.addRemote(encoded.end - encoded.start, false, request.writes),
       destination,
       encoded,
       request.writes,
@@ -110,7 +110,7 @@ export function submitCommand(
   }
   const finalAsker =
     command.script === undefined ? asker : withTransactionFallback(session, request, destination, bytes, replies)
-  const slot = replies.add(bytes.length, isSilent)
+  const slot = replies.addRemote(bytes.length, isSilent, request.writes)
   if (isInLane) {
     replies.scripts ??= new InFlightScripts(replies.client, node.router.clusterParts!)
     replies.scripts.submit(finalAsker, slot, destination, bytes, session.deadline!)
@@ -256,7 +256,7 @@ function submitMultiPartition(session: Session, request: CommandRequest, replies
   const bytes = encodeForLeader(session, request)
   if (request.writes) session.trackUndeclaredWrites(request)
   const asker = askerOf(request, replies)
-  const slot = replies.add(bytes.length, isSilent)
+  const slot = replies.addRemote(bytes.length, isSilent, request.writes)
   if (isSplittable(command))
     new StrongKeysCommand(session, request, replies, asker, slot).submit(bytes, session.deadline)
   else if (command.script === undefined)
@@ -286,7 +286,7 @@ function submitByKind(session: Session, request: CommandRequest, replies: Partit
   const [first, second] = parts.map((keys) => {
     const indexes = [0, ...keys.map((key) => request.argumentOf(key))]
     const bytes = encodeRedisCommand(protocol, database, args, indexes)
-    return { indexes, bytes, slot: replies.add(bytes.length, isSilent) }
+    return { indexes, bytes, slot: replies.addRemote(bytes.length, isSilent, writes) }
   })
   if (second !== undefined) {
     const { indexes, bytes, slot } = second
@@ -338,7 +338,7 @@ function submitToQuorum(session: Session, request: CommandRequest, replies: Part
   const encoded = script
     ? { bytes: script, start: 0, end: script.length }
     : encodeArguments(session.protocol, database, args)
-  const slot = replies.add(encoded.end - encoded.start, isSilent)
+  const slot = replies.addRemote(encoded.end - encoded.start, isSilent, request.writes)
   const run = prepareAtQuorum(session, command, encoded, replies, slot, session.deadline)
   if (run === undefined) return true
   // A collision only makes commands on different keys wait for each other.

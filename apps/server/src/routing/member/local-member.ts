@@ -5,13 +5,13 @@ import type { Copying } from '@caskade/cluster/internal/changes'
 import { type Catalog, slotOfKey } from '@caskade/engine'
 import type { Runtime } from '@caskade/engine/internal'
 import { BucketTable } from '../../keyspace/bucket-table.js'
-import { ReadBudget, readBudgetBytes } from '../request/read-budget.js'
 import { RequestTimeouts } from '../request/request-timeouts.js'
+import { ValueBudget, valueBudgetBytes } from '../request/value-budget.js'
 import { isMinority } from './minority.js'
 import { PeerRequests } from './peer-requests.js'
 
 export interface MemberOptions {
-  readonly readBudget?: ReadBudget
+  readonly readBudget?: ValueBudget
   readonly partitionCount: number
   /** A command fails if it has no reply this long after its arrival. */
   readonly requestTimeoutMs: number
@@ -45,11 +45,11 @@ export class LocalMember {
   readonly catalogListeners: ((catalog: Catalog | undefined) => void)[] = []
   /** Called when this standalone node begins to join a cluster. */
   onJoining: (() => void) | undefined
-  readonly readBudget: ReadBudget
+  readonly readBudget: ValueBudget
   isClosed = false
 
   constructor({ partitionCount, requestTimeoutMs, clock, runtime, readBudget }: MemberOptions) {
-    this.readBudget = readBudget ?? new ReadBudget(readBudgetBytes, runtime)
+    this.readBudget = readBudget ?? new ValueBudget(valueBudgetBytes, runtime)
     this.clock = clock
     this.runtime = runtime
     this.partitionCount = partitionCount

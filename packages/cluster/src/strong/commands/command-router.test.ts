@@ -51,6 +51,7 @@ function pair() {
   const asker: Asker = { answered: (_, outcome, reply) => replied.push(`${outcome} ${Buffer.from(reply)}`) }
   return {
     now,
+    view: strong.view as { writtenBytes: number },
     network,
     leader,
     ran,
@@ -109,6 +110,22 @@ function pair() {
     },
   }
 }
+
+test('a leader runs no command while its large uncommitted writes exceed half of the limit', () => {
+  const of = pair()
+  of.adopt(1)
+  of.router.waitingBytesMax = 4 << 16
+  for (const [bytes, count] of [
+    [(1 << 16) - 1, 5],
+    [1 << 16, 3],
+    [1 << 16, 3],
+  ] as const) {
+    of.view.writtenBytes = bytes
+    expect(Array.from({ length: 5 }, () => of.runHere('a')).filter(Boolean)).toHaveLength(count)
+    of.end('ok')
+  }
+  expect(of.router.held.replyBytes).toBe(0)
+})
 
 test('commands run in the order in which they were sent, also if the leader refuses the first ones', () => {
   const of = pair()

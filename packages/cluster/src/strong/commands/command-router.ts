@@ -7,7 +7,7 @@ import { ByteReader } from '../../wire/byte-reader.js'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import type { CommandView, PartitionStore } from '../journal/command-view.js'
 import type { Held } from '../journal/held.js'
-import type { CommitOutcome } from '../journal/strong-deps.js'
+import { type CommitOutcome, defaultStrongConfig } from '../journal/strong-deps.js'
 import type { StrongNode } from '../journal/strong-node.js'
 import {
   type Asker,
@@ -98,8 +98,6 @@ interface HeldBackCommands {
  * deadline checks.
  */
 const retryMs = 10
-/** Memory limit for unanswered commands. Above it, a command that would have to wait fails with `unavailable`. */
-export const waitingBytesMax = 512 << 20
 const noReply = new ByteRange()
 const noCommand: EncodedCommand = { bytes: noBytes, start: 0, end: 0 }
 const noAsker: Asker = { answered: () => {} }
@@ -119,6 +117,8 @@ const clientInPartition = ({ client, partition }: Command): string => `${client}
 export class CommandRouter implements PendingCommandHost {
   /** The clock readings for the message, command or tick that is being handled. */
   now: Now
+  /** See `StrongConfig.waitingBytesMax`. */
+  waitingBytesMax: number = defaultStrongConfig.waitingBytesMax
   prefetch: PrefetchCommands | undefined
   runInPlace: RunInPlace | undefined
   stalls: StallWatch | undefined
@@ -233,7 +233,7 @@ export class CommandRouter implements PendingCommandHost {
     if (this.#heldBack.size > 0 && this.#holdsBack(command)) return
     const isLeader = this.#leaderOf(partition) === this.#self
     if (isLeader && route.isFreeFor(this.#self) && this.#runLocal(route, command)) return
-    if (this.#bytes > waitingBytesMax) {
+    if (this.#bytes > this.waitingBytesMax) {
       // Over the memory limit, reject the command instead of queueing it. Queued commands stay until their deadline
       // even if their client disconnects, so successive clients could otherwise pile up ever more memory.
       this.#reply(command, 'unavailable')

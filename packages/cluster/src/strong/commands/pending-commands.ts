@@ -33,6 +33,7 @@ import type { ResponseOutbox } from './response-outbox.js'
 /** The part of `CommandRouter` that `PendingCommands` uses. */
 export interface PendingCommandHost {
   readonly now: Now
+  readonly waitingBytesMax: number
   readonly prefetch: PrefetchCommands | undefined
   readonly runInPlace: RunInPlace | undefined
   readonly runStep: RunStep | undefined
@@ -45,11 +46,8 @@ export interface PendingCommandHost {
 
 /** Retry interval for a command that waits for a disk read. */
 const diskRetryMs = 1
-/**
- * Memory limit for replies that are uncommitted or unsent. Above it, the leader rejects further commands. The same
- * limit applies separately to commands that wait for transactions.
- */
-const pendingBytesMax = 64 << 20
+/** Writes from this size on count towards a limit for all partitions, besides `StrongConfig.pendingBytesMax`. */
+const largeWriteBytes = 64 << 10
 /**
  * Maximum number of waiting commands that are resumed in one scan of a partition's queue. More would block the event
  * loop, and the leader could not renew its leases. Requests of cross-partition transactions are resumed even beyond
@@ -89,6 +87,9 @@ export class PendingCommands {
    */
   readonly #refused = new Map<MemberNumber, Set<number>>()
   #pendingBytes = 0
+  /** The sizes of the large writes that await their commit, by reply slot. A short command may rewrite a long value. */
+  readonly #largeWrites = new Map<number, number>()
+  #largeWriteBytes = 0
   /** The waiting commands of each partition. */
   readonly #held = new Map<number, HeldCommands>()
   #heldBytes = 0
@@ -103,6 +104,14 @@ export class PendingCommands {
     this.#host = host
   }
 
+  /**
+   * Memory limit for replies that are uncommitted or unsent. Above it, the leader rejects further commands. The same
+   * limit applies separately to commands that wait for transactions.
+   */
+  get #pendingBytesMax(): number {
+    return Math.min(64 << 20, this.#host.waitingBytesMax / 2)
+  }
+
   /** Whether any command has run here and is still waiting for its commit. */
   get hasPendingResponses(): boolean {
     return this.#pendingBytes > 0
@@ -112,7 +121,7 @@ export class PendingCommands {
   get held(): Held {
     return {
       replySlots: this.#commands.length - this.#freeReplySlots.length,
-      replyBytes: this.#pendingBytes,
+      replyBytes: this.#pendingBytes + this.#largeWriteBytes,
       blockedCommands: [...this.#held.values()].reduce((sum, { all }) => sum + all.length, 0),
       blockedBytes: this.#heldBytes,
     }
@@ -180,7 +189,9 @@ export class PendingCommands {
     // Reject a transaction's request if this leader has no leases from a majority. Otherwise the request's outcome
     // would stay unknown, and the keys that it locks would stay locked.
     const isMissingLease = isStep && !this.#strong.hasLease(partition)
-    const isFull = this.#pendingBytes + this.#responses.unsentBytes > pendingBytesMax
+    const isFull =
+      this.#pendingBytes + this.#responses.unsentBytes > this.#pendingBytesMax ||
+      this.#largeWriteBytes > this.#host.waitingBytesMax / 2
     const store = isFull || isMissingLease ? undefined : this.#strong.begin(partition, this.#host.now)
     if (store === undefined && this.#held.size > 0)
       this.#drainHeld(partition, (pending) => this.#reject(pending, 'elsewhere'))
@@ -259,6 +270,7 @@ export class PendingCommands {
    */
   end(pending: PendingCommand | Command, bytes: number): Refusal | undefined {
     const replySlot = this.#freeReplySlots.pop() ?? this.#commands.length
+    const { writtenBytes } = this.#strong.view
     try {
       this.#strong.end(replySlot, pending.deadlineMs)
     } catch (error) {
@@ -269,6 +281,10 @@ export class PendingCommands {
     }
     this.#pendingBytes += overheadBytes + bytes
     this.#commands[replySlot] = pending
+    if (writtenBytes >= largeWriteBytes) {
+      this.#largeWrites.set(replySlot, writtenBytes)
+      this.#largeWriteBytes += writtenBytes
+    }
     return undefined
   }
 
@@ -315,6 +331,10 @@ export class PendingCommands {
     this.#commands[replySlot] = undefined
     this.#freeReplySlots.push(replySlot)
     this.#pendingBytes -= overheadBytes
+    if (this.#largeWriteBytes > 0) {
+      this.#largeWriteBytes -= this.#largeWrites.get(replySlot) ?? 0
+      this.#largeWrites.delete(replySlot)
+    }
     if (pending instanceof Command) this.#host.answeredHere(pending, status)
     else this.#answeredPending(pending, status)
   }
@@ -382,7 +402,7 @@ export class PendingCommands {
     if (
       !pending.hasWaited &&
       !waitsForNoLock &&
-      (!others.hasCapacityFor(pending) || this.#heldBytes > pendingBytesMax)
+      (!others.hasCapacityFor(pending) || this.#heldBytes > this.#pendingBytesMax)
     ) {
       this.#reject(pending, 'locked')
       return

@@ -36,6 +36,11 @@ export interface StrongConfig extends LeaseConfig, PaceConfig {
   /** Maximum bytes of uncommitted entries per partition. Beyond that, `StrongNode.begin` refuses further commands. */
   readonly pendingBytesMax: number
   /**
+   * Memory limit for this node's unanswered commands. Above it, one that would have to wait fails with `unavailable`.
+   * The limits for transactions, for listings and for a leader's replies follow from it.
+   */
+  readonly waitingBytesMax: number
+  /**
    * Maximum number of records scanned per event loop turn for snapshots and repairs. The default takes about a
    * millisecond.
    */
@@ -122,9 +127,14 @@ export const defaultStrongConfig: StrongConfig = {
   keptBytes: 64 << 20,
   checkpointBytes: 64 << 20,
   pendingBytesMax: 16 << 20,
+  waitingBytesMax: 512 << 20,
   scannedPerTurn: 1000,
   passBytesPerSecond: 16 << 20,
 }
+
+/** Returns `waitingBytesMax` for a memory limit. It always holds several of the largest commands. */
+export const waitingBytesFor = (memoryLimitBytes = Number.POSITIVE_INFINITY): number =>
+  memoryLimitBytes >= 2 ** 31 ? defaultStrongConfig.waitingBytesMax : Math.max(48 << 20, memoryLimitBytes / 8)
 
 /**
  * Returns the journal's size settings for a disk of this size. On a disk smaller than 4 GiB the journal is kept

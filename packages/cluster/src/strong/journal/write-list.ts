@@ -1,4 +1,5 @@
 import { OwnedMemory, ownedTogetherMax, viewOf } from '@caskade/engine'
+import { unpooledBuffer } from '@caskade/engine/internal'
 import { ByteWriter } from '../../wire/byte-writer.js'
 import { MalformedFrameError } from '../../wire/malformed-frame-error.js'
 import { entryHeaderBytes, paddedBytes, sealEntry } from './block-format.js'
@@ -135,7 +136,7 @@ export class WriteListBuilder {
     const isShared = size <= sharedEntryBytesMax
     const memory = size <= ownedTogetherMax ? this.#entryMemory : this.#longEntryMemory
     const start = entryHeaderBytes + (isShared ? memory.reserve(size) : 0)
-    const bytes = isShared ? memory.bytes : Buffer.allocUnsafeSlow(size)
+    const bytes = isShared ? memory.bytes : unpooledBuffer(size)
     const view = isShared ? memory.view : viewOf(bytes)
     const entry = this.sealed
     entry.bytes = bytes

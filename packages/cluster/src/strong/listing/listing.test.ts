@@ -50,6 +50,7 @@ class Cluster {
     const reader = new PageReader(strong, records, partitions, 40, {
       pending: () => false,
       respond: (_, response: PageResponse) => {
+        this.responses++
         const sent = throughWire(response, writePageResponse, readPageResponse)
         this.#messages.push({ from: number, to: 1, deliver: () => this.listing.onResponse(sent) })
         return true
@@ -72,6 +73,7 @@ class Cluster {
    */
   readonly changes = new Map<string, number>()
   #change = 0
+  responses = 0
 
   constructor() {
     this.adopt()
@@ -124,10 +126,17 @@ class Cluster {
     this.listing.adopt((partition) => leaders[partition]!)
   }
 
-  turn(): void {
+  /** Stores values of `bytes` at all leaders. */
+  putLarge(bytes: number): void {
+    for (const key of keys.slice(0, 30).map((each) => Buffer.from(each)))
+      this.#member(this.leaderStates[partitionOf(key)]!.leader).store.putSync(key, Buffer.alloc(bytes))
+  }
+
+  /** The member `slow` reads no page in this turn. */
+  turn(slow = 0): void {
     this.now.monotonicMs++
     this.listing.tick(this.now)
-    for (const { reader } of this.#members) reader.tick(this.now)
+    for (const [i, { reader }] of this.#members.entries()) if (i + 1 !== slow) reader.tick(this.now)
     const messages = this.#messages.splice(0)
     for (const { from, to, deliver } of messages) if (!this.dead.has(from) && !this.dead.has(to)) deliver()
   }
@@ -203,6 +212,27 @@ test('a listing has each key that stays exactly once, and nothing old, while lea
     })
     expect([...found.keys()]).toEqual(expect.arrayContaining(keys.slice(200)))
   }
+})
+
+test.each([
+  [100_000, Number.POSITIVE_INFINITY, 30, 30],
+  [60_000, 0, 30, 30],
+  [100_000, 250_000, 31, 60],
+])('ten pages with values of %i bytes and room for %d are each fetched at most twice', (bytes, room, least, most) => {
+  const cluster = new Cluster()
+  cluster.putLarge(bytes)
+  cluster.listing.heldBytesMax = room
+  const range = { after: new Uint8Array(), prefix: new Uint8Array(), limit: 30, bytesMax: 1, keysOnly: false }
+  const pages: (ListedPage | undefined)[] = []
+  for (let i = 0; i < 10; i++) cluster.listing.next(range, 1000, (page) => pages.push(page), cluster.now)
+  cluster.turn()
+  cluster.turn()
+  cluster.turn()
+  expect(cluster.responses, 'a leader reads few large pages in a turn').toBeLessThanOrEqual(9)
+  while (pages.length < 10) cluster.turn(cluster.now.monotonicMs < 50 ? 3 : 0)
+  expect(pages.map((page) => text(page!.last!))).toEqual(Array(10).fill('k0..'))
+  expect(cluster.responses).toBeGreaterThanOrEqual(least)
+  expect(cluster.responses).toBeLessThanOrEqual(most)
 })
 
 test('the limits of a page, a prefix, and keys without values', () => {

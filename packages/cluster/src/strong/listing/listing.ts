@@ -48,9 +48,13 @@ interface ListRequest {
   /** The unanswered page requests, by id. */
   readonly inFlight: Map<number, SentPageRequest>
   retryAtMs: number
+  /** Whether a response was dropped for lack of memory. Only the oldest such request asks its leaders again. */
+  isDeferred: boolean
 }
 
 const retryMs = 10
+/** Smaller responses are always kept. */
+const countedBytesMin = 64 << 10
 
 /**
  * Lists the records of all partitions in key order, page by page, by merging the leaders' responses.
@@ -64,6 +68,8 @@ const retryMs = 10
  * many keys have the same hash tag, one follow-up request fetches the rest.
  */
 export class Listing {
+  /** Limits the responses that wait for those of other leaders. The request whose turn it is may exceed it. */
+  heldBytesMax: number = Number.POSITIVE_INFINITY
   readonly #partitions: number
   readonly #partitionOf: PartitionOf
   readonly #sendRequest: (leader: MemberNumber, request: PageRequest) => boolean
@@ -128,6 +134,7 @@ export class Listing {
       pages: [],
       inFlight: new Map(),
       retryAtMs: 0,
+      isDeferred: false,
     })
   }
 
@@ -150,6 +157,7 @@ export class Listing {
       const sent = listRequest.inFlight.get(response.id)
       if (sent === undefined) continue
       listRequest.inFlight.delete(response.id)
+      if (!this.#mayKeep(listRequest, response.records.length)) return
       let isUseful = false
       for (let partition = 0; partition < this.#partitions; partition++)
         if (hasPartition(sent.partitions, partition) && !hasPartition(response.elsewhere, partition)) {
@@ -161,6 +169,20 @@ export class Listing {
       else listRequest.retryAtMs = Math.max(listRequest.retryAtMs, this.#nowMs + retryMs)
       return
     }
+  }
+
+  /** Whether there is room for a response. If not, it will be requested again. */
+  #mayKeep(listRequest: ListRequest, bytes: number): boolean {
+    if (bytes < countedBytesMin) return true
+    let heldBytes = bytes
+    for (const { pages } of this.#listRequests) for (const { records } of pages) heldBytes += records.length
+    if (heldBytes <= this.heldBytesMax) return true
+    listRequest.isDeferred = true
+    return listRequest === this.#nextDeferred
+  }
+
+  get #nextDeferred(): ListRequest | undefined {
+    return this.#listRequests.values().find(({ isDeferred }) => isDeferred)
   }
 
   tick({ monotonicMs }: Now): void {
@@ -175,6 +197,7 @@ export class Listing {
 
   #send(listRequest: ListRequest): void {
     const { missing, inFlight, deadlineMs } = listRequest
+    if (listRequest.isDeferred && listRequest !== this.#nextDeferred) return
     const range = listRequest.refill ?? listRequest.range
     listRequest.retryAtMs = this.#nowMs + retryMs
     const unrequested = missing.slice()

@@ -77,6 +77,8 @@ const scannedPerWanted = 4
  * examined record.
  */
 const stepsPerRecord = 256
+/** For that limit, this many bytes of a page count as one record, which bounds the pages that wait to be sent. */
+const bytesPerRecord = 4096
 /** Delay before retrying a response that cannot be sent yet. */
 const retryMs = 10
 /**
@@ -334,18 +336,20 @@ export class PageReader {
   }
 
   /**
-   * Queues the page of results being read for sending. The page covers all keys up to `last`. Returns `cost` unchanged.
+   * Queues the page of results being read for sending. The page covers all keys up to `last`. Returns `cost`, or more
+   * if its records are large.
    */
   #finish(last: Uint8Array | undefined, cost: number): number {
     const queued = this.#queue[0]!
     const { elsewhere, ledPartitions } = this.#open!
+    const bytesCost = Math.floor(this.#list.length / bytesPerRecord)
     this.#pages.push({
       queued,
       ledPartitions,
       response: { id: queued.request.id, elsewhere, last, records: this.#list.take() },
     })
     this.#close()
-    return cost
+    return Math.max(cost, bytesCost)
   }
 
   #begin(partitions: Uint8Array, { after, filter }: PageRange, beganAtMs: number): OpenPage {

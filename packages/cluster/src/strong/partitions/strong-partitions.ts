@@ -215,6 +215,7 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
       sendCommands: (to, body) => sender.commands(to, body),
       sendResponses: (to, body) => sender.commandResponses(to, body),
     })
+    this.#router.waitingBytesMax = config.waitingBytesMax
     this.#router.runInPlace = options.runInPlace
     this.#router.prefetch = options.prefetch
     this.#router.sharedReads.policy = options.readSharing
@@ -245,6 +246,7 @@ export class StrongPartitions implements ColdReceiver, HistoryJournal {
       else return sender.pageRequest(leader, request)
       return true
     })
+    this.#listing.heldBytesMax = config.waitingBytesMax / 4
     const respondWithPage = (to: MemberNumber, response: PageResponse) => {
       if (to === self) this.#listing.onResponse(response)
       else return sender.pageResponse(to, response)

@@ -31,6 +31,11 @@ export interface LargeCommandDeps {
   readonly runner: LargeRunner
   readonly list: Listing['next']
   readonly partitionOf: (key: Uint8Array, start: number, end: number) => number
+  /**
+   * `StrongConfig.waitingBytesMax`. It also limits the records that a command in a worker thread may fetch in one
+   * attempt, not counting the B-tree pages of collections.
+   */
+  readonly bytesMax: number
 }
 
 /**
@@ -47,11 +52,6 @@ const pageOfKeys = { after: noBytes, prefix: noBytes, bytesMax: 1 << 20, keysOnl
  * stores the command's locked keys in a single record.
  */
 const keyBytesMax = 8 << 20
-/**
- * Maximum total size of the records that a command in a worker thread may fetch in one attempt, not counting the B-tree
- * pages of collections.
- */
-const recordBytesMax = 512 << 20
 
 /**
  * One attempt to run a command in a worker thread, because it is too large for its leader (transactions.md, rules 17 to
@@ -248,7 +248,7 @@ export class LargeAttempt implements LongAttempt {
     for (let at = 0; at < keys.length && this.outcome === 'ok';) {
       at += yield* this.#fetch(partition, keys.slice(at, at + fetchedKeysMax), lists)
       this.#recordBytes += lists.at(-1)?.length ?? 0
-      if (this.#recordBytes > recordBytesMax) this.#fail('too long')
+      if (this.#recordBytes > this.#deps.bytesMax) this.#fail('too long')
     }
   }
 

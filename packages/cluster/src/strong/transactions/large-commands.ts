@@ -1,6 +1,5 @@
 import type { LargeCommand } from '../commands/command.js'
 import { noBytes } from '../commands/command.js'
-import { waitingBytesMax } from '../commands/command-router.js'
 import { type Coroutine, start } from './coroutine.js'
 import { nameOf } from './fetched-records.js'
 import { LargeAttempt, type LargeCommandDeps } from './large-attempt.js'
@@ -14,11 +13,6 @@ const interruptionsMax = 5
  * another and waits for conflicting locks. With more keys, it locks all partitions in parallel without waiting.
  */
 const fewKeys = 8
-/**
- * Memory limit for the commands that wait for the worker thread. It is half of the limit of `CommandRouter`, which
- * leaves space for other commands.
- */
-const queuedBytesMax = waitingBytesMax / 2
 
 /**
  * Queues those commands of this node's clients that are too large for a leader's event loop, and runs them in a worker
@@ -45,7 +39,9 @@ export class LargeCommands {
 
   /** Queues a command for the worker thread. The command is always answered in a later event loop turn. */
   submit(command: LargeCommand): void {
-    const { steps, runner } = this.#deps
+    const { steps, runner, bytesMax } = this.#deps
+    // Half of the limit of `CommandRouter` leaves space for other commands.
+    const queuedBytesMax = bytesMax / 2
     const named = runner.keysOf(command.command)
     if (named === undefined || this.#queue.reduce((sum, { bytes }) => sum + bytes, 0) > queuedBytesMax) {
       steps.later(() => command.answered(named === undefined ? 'too long' : 'unavailable', noBytes, 0))

@@ -5,7 +5,7 @@ import type { Now } from '../../port/now.js'
 import { sortedByPartition } from '../commands/by-partition.js'
 import { type Asker, Command, type CommandOutcome, noBytes } from '../commands/command.js'
 import { forwardedBytesMax } from '../commands/command-format.js'
-import { type CommandRouter, waitingBytesMax } from '../commands/command-router.js'
+import type { CommandRouter } from '../commands/command-router.js'
 import type { Held } from '../journal/held.js'
 import { hiddenKind } from '../journal/locks.js'
 import type { OpenTransaction, StrongNode } from '../journal/strong-node.js'
@@ -230,7 +230,10 @@ export class Transactions {
     const { self, boot, router, partitionOf, list, runner = noRunner } = options
     this.steps = new StepSender(self, boot, router, options.now)
     this.long = new LongAttempts(options.announce)
-    this.#large = new LargeCommands({ steps: this.steps, runner, list, partitionOf }, this.long)
+    this.#large = new LargeCommands(
+      { steps: this.steps, runner, list, partitionOf, bytesMax: router.waitingBytesMax },
+      this.long,
+    )
     router.submitLarge = (command) => this.#large.submit(command)
     this.#jitterSeed = self * 7919 + boot
     this.#router = router
@@ -254,7 +257,7 @@ export class Transactions {
     const home = token === undefined ? participants.at(-1)![0] : this.#partitionOf(token, 0, token.length)
     if (token === undefined && participants.length === 1 && transaction.hasOtherKeys !== true)
       this.#router.submit(new Command(asker, place, home, command, writes, deadlineMs), now)
-    else if (this.#bytes + transactionMemory(transaction) > waitingBytesMax)
+    else if (this.#bytes + transactionMemory(transaction) > this.#router.waitingBytesMax)
       asker.answered(place, 'unavailable', noBytes, 0)
     else {
       this.#bytes += transactionMemory(transaction)
@@ -384,7 +387,7 @@ export class Transactions {
     attempt.fetchedBytes += records.length
     this.#bytes += records.length
     if (attempt.fetchedBytes > forwardedBytesMax) attempt.failure = 'too long'
-    else if (this.#bytes > waitingBytesMax) attempt.failure = 'unavailable'
+    else if (this.#bytes > this.#router.waitingBytesMax) attempt.failure = 'unavailable'
     else {
       readVersions?.set(partition, versions)
       fetched.push({ partition, keys, records })

@@ -1,6 +1,7 @@
 import { MessageChannel, type Worker } from 'node:worker_threads'
-import { type Cancel, realRuntime, requireSpareFiles } from '@caskade/engine/internal'
+import { type Cancel, dedicatedMemoryBytes, realRuntime, requireSpareFiles } from '@caskade/engine/internal'
 import { startWorker } from '../../../installed-files.js'
+import { isNode } from '../../../node-flags.js'
 import type { ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 
 /** Idle time after which the thread is stopped to free its memory. Starting it again takes up to a second. */
@@ -34,7 +35,12 @@ export class LargeThread {
   #start(): ThreadData & { readonly worker: Worker } {
     requireSpareFiles('start the thread for large commands')
     const { port1, port2 } = new MessageChannel()
-    const workerData: ThreadData = { port: port2, responseFlag: new Int32Array(new SharedArrayBuffer(4)) }
+    const responseFlag = new Int32Array(new SharedArrayBuffer(4))
+    const workerData: ThreadData = {
+      port: port2,
+      responseFlag,
+      memoryLimitBytes: isNode ? dedicatedMemoryBytes() : undefined,
+    }
     const options = { execArgv: [], workerData, transferList: [port2] }
     const worker = startWorker(new URL('./large-worker.js', import.meta.url), options)
     const isCurrent = (): boolean => this.#running?.worker === worker

@@ -1,6 +1,8 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { defaultWriteSizes, type RecordRequest, type RecordResponse, runLarge } from '@caskade/cluster/internal'
 import { realRuntime } from '@caskade/engine/internal'
+import { collectFloods } from '../../../buffer-floods.js'
+import { watchAnonymousBytes } from '../../../resident-memory.js'
 import type { NodeCalls, ThreadData, ThreadJob, ThreadMessage } from './thread-messages.js'
 import { ThreadNode } from './thread-node.js'
 import { WorkClock } from './work-clock.js'
@@ -16,7 +18,9 @@ const movedBytesMin = 256 << 10
  */
 const extraMsPerRecord = 0.2
 
-const { port, responseFlag } = workerData as ThreadData
+const { port, responseFlag, memoryLimitBytes } = workerData as ThreadData
+const anonymousBytes = memoryLimitBytes === undefined ? undefined : watchAnonymousBytes()
+if (anonymousBytes !== undefined) collectFloods(memoryLimitBytes!, anonymousBytes)
 let clock = new WorkClock()
 
 function callNode(message: ThreadMessage): unknown {

@@ -13,6 +13,8 @@ import type { Denial } from '../../users/user.js'
  * `port`.
  */
 export interface ThreadData {
+  /** Set if the process is a server, which manages its memory. */
+  readonly memoryLimitBytes: number | undefined
   readonly port: MessagePort
   readonly responseFlag: Int32Array
 }

@@ -1,11 +1,11 @@
-import { type Cancel, invariant, type Runtime } from '@caskade/engine/internal'
-import { RequestError } from '../../keyspace/request-error.js'
+import type { Cancel, Runtime } from '@caskade/engine/internal'
+import { overloaded } from './response-limits.js'
 
-/** One request's part of a `ReadBudget`. */
-export interface ReadLease extends Disposable {
+/** One request's part of a `ValueBudget`. */
+export interface ValueLease extends Disposable {
   /**
-   * Adds the bytes that the request is about to fetch. Returns a promise if it must wait for them, which rejects with
-   * `CASKADE_OVERLOADED` at the monotonic time `deadlineMs`.
+   * Adds the bytes that the request is about to receive. Returns a promise if it must wait for them, which rejects with
+   * `CASKADE_OVERLOADED` at the monotonic time `deadlineMs`, and resolves if the lease is disposed of.
    */
   reserve(bytes: number, deadlineMs: number): Promise<void> | undefined
   /** Replaces all that is reserved with the bytes that the request now holds. */
@@ -19,18 +19,18 @@ interface Holder {
 interface Wait {
   readonly bytes: number
   readonly resolve: () => void
-  readonly cancelTimer: Cancel
+  readonly cancelTimer: Cancel | undefined
 }
 
 /** The budget of a node with at least 2 GiB of memory. */
-export const readBudgetBytes: number = 128 << 20
+export const valueBudgetBytes: number = 128 << 20
 
 /**
- * Bounds the values that a node's requests have fetched or are fetching. Requests get their bytes in the order in which
+ * Bounds the values that a node's requests have received or are receiving. Requests get their bytes in the order in which
  * they ask. The oldest one never waits, so those that hold bytes cannot block each other, and the budget is exceeded by
  * at most one request.
  */
-export class ReadBudget {
+export class ValueBudget {
   readonly #bytesMax: number
   readonly #runtime: Pick<Runtime, 'after' | 'nowMs'>
   /** The oldest comes first. */
@@ -43,7 +43,7 @@ export class ReadBudget {
     this.#runtime = runtime
   }
 
-  lease(): ReadLease {
+  lease(): ValueLease {
     const holder = { bytes: 0 }
     this.#holders.add(holder)
     return {
@@ -53,7 +53,7 @@ export class ReadBudget {
         this.#admit()
       },
       [Symbol.dispose]: () => {
-        invariant(!this.#waits.has(holder), 'a request must not end while it waits for its read budget')
+        if (this.#waits.has(holder)) this.#endWait(holder)
         this.#holders.delete(holder)
         this.#add(holder, -holder.bytes)
         this.#admit()
@@ -77,10 +77,12 @@ export class ReadBudget {
   #reserve(holder: Holder, bytes: number, deadlineMs: number): Promise<void> | undefined {
     if ((this.#waits.size === 0 && this.#fits(bytes)) || holder === this.#oldest) return void this.#add(holder, bytes)
     return new Promise((resolve, reject) => {
-      const cancelTimer = this.#runtime.after(Math.max(0, deadlineMs - this.#runtime.nowMs()), () => {
+      const expire = (): void => {
         this.#waits.delete(holder)
-        reject(new RequestError('CASKADE_OVERLOADED', 'too many large reads are in progress: try again'))
-      })
+        reject(overloaded())
+      }
+      const leftMs = Math.max(0, deadlineMs - this.#runtime.nowMs())
+      const cancelTimer = Number.isFinite(leftMs) ? this.#runtime.after(leftMs, expire) : undefined
       this.#waits.set(holder, { bytes, resolve, cancelTimer })
     })
   }
@@ -98,7 +100,7 @@ export class ReadBudget {
   #endWait(holder: Holder): void {
     const { bytes, resolve, cancelTimer } = this.#waits.get(holder)!
     this.#waits.delete(holder)
-    cancelTimer()
+    cancelTimer?.()
     this.#add(holder, bytes)
     resolve()
   }

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { ReadBudget } from './read-budget.js'
+import { ValueBudget } from './value-budget.js'
 
 function budgetOf(bytesMax: number, count: number) {
   const timers = new Map<() => void, number>()
   const after = (ms: number, run: () => void) => timers.set(run, ms) && (() => void timers.delete(run))
-  const budget = new ReadBudget(bytesMax, { nowMs: () => 1000, after })
+  const budget = new ValueBudget(bytesMax, { nowMs: () => 1000, after })
   const leases = Array.from({ length: count }, () => budget.lease())
   const events: string[] = []
   const reserve = (i: number, bytes: number) => {
